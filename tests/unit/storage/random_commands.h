@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Commands drawn from a seed, over few keys so that they meet: valid ones and invalid ones.
+ * Test helpers that generate valid and invalid commands from a seed, over few keys so that the
+ * commands interact.
  */
 #ifndef SR_TESTS_STORAGE_RANDOM_COMMANDS_H
 #define SR_TESTS_STORAGE_RANDOM_COMMANDS_H
@@ -15,7 +16,7 @@ static inline uint64_t below(uint64_t *seed, uint64_t bound)
     return fixture_random(seed) % bound;
 }
 
-/* Whether commands grant leases and end them, and put under them. */
+/* Whether to also generate lease commands and puts with leases. */
 static bool random_leases;
 
 static inline Strongroom__Command *random_lease(uint64_t *seed)
@@ -24,7 +25,7 @@ static inline Strongroom__Command *random_lease(uint64_t *seed)
     switch (below(seed, 5)) {
     case 0:
         return revoke_lease(id);
-    case 1: /* hits now and then */
+    case 1: /* the number matches only occasionally */
         return expire(id, 1 + below(seed, 60), COMMANDS_TERM);
     default:
         return grant(id, (int64_t)below(seed, 100));
@@ -150,7 +151,7 @@ static inline Etcdserverpb__TxnRequest *random_txn(uint64_t *seed, int64_t revis
     return request;
 }
 
-/* @revision: about where the store is, so that revisions in the command are near. */
+/* @revision is roughly the store's revision, so that the command's revisions are close to it. */
 static inline Strongroom__Command *random_command(uint64_t *seed, int64_t revision)
 {
     Strongroom__Command *command = NULL;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A store in a directory of its own, changed without commands: straight through mvcc.h.
+ * Test fixture: a store in a temporary directory, modified directly through mvcc.h rather than by
+ * commands.
  */
 #ifndef SR_TESTS_STORE_FIXTURE_H
 #define SR_TESTS_STORE_FIXTURE_H
@@ -28,7 +29,7 @@ struct fixture {
 
 static const uint8_t fixture_master_key[SR_KEY_BYTES + 1] = "the master key of these tests 32";
 
-/* Print what went wrong before failing. */
+/* Asserts SR_OK, and prints the error otherwise. */
 static inline void fixture_ok(int rc, const struct sr_err *err)
 {
     if (rc != SR_OK) {
@@ -88,7 +89,7 @@ static inline void fixture_close(struct fixture *fixture)
     assert_int_equal(rmdir(fixture->dir), 0);
 }
 
-/* Without a flush, as after a crash. */
+/* Reopens the store without flushing, as after a crash. */
 static inline void fixture_reopen(struct fixture *fixture)
 {
     sr_store_close(fixture->store);
@@ -107,7 +108,7 @@ static inline void fixture_flush(struct fixture *fixture)
     } while (sr_store_durable_index(fixture->store) < sr_store_applied_index(fixture->store));
 }
 
-/* Flush until the index has everything, which takes index_buffer_entries_max = 1. */
+/* Flushes until the index buffer is empty. Requires index_buffer_entries_max = 1. */
 static inline void fixture_index(struct fixture *fixture)
 {
     struct sr_store *store = fixture->store;
@@ -129,7 +130,7 @@ static inline void fixture_finish_compaction(struct fixture *fixture)
     } while (sr_store_compaction_pending(fixture->store));
 }
 
-/* Add one change of the revision in the making, as apply does; @value NULL deletes. */
+/* Adds one change to the pending revision, as apply does. A NULL @value deletes the key. */
 static inline void fixture_change(struct fixture *fixture, uint32_t sub, struct sr_bytes key,
                                   const struct sr_bytes *value)
 {
@@ -153,7 +154,7 @@ static inline void fixture_change(struct fixture *fixture, uint32_t sub, struct 
     sr_writer_add(store, key, value != NULL ? *value : (struct sr_bytes){0}, &version);
 }
 
-/* The revision in the making is whole. */
+/* Publishes the pending revision. */
 static inline void fixture_publish(struct fixture *fixture)
 {
     fixture->store->apply.revision++;

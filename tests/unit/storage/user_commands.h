@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Changes of users, roles and sessions, written as expressions like those of commands.h.
+ * Test helpers that build user, role, and session commands in the style of commands.h.
  */
 #ifndef SR_TESTS_STORAGE_USER_COMMANDS_H
 #define SR_TESTS_STORAGE_USER_COMMANDS_H
@@ -24,7 +24,7 @@ static inline Strongroom__Command *auth(Strongroom__AuthChange__ChangeCase kind)
     return command;
 }
 
-/* NULL: on a node's own account. */
+/* Sets the caller of @command. A NULL @user means that the node itself proposes it. */
 static inline Strongroom__Command *as(const char *user, Strongroom__Command *command)
 {
     if (user != NULL) {
@@ -157,7 +157,7 @@ static inline Strongroom__Command *at(uint64_t wall_ms, Strongroom__Command *com
     return command;
 }
 
-/* The hash of a token that is @token and zeros. */
+/* Logs in with a token hash that is @token padded with zeros. */
 static inline Strongroom__Command *log_in(const char *user, uint64_t since, uint64_t token)
 {
     Strongroom__Command *command = auth(STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keys of archives: the archive secret, recovery keys as text and as files, and the wrapping:
- * opened by each who may, by nobody else, in no other archive, and not when a bit of it is wrong.
+ * Tests the backup secret, recovery keys as text and as files, and the wrapping of archive keys. A
+ * wrapped key can be unwrapped only by its recipients, only for its own archive, and only if it is
+ * intact.
  */
 #include "tests/unit/cmocka.h"
 
@@ -17,7 +18,7 @@
 #include "storage/encryption/archive_key.h"
 #include "storage/encryption/curves.h"
 
-static void good(int rc, const struct sr_err *err)
+static void assert_ok(int rc, const struct sr_err *err)
 {
     if (rc != SR_OK) {
         print_error("%s: %s\n", sr_status_text(rc), err->text);
@@ -30,7 +31,7 @@ static struct sr_bytes bytes_of(const void *data, size_t size)
     return (struct sr_bytes){data, size};
 }
 
-/* ---- Known answers ---- */
+/* ---- Test vectors ---- */
 
 static void from_hex(const char *hex, uint8_t *out)
 {
@@ -42,7 +43,7 @@ static void from_hex(const char *hex, uint8_t *out)
 }
 
 /* RFC 8032, section 7.1, test 2. */
-static void ed25519_is_as_the_standard_has_it(void **state)
+static void ed25519_matches_the_rfc_vector(void **state)
 {
     (void)state;
     uint8_t seed[32];
@@ -56,16 +57,16 @@ static void ed25519_is_as_the_standard_has_it(void **state)
     from_hex("92a009a9f0d4cab8720e820b5f642540a2b27b5416503f8fb3762223ebdb69da"
              "085ac1e43e15996e458f3613d0f11d8c387b2eaeb4302aeeb00d291612bb0c00",
              expected);
-    good(sr_ed25519_public(seed, public_key, &err), &err);
+    assert_ok(sr_ed25519_public(seed, public_key, &err), &err);
     assert_memory_equal(public_key, expected_key, 32);
-    good(sr_ed25519_sign(seed, bytes_of("r", 1), signature, &err), &err);
+    assert_ok(sr_ed25519_sign(seed, bytes_of("r", 1), signature, &err), &err);
     assert_memory_equal(signature, expected, 64);
-    good(sr_ed25519_verify(public_key, bytes_of("r", 1), signature, &err), &err);
+    assert_ok(sr_ed25519_verify(public_key, bytes_of("r", 1), signature, &err), &err);
     assert_int_equal(sr_ed25519_verify(public_key, bytes_of("s", 1), signature, &err), SR_CORRUPT);
 }
 
 /* RFC 7748, section 5.2, first vector. */
-static void x25519_is_as_the_standard_has_it(void **state)
+static void x25519_matches_the_rfc_vector(void **state)
 {
     (void)state;
     uint8_t own[32];
@@ -77,12 +78,13 @@ static void x25519_is_as_the_standard_has_it(void **state)
     from_hex("a546e36bf0527c9d3b16154b82465edd62144c0ac1fc5a18506a2244ba449ac4", own);
     from_hex("e6db6867583030db3594c1a424b15f7c726624ec26b3353b10a903a6d0ab1c4c", other);
     from_hex("c3da55379de9c6908e94ea4df28d084f32eccf03491c71f754b4075577a28552", expected);
-    good(sr_x25519(own, other, shared, &err), &err);
+    assert_ok(sr_x25519(own, other, shared, &err), &err);
     assert_memory_equal(shared, expected, 32);
-    assert_int_equal(sr_x25519(own, nothing, shared, &err), SR_KEY); /* gives no secret */
+    assert_int_equal(sr_x25519(own, nothing, shared, &err),
+                     SR_KEY); /* the shared secret would be zero */
 }
 
-/* What another implementation of docs/formats/manifest.md made of fixed keys. */
+/* Output of an independent implementation of docs/formats/manifest.md for fixed keys. */
 #define KNOWN_PRIVATE                                                                              \
     "strongroom-recovery-private-1 AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh87nN+l"
 #define KNOWN_PUBLIC                                                                               \
@@ -107,7 +109,7 @@ static struct sr_backup_secret *known_secret(void)
     struct sr_err err = {0};
     memset(packed, 0x11, 32);
     memset(packed + 32, 0x22, 32);
-    good(sr_backup_secret_unpack(packed, &secret, &err), &err);
+    assert_ok(sr_backup_secret_unpack(packed, &secret, &err), &err);
     return secret;
 }
 
@@ -115,11 +117,11 @@ static struct sr_recovery_private *known_recovery(void)
 {
     struct sr_recovery_private *key = NULL;
     struct sr_err err = {0};
-    good(sr_recovery_private_parse(KNOWN_PRIVATE, strlen(KNOWN_PRIVATE), &key, &err), &err);
+    assert_ok(sr_recovery_private_parse(KNOWN_PRIVATE, strlen(KNOWN_PRIVATE), &key, &err), &err);
     return key;
 }
 
-static void what_others_wrapped_is_opened(void **state)
+static void keys_wrapped_by_another_implementation_are_unwrapped(void **state)
 {
     (void)state;
     struct sr_backup_secret *secret = known_secret();
@@ -135,12 +137,12 @@ static void what_others_wrapped_is_opened(void **state)
     }
     for (size_t k = 0; k < 2; k++) {
         struct sr_archive_keys keys = sr_archive_keys_of(&rings[k]);
-        uint8_t dek[SR_KEY_BYTES] = {0};
-        good(keys.unwrap(keys.arg, bytes_of(wrapped, sizeof(wrapped)), bytes_of(context, CONTEXT),
-                         dek, &err),
-             &err);
+        uint8_t archive_key[SR_KEY_BYTES] = {0};
+        assert_ok(keys.unwrap(keys.arg, bytes_of(wrapped, sizeof(wrapped)),
+                              bytes_of(context, CONTEXT), archive_key, &err),
+                  &err);
         for (size_t i = 0; i < SR_KEY_BYTES; i++) {
-            assert_int_equal(dek[i], 0xd0 + i % 16);
+            assert_int_equal(archive_key[i], 0xd0 + i % 16);
         }
     }
     char text[SR_FINGERPRINT_CHARS + 1];
@@ -150,7 +152,7 @@ static void what_others_wrapped_is_opened(void **state)
     sr_recovery_private_free(recovery);
 }
 
-static void fingerprints_are_compared_as_people_write_them(void **state)
+static void fingerprint_comparison_ignores_case_and_prefix(void **state)
 {
     (void)state;
     struct sr_backup_secret *secret = known_secret();
@@ -171,7 +173,7 @@ static void fingerprints_are_compared_as_people_write_them(void **state)
     sr_backup_secret_free(secret);
 }
 
-static void an_archive_secret_is_drawn_and_packed(void **state)
+static void a_backup_secret_is_random_and_round_trips(void **state)
 {
     (void)state;
     struct sr_backup_secret *one = NULL;
@@ -179,13 +181,13 @@ static void an_archive_secret_is_drawn_and_packed(void **state)
     struct sr_backup_secret *again = NULL;
     uint8_t packed[SR_BACKUP_SECRET_BYTES];
     struct sr_err err = {0};
-    good(sr_backup_secret_generate(&one, &err), &err);
-    good(sr_backup_secret_generate(&other, &err), &err);
+    assert_ok(sr_backup_secret_generate(&one, &err), &err);
+    assert_ok(sr_backup_secret_generate(&other, &err), &err);
     assert_memory_not_equal(one->wrapping_key, other->wrapping_key, 32);
     assert_memory_not_equal(one->signing_seed, other->signing_seed, 32);
     assert_memory_not_equal(one->wrapping_key, one->signing_seed, 32);
     sr_backup_secret_pack(one, packed);
-    good(sr_backup_secret_unpack(packed, &again, &err), &err);
+    assert_ok(sr_backup_secret_unpack(packed, &again, &err), &err);
     assert_memory_equal(one, again, sizeof(*one));
     sr_backup_secret_free(one);
     sr_backup_secret_free(other);
@@ -195,7 +197,7 @@ static void an_archive_secret_is_drawn_and_packed(void **state)
 
 /* ---- Recovery keys as text ---- */
 
-static void a_recovery_key_goes_through_text(void **state)
+static void a_recovery_key_round_trips_through_text(void **state)
 {
     (void)state;
     struct sr_recovery_private *key = NULL;
@@ -203,13 +205,13 @@ static void a_recovery_key_goes_through_text(void **state)
     struct sr_recovery_public public_half;
     char text[SR_RECOVERY_TEXT_CHARS_MAX + 8];
     struct sr_err err = {0};
-    good(sr_recovery_generate(&key, &err), &err);
+    assert_ok(sr_recovery_generate(&key, &err), &err);
     sr_recovery_private_format(key, text);
-    good(sr_recovery_private_parse(text, strlen(text), &again, &err), &err);
+    assert_ok(sr_recovery_private_parse(text, strlen(text), &again, &err), &err);
     assert_memory_equal(key, again, sizeof(*key));
     sr_recovery_private_free(again);
     sr_recovery_public_format(&key->public_half, text);
-    good(sr_recovery_public_parse(text, strlen(text), &public_half, &err), &err);
+    assert_ok(sr_recovery_public_parse(text, strlen(text), &public_half, &err), &err);
     assert_memory_equal(&public_half, &key->public_half, sizeof(public_half));
     sr_recovery_private_free(key);
     key = known_recovery();
@@ -217,15 +219,15 @@ static void a_recovery_key_goes_through_text(void **state)
     assert_string_equal(text, KNOWN_PRIVATE);
     sr_recovery_public_format(&key->public_half, text);
     assert_string_equal(text, KNOWN_PUBLIC);
-    good(sr_recovery_public_parse("\n\t " KNOWN_PUBLIC " \r\n", strlen(KNOWN_PUBLIC) + 6,
-                                  &public_half, &err),
-         &err);
+    assert_ok(sr_recovery_public_parse("\n\t " KNOWN_PUBLIC " \r\n", strlen(KNOWN_PUBLIC) + 6,
+                                       &public_half, &err),
+              &err);
     assert_memory_equal(public_half.id, "\x09\x87\xbb\xb7\xec\x00\x59\x8e", SR_KEY_ID_BYTES);
     sr_recovery_private_free(key);
 }
 
-/* Any other character in any place, and any cut. */
-static void a_slip_is_noticed(void **state)
+/* Tries character substitutions and truncations at every position. */
+static void typos_in_a_recovery_key_are_detected(void **state)
 {
     (void)state;
     static const char others[] = "AZaz09+/=-# ";
@@ -246,7 +248,7 @@ static void a_slip_is_noticed(void **state)
                 assert_int_equal(k == 0 ? sr_recovery_private_parse(text, size, &key, &err)
                                         : sr_recovery_public_parse(text, size, &public_half, &err),
                                  SR_KEY);
-                assert_null(strstr(err.text, "AAECAwQF")); /* nothing of it is shown */
+                assert_null(strstr(err.text, "AAECAwQF")); /* the error does not leak the key */
             }
             struct sr_recovery_private *key = NULL;
             struct sr_recovery_public public_half;
@@ -257,7 +259,7 @@ static void a_slip_is_noticed(void **state)
     }
 }
 
-static void the_other_half_is_told_apart(void **state)
+static void public_and_private_keys_are_distinguished(void **state)
 {
     (void)state;
     struct sr_recovery_private *key = NULL;
@@ -284,7 +286,7 @@ static void write_file(const char *text, mode_t mode)
     assert_int_equal(chmod(path, mode), 0);
 }
 
-static void expect_refused(bool secret, int status, const char *part)
+static void expect_rejected(bool secret, int status, const char *part)
 {
     struct sr_recovery_private *key = NULL;
     struct sr_recovery_public public_half;
@@ -319,35 +321,35 @@ static void files_are_read(void **state)
     struct sr_recovery_public public_half;
     struct sr_err err = {0};
     write_file("# kept in the safe of the board\n\n" KNOWN_PRIVATE "\n", 0400);
-    good(sr_recovery_private_read(path, &key, &err), &err);
+    assert_ok(sr_recovery_private_read(path, &key, &err), &err);
     assert_int_equal(chmod(path, 0600), 0);
     write_file(KNOWN_PUBLIC, 0644); /* without a newline */
-    good(sr_recovery_public_read(path, &public_half, &err), &err);
+    assert_ok(sr_recovery_public_read(path, &public_half, &err), &err);
     assert_memory_equal(public_half.id, key->public_half.id, SR_KEY_ID_BYTES);
     sr_recovery_private_free(key);
 }
 
-static void files_are_refused_with_a_reason(void **state)
+static void invalid_files_are_rejected_with_a_reason(void **state)
 {
     (void)state;
     char large[5000];
     write_file(KNOWN_PRIVATE "\n", 0644);
-    expect_refused(true, SR_KEY, "mode 644 is too permissive");
+    expect_rejected(true, SR_KEY, "mode 644 is too permissive");
     write_file(KNOWN_PUBLIC "\n" KNOWN_PUBLIC "\n", 0600);
-    expect_refused(false, SR_KEY, "more than one line");
+    expect_rejected(false, SR_KEY, "more than one line");
     write_file("# nothing\n", 0600);
-    expect_refused(false, SR_KEY, "the file contains no key");
-    expect_refused(true, SR_KEY, "the file contains no key");
+    expect_rejected(false, SR_KEY, "the file contains no key");
+    expect_rejected(true, SR_KEY, "the file contains no key");
     write_file(KNOWN_PRIVATE, 0600);
-    expect_refused(false, SR_KEY, "this is a private recovery key");
+    expect_rejected(false, SR_KEY, "this is a private recovery key");
     memset(large, '\n', sizeof(large) - 1);
     large[sizeof(large) - 1] = 0;
     write_file(large, 0600);
-    expect_refused(false, SR_KEY, "larger than any");
+    expect_rejected(false, SR_KEY, "larger than any");
     assert_int_equal(unlink(path), 0);
-    expect_refused(true, SR_NOT_FOUND, "No such file");
+    expect_rejected(true, SR_NOT_FOUND, "No such file");
     assert_int_equal(mkfifo(path, 0600), 0);
-    expect_refused(true, SR_KEY, "not a regular file");
+    expect_rejected(true, SR_KEY, "not a regular file");
 }
 
 /* ---- Wrapping ---- */
@@ -356,9 +358,9 @@ static struct world {
     struct sr_backup_secret *secret;
     struct sr_recovery_private *recovery[2];
     struct sr_recovery_public public_halves[2];
-    uint8_t dek[SR_KEY_BYTES];
+    uint8_t archive_key[SR_KEY_BYTES];
     uint8_t context[CONTEXT];
-    struct sr_buf wrapped; /* for the cluster and both */
+    struct sr_buf wrapped; /* for the backup secret and both recovery keys */
 } world;
 
 static int wrap_setup(void **state)
@@ -366,18 +368,19 @@ static int wrap_setup(void **state)
     (void)state;
     struct sr_err err = {0};
     memset(&world, 0, sizeof(world));
-    good(sr_backup_secret_generate(&world.secret, &err), &err);
+    assert_ok(sr_backup_secret_generate(&world.secret, &err), &err);
     for (int i = 0; i < 2; i++) {
-        good(sr_recovery_generate(&world.recovery[i], &err), &err);
+        assert_ok(sr_recovery_generate(&world.recovery[i], &err), &err);
         world.public_halves[i] = world.recovery[i]->public_half;
     }
-    memset(world.dek, 0xd5, sizeof(world.dek));
+    memset(world.archive_key, 0xd5, sizeof(world.archive_key));
     memset(world.context, 0xc0, sizeof(world.context));
     struct sr_archive_keyring ring = {
         .secret = world.secret, .recovery = world.public_halves, .recovery_count = 2};
     struct sr_archive_keys keys = sr_archive_keys_of(&ring);
-    good(keys.wrap(keys.arg, world.dek, bytes_of(world.context, CONTEXT), &world.wrapped, &err),
-         &err);
+    assert_ok(keys.wrap(keys.arg, world.archive_key, bytes_of(world.context, CONTEXT),
+                        &world.wrapped, &err),
+              &err);
     assert_int_equal(world.wrapped.size, 3 * ENTRY);
     return 0;
 }
@@ -392,14 +395,14 @@ static int wrap_teardown(void **state)
     return 0;
 }
 
-/* 0: the cluster; 1, 2: who has a recovery key. */
-static struct sr_archive_keyring ring_of(size_t who)
+/* Returns the keyring of a recipient. 0: the cluster; 1, 2: a recovery key. */
+static struct sr_archive_keyring ring_of(size_t recipient)
 {
     struct sr_archive_keyring ring = {0};
-    if (who == 0) {
+    if (recipient == 0) {
         ring.secret = world.secret;
     } else {
-        ring.recovery_private = world.recovery[who - 1];
+        ring.recovery_private = world.recovery[recipient - 1];
     }
     return ring;
 }
@@ -408,12 +411,12 @@ static int unwrap_by(const struct sr_archive_keyring *ring, struct sr_bytes wrap
                      struct sr_err *err)
 {
     struct sr_archive_keys keys = sr_archive_keys_of(ring);
-    uint8_t dek[SR_KEY_BYTES] = {0};
-    int rc = keys.unwrap(keys.arg, wrapped, bytes_of(world.context, CONTEXT), dek, err);
+    uint8_t archive_key[SR_KEY_BYTES] = {0};
+    int rc = keys.unwrap(keys.arg, wrapped, bytes_of(world.context, CONTEXT), archive_key, err);
     if (rc == SR_OK) {
-        assert_memory_equal(dek, world.dek, sizeof(dek));
+        assert_memory_equal(archive_key, world.archive_key, sizeof(archive_key));
     } else {
-        assert_memory_not_equal(dek, world.dek, sizeof(dek));
+        assert_memory_not_equal(archive_key, world.archive_key, sizeof(archive_key));
     }
     return rc;
 }
@@ -423,20 +426,20 @@ static struct sr_bytes all_wrapped(void)
     return bytes_of(world.wrapped.data, world.wrapped.size);
 }
 
-static void each_who_may_opens_it(void **state)
+static void each_recipient_can_unwrap_the_key(void **state)
 {
     (void)state;
     struct sr_err err = {0};
-    for (size_t who = 0; who < 3; who++) {
-        struct sr_archive_keyring ring = ring_of(who);
-        good(unwrap_by(&ring, all_wrapped(), &err), &err);
+    for (size_t recipient = 0; recipient < 3; recipient++) {
+        struct sr_archive_keyring ring = ring_of(recipient);
+        assert_ok(unwrap_by(&ring, all_wrapped(), &err), &err);
     }
     for (size_t i = 0; i + SR_KEY_BYTES <= world.wrapped.size; i++) {
-        assert_memory_not_equal(world.wrapped.data + i, world.dek, SR_KEY_BYTES);
+        assert_memory_not_equal(world.wrapped.data + i, world.archive_key, SR_KEY_BYTES);
     }
 }
 
-static void nobody_else_does(void **state)
+static void other_keys_cannot_unwrap_the_key(void **state)
 {
     (void)state;
     struct sr_backup_secret *other_secret = NULL;
@@ -446,16 +449,16 @@ static void nobody_else_does(void **state)
     char id[32];
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_KEY);
     assert_non_null(strstr(err.text, "no key is available: it is encrypted for wrapping key "));
-    good(sr_recovery_generate(&other, &err), &err);
+    assert_ok(sr_recovery_generate(&other, &err), &err);
     ring.recovery_private = other;
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_KEY);
     (void)snprintf(id, sizeof(id), "recovery key %016llx",
                    (unsigned long long)sr_get_u64(world.public_halves[1].id));
-    assert_non_null(strstr(err.text, id)); /* it says who could */
-    good(sr_backup_secret_generate(&other_secret, &err), &err);
+    assert_non_null(strstr(err.text, id)); /* the error lists the recipients */
+    assert_ok(sr_backup_secret_generate(&other_secret, &err), &err);
     ring = (struct sr_archive_keyring){.secret = other_secret};
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_KEY);
-    /* Not even under the name of another key. */
+    /* A wrong key with the ID of the right one fails too. */
     memcpy(other_secret->wrapping_key_id, world.secret->wrapping_key_id, SR_KEY_ID_BYTES);
     assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_CORRUPT);
     other->public_half = world.public_halves[0];
@@ -465,14 +468,14 @@ static void nobody_else_does(void **state)
     sr_backup_secret_free(other_secret);
 }
 
-static void a_wrapped_key_opens_in_its_archive_alone(void **state)
+static void a_wrapped_key_is_bound_to_its_archive(void **state)
 {
     (void)state;
     struct sr_err err = {0};
     for (size_t at = 0; at < CONTEXT; at++) {
         world.context[at] ^= 1;
-        for (size_t who = 0; who < 3; who++) {
-            struct sr_archive_keyring ring = ring_of(who);
+        for (size_t recipient = 0; recipient < 3; recipient++) {
+            struct sr_archive_keyring ring = ring_of(recipient);
             assert_int_equal(unwrap_by(&ring, all_wrapped(), &err), SR_CORRUPT);
             assert_non_null(strstr(err.text, "another archive"));
         }
@@ -480,19 +483,19 @@ static void a_wrapped_key_opens_in_its_archive_alone(void **state)
     }
 }
 
-/* Every bit of the own entry, every cut, and something behind it. */
-static void a_damaged_wrapping_is_refused(void **state)
+/* Flips every bit of the recipient's entry, and tries every truncation. */
+static void a_corrupt_wrapped_key_is_rejected(void **state)
 {
     (void)state;
     struct sr_err err = {0};
-    for (size_t who = 0; who < 3; who++) {
-        struct sr_archive_keyring ring = ring_of(who);
+    for (size_t recipient = 0; recipient < 3; recipient++) {
+        struct sr_archive_keyring ring = ring_of(recipient);
         for (size_t bit = 0; bit < (size_t)8 * ENTRY; bit++) {
-            uint8_t *byte = &world.wrapped.data[who * ENTRY + bit / 8];
+            uint8_t *byte = &world.wrapped.data[recipient * ENTRY + bit / 8];
             *byte ^= (uint8_t)(1u << bit % 8);
-            bool unused = who > 0 && bit / 8 == 1 + 8 + 31 && bit % 8 == 7;
+            bool unused = recipient > 0 && bit / 8 == 1 + 8 + 31 && bit % 8 == 7;
             int rc = unwrap_by(&ring, all_wrapped(), &err);
-            /* X25519 leaves the highest bit of a public key out; the KDF has it in. */
+            /* X25519 ignores the highest bit of a public key, but the KDF includes it. */
             assert_true(rc == SR_CORRUPT || rc == SR_KEY);
             assert_true(!unused || rc == SR_CORRUPT);
             *byte ^= (uint8_t)(1u << bit % 8);
@@ -505,27 +508,29 @@ static void a_damaged_wrapping_is_refused(void **state)
     }
 }
 
-static void wrapping_for_nobody_is_refused(void **state)
+static void wrapping_without_a_valid_recipient_is_rejected(void **state)
 {
     (void)state;
     struct sr_archive_keyring ring = {0};
     struct sr_archive_keys keys = sr_archive_keys_of(&ring);
     struct sr_buf out = {0};
     struct sr_err err = {0};
-    assert_int_equal(keys.wrap(keys.arg, world.dek, bytes_of(world.context, CONTEXT), &out, &err),
-                     SR_INVALID);
+    assert_int_equal(
+        keys.wrap(keys.arg, world.archive_key, bytes_of(world.context, CONTEXT), &out, &err),
+        SR_INVALID);
     assert_int_equal(out.size, 0);
-    /* A public key that gives no secret. */
+    /* This public key gives an all-zero shared secret. */
     struct sr_recovery_public nothing = {0};
     ring = (struct sr_archive_keyring){
         .secret = world.secret, .recovery = &nothing, .recovery_count = 1};
-    assert_int_equal(keys.wrap(keys.arg, world.dek, bytes_of(world.context, CONTEXT), &out, &err),
-                     SR_KEY);
+    assert_int_equal(
+        keys.wrap(keys.arg, world.archive_key, bytes_of(world.context, CONTEXT), &out, &err),
+        SR_KEY);
     assert_int_equal(out.size, 0);
     sr_buf_close(&out);
 }
 
-/* The same key for the same archive is never wrapped the same twice. */
+/* Wrapping the same key for the same archive twice gives different bytes. */
 static void wrapping_is_random(void **state)
 {
     (void)state;
@@ -534,12 +539,14 @@ static void wrapping_is_random(void **state)
     struct sr_archive_keys keys = sr_archive_keys_of(&ring);
     struct sr_buf again = {0};
     struct sr_err err = {0};
-    good(keys.wrap(keys.arg, world.dek, bytes_of(world.context, CONTEXT), &again, &err), &err);
-    for (size_t who = 0; who < 3; who++) {
-        assert_memory_not_equal(again.data + who * ENTRY + 9, world.wrapped.data + who * ENTRY + 9,
-                                32);
-        assert_memory_not_equal(again.data + who * ENTRY + 41,
-                                world.wrapped.data + who * ENTRY + 41, 48);
+    assert_ok(
+        keys.wrap(keys.arg, world.archive_key, bytes_of(world.context, CONTEXT), &again, &err),
+        &err);
+    for (size_t recipient = 0; recipient < 3; recipient++) {
+        assert_memory_not_equal(again.data + recipient * ENTRY + 9,
+                                world.wrapped.data + recipient * ENTRY + 9, 32);
+        assert_memory_not_equal(again.data + recipient * ENTRY + 41,
+                                world.wrapped.data + recipient * ENTRY + 41, 48);
     }
     sr_buf_close(&again);
 }
@@ -550,21 +557,21 @@ static void wrapping_is_random(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ed25519_is_as_the_standard_has_it),
-        cmocka_unit_test(x25519_is_as_the_standard_has_it),
-        cmocka_unit_test(what_others_wrapped_is_opened),
-        cmocka_unit_test(fingerprints_are_compared_as_people_write_them),
-        cmocka_unit_test(an_archive_secret_is_drawn_and_packed),
-        cmocka_unit_test(a_recovery_key_goes_through_text),
-        cmocka_unit_test(a_slip_is_noticed),
-        cmocka_unit_test(the_other_half_is_told_apart),
+        cmocka_unit_test(ed25519_matches_the_rfc_vector),
+        cmocka_unit_test(x25519_matches_the_rfc_vector),
+        cmocka_unit_test(keys_wrapped_by_another_implementation_are_unwrapped),
+        cmocka_unit_test(fingerprint_comparison_ignores_case_and_prefix),
+        cmocka_unit_test(a_backup_secret_is_random_and_round_trips),
+        cmocka_unit_test(a_recovery_key_round_trips_through_text),
+        cmocka_unit_test(typos_in_a_recovery_key_are_detected),
+        cmocka_unit_test(public_and_private_keys_are_distinguished),
         FILE_TEST(files_are_read),
-        FILE_TEST(files_are_refused_with_a_reason),
-        WRAP_TEST(each_who_may_opens_it),
-        WRAP_TEST(nobody_else_does),
-        WRAP_TEST(a_wrapped_key_opens_in_its_archive_alone),
-        WRAP_TEST(a_damaged_wrapping_is_refused),
-        WRAP_TEST(wrapping_for_nobody_is_refused),
+        FILE_TEST(invalid_files_are_rejected_with_a_reason),
+        WRAP_TEST(each_recipient_can_unwrap_the_key),
+        WRAP_TEST(other_keys_cannot_unwrap_the_key),
+        WRAP_TEST(a_wrapped_key_is_bound_to_its_archive),
+        WRAP_TEST(a_corrupt_wrapped_key_is_rejected),
+        WRAP_TEST(wrapping_without_a_valid_recipient_is_rejected),
         WRAP_TEST(wrapping_is_random),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A reused context gives the same results as a new one, also after a failed authentication.
+ * Tests that a reused OpenSSL context gives the same results as a new one, including after a failed
+ * authentication.
  */
 #include "tests/unit/cmocka.h"
 
@@ -9,10 +10,10 @@
 #include "storage/encryption/aead.h"
 #include "storage/encryption/evp.h"
 
-enum { MOST = 300 };
+enum { BYTES_MAX = 300 };
 
-static void seal_by_evp(const uint8_t *key, const uint8_t *nonce, struct sr_bytes aad,
-                        struct sr_bytes plain, uint8_t *out)
+static void encrypt_with_evp(const uint8_t *key, const uint8_t *nonce, struct sr_bytes aad,
+                             struct sr_bytes plain, uint8_t *out)
 {
     EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
     int size = 0;
@@ -25,46 +26,46 @@ static void seal_by_evp(const uint8_t *key, const uint8_t *nonce, struct sr_byte
     EVP_CIPHER_CTX_free(context);
 }
 
-static void one_cipher_seals_opens_and_refuses_in_turns(void **state)
+static void a_cipher_context_can_be_reused(void **state)
 {
-    static const uint8_t zeros[MOST];
+    static const uint8_t zeros[BYTES_MAX];
     struct sr_gcm *gcm = sr_gcm_new();
     uint8_t key[SR_GCM_KEY_BYTES];
-    uint8_t random[MOST];
-    uint8_t ours[MOST + SR_GCM_TAG_BYTES];
+    uint8_t random[BYTES_MAX];
+    uint8_t ours[BYTES_MAX + SR_GCM_TAG_BYTES];
     uint8_t theirs[sizeof(ours)];
 
     (void)state;
-    for (size_t size = 0; size < MOST; size++) {
+    for (size_t size = 0; size < BYTES_MAX; size++) {
         struct sr_bytes aad = {random + 12, size % 50};
-        struct sr_bytes sealed = {theirs, size + SR_GCM_TAG_BYTES};
+        struct sr_bytes ciphertext = {theirs, size + SR_GCM_TAG_BYTES};
         sr_random_bytes(random, sizeof(random));
         if (size % 3 == 0) {
             sr_random_bytes(key, sizeof(key));
             sr_gcm_set_key(gcm, key);
         }
-        seal_by_evp(key, random, aad, (struct sr_bytes){random, size}, theirs);
+        encrypt_with_evp(key, random, aad, (struct sr_bytes){random, size}, theirs);
         assert_true(sr_gcm_encrypt(gcm, random, aad, (struct sr_bytes){random, size}, ours));
-        assert_memory_equal(ours, theirs, sealed.size);
-        assert_true(sr_gcm_decrypt(gcm, random, aad, sealed, ours));
+        assert_memory_equal(ours, theirs, ciphertext.size);
+        assert_true(sr_gcm_decrypt(gcm, random, aad, ciphertext, ours));
         assert_memory_equal(ours, random, size);
-        theirs[size * 7 % sealed.size] ^= 1;
-        assert_false(sr_gcm_decrypt(gcm, random, aad, sealed, ours));
+        theirs[size * 7 % ciphertext.size] ^= 1;
+        assert_false(sr_gcm_decrypt(gcm, random, aad, ciphertext, ours));
         assert_memory_equal(ours, zeros, size);
     }
     sr_gcm_free(gcm);
 }
 
-static void one_digest_hashes_one_message_after_the_other(void **state)
+static void a_digest_context_can_be_reused(void **state)
 {
     struct sr_digest *digest = sr_digest_new();
-    uint8_t random[MOST];
+    uint8_t random[BYTES_MAX];
     uint8_t ours[SR_DIGEST_BYTES];
     uint8_t theirs[EVP_MAX_MD_SIZE];
 
     (void)state;
     sr_random_bytes(random, sizeof(random));
-    for (size_t size = 0; size < MOST; size++) {
+    for (size_t size = 0; size < BYTES_MAX; size++) {
         assert_true(sr_digest_begin(digest) && sr_digest_add(digest, "given up", size % 2));
         assert_true(sr_digest_begin(digest) && sr_digest_add(digest, random, size / 3) &&
                     sr_digest_add(digest, random + size / 3, size - size / 3) &&
@@ -78,8 +79,8 @@ static void one_digest_hashes_one_message_after_the_other(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_cipher_seals_opens_and_refuses_in_turns),
-        cmocka_unit_test(one_digest_hashes_one_message_after_the_other),
+        cmocka_unit_test(a_cipher_context_can_be_reused),
+        cmocka_unit_test(a_digest_context_can_be_reused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests loading master keys, and creating and opening keyring files.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <fcntl.h>
@@ -17,7 +20,7 @@
 
 static char dir[64];
 static char path[128];
-static const uint8_t kek[SR_KEY_BYTES + 1] = "an operator's master key, 32 byt";
+static const uint8_t master_key[SR_KEY_BYTES + 1] = "an operator's master key, 32 byt";
 
 static int make_dir(void **state)
 {
@@ -46,7 +49,7 @@ static void put_file(const void *data, size_t size, mode_t mode)
     close(fd);
 }
 
-static int read_kek(uint8_t out[SR_KEY_BYTES], struct sr_err *err)
+static int read_master_key(uint8_t out[SR_KEY_BYTES], struct sr_err *err)
 {
     struct sr_master_keys *read = NULL;
     int status =
@@ -60,54 +63,54 @@ static int read_kek(uint8_t out[SR_KEY_BYTES], struct sr_err *err)
     return status;
 }
 
-static void a_kek_is_32_bytes_or_64_digits(void **state)
+static void a_master_key_is_32_bytes_or_64_hex_digits(void **state)
 {
     (void)state;
     static const char digits[] =
         "00112233445566778899aAbBcCdDeEfF00112233445566778899aabbccddeeff\n!";
     uint8_t out[SR_KEY_BYTES];
     struct sr_err err;
-    put_file(kek, 32, 0400);
-    assert_int_equal(read_kek(out, &err), SR_OK);
-    assert_memory_equal(out, kek, 32);
+    put_file(master_key, 32, 0400);
+    assert_int_equal(read_master_key(out, &err), SR_OK);
+    assert_memory_equal(out, master_key, 32);
     for (size_t size = 0; size <= 66; size++) {
         put_file(digits, size, 0600);
         bool good = size == 32 || size == 64 || size == 65;
-        assert_int_equal(read_kek(out, &err), good ? SR_OK : SR_KEY);
+        assert_int_equal(read_master_key(out, &err), good ? SR_OK : SR_KEY);
         if (size >= 64 && good) {
             assert_memory_equal(out, "\x00\x11\x22\x33\x44\x55\x66\x77\x88\x99\xaa\xbb", 12);
             assert_int_equal(out[15], 0xff);
         }
     }
-    char typed[66]; /* on another system */
+    char typed[66]; /* with a CRLF line ending */
     memcpy(typed, digits, 64);
     memcpy(typed + 64, "\r\n", 2);
     put_file(typed, 66, 0600);
-    assert_int_equal(read_kek(out, &err), SR_OK);
+    assert_int_equal(read_master_key(out, &err), SR_OK);
     char bad[64];
     memcpy(bad, digits, 64);
     bad[63] = 'g';
     put_file(bad, 64, 0600);
-    assert_int_equal(read_kek(out, &err), SR_KEY);
+    assert_int_equal(read_master_key(out, &err), SR_KEY);
     assert_non_null(strstr(err.text, "hexadecimal"));
 }
 
-static void a_kek_file_is_the_owners_alone(void **state)
+static void a_master_key_file_must_be_owner_only(void **state)
 {
     (void)state;
     uint8_t out[SR_KEY_BYTES];
     struct sr_err err;
     static const mode_t open_modes[] = {0460, 0404, 0420, 0410, 0401, 0402, 0777};
     for (size_t i = 0; i < sizeof(open_modes) / sizeof(open_modes[0]); i++) {
-        put_file(kek, 32, open_modes[i]);
-        assert_int_equal(read_kek(out, &err), SR_KEY);
+        put_file(master_key, 32, open_modes[i]);
+        assert_int_equal(read_master_key(out, &err), SR_KEY);
         assert_non_null(strstr(err.text, path));
         assert_non_null(strstr(err.text, "mode"));
     }
     unlink(path);
-    assert_int_equal(read_kek(out, &err), SR_NOT_FOUND);
+    assert_int_equal(read_master_key(out, &err), SR_NOT_FOUND);
     assert_int_equal(mkfifo(path, 0600), 0);
-    assert_int_equal(read_kek(out, &err), SR_KEY);
+    assert_int_equal(read_master_key(out, &err), SR_KEY);
     unlink(path);
 }
 
@@ -115,7 +118,7 @@ static struct sr_keyring *open_keyring(void)
 {
     struct sr_keyring *keyring = NULL;
     struct sr_err err;
-    assert_int_equal(sr_keyring_open(path, kek, CLUSTER, MEMBER, &keyring, &err), SR_OK);
+    assert_int_equal(sr_keyring_open(path, master_key, CLUSTER, MEMBER, &keyring, &err), SR_OK);
     return keyring;
 }
 
@@ -127,10 +130,10 @@ static void a_keyring_gives_the_same_keys_each_time(void **state)
     struct sr_err err;
     struct stat stat_;
     unlink(path);
-    assert_int_equal(sr_keyring_create(path, kek, CLUSTER, MEMBER, &err), SR_OK);
+    assert_int_equal(sr_keyring_create(path, master_key, CLUSTER, MEMBER, &err), SR_OK);
     assert_int_equal(stat(path, &stat_), 0);
     assert_int_equal(stat_.st_mode & 0777, 0600);
-    assert_int_equal(sr_keyring_create(path, kek, CLUSTER, MEMBER, &err), SR_EXISTS);
+    assert_int_equal(sr_keyring_create(path, master_key, CLUSTER, MEMBER, &err), SR_EXISTS);
 
     struct sr_keyring *first = open_keyring();
     struct sr_keyring *second = open_keyring();
@@ -156,18 +159,21 @@ static void a_keyring_opens_for_its_owner_only(void **state)
     struct sr_keyring *keyring = NULL;
     struct sr_err err;
     uint8_t other[SR_KEY_BYTES];
-    memcpy(other, kek, sizeof(other));
+    memcpy(other, master_key, sizeof(other));
     other[31] ^= 1;
     unlink(path);
-    assert_int_equal(sr_keyring_open(path, kek, CLUSTER, MEMBER, &keyring, &err), SR_NOT_FOUND);
-    assert_int_equal(sr_keyring_create(path, kek, CLUSTER, MEMBER, &err), SR_OK);
+    assert_int_equal(sr_keyring_open(path, master_key, CLUSTER, MEMBER, &keyring, &err),
+                     SR_NOT_FOUND);
+    assert_int_equal(sr_keyring_create(path, master_key, CLUSTER, MEMBER, &err), SR_OK);
     assert_int_equal(sr_keyring_open(path, other, CLUSTER, MEMBER, &keyring, &err), SR_KEY);
-    assert_int_equal(sr_keyring_open(path, kek, CLUSTER + 1, MEMBER, &keyring, &err), SR_REJECTED);
-    assert_int_equal(sr_keyring_open(path, kek, CLUSTER, MEMBER + 1, &keyring, &err), SR_REJECTED);
+    assert_int_equal(sr_keyring_open(path, master_key, CLUSTER + 1, MEMBER, &keyring, &err),
+                     SR_REJECTED);
+    assert_int_equal(sr_keyring_open(path, master_key, CLUSTER, MEMBER + 1, &keyring, &err),
+                     SR_REJECTED);
     assert_null(keyring);
 }
 
-/* Any byte changed, any byte missing, any byte more: an error that fits, and no keyring. */
+/* Any changed, missing, or extra byte causes an error, and no keyring is returned. */
 static void an_altered_keyring_does_not_open(void **state)
 {
     (void)state;
@@ -175,7 +181,7 @@ static void an_altered_keyring_does_not_open(void **state)
     struct sr_keyring *keyring = NULL;
     struct sr_err err;
     unlink(path);
-    assert_int_equal(sr_keyring_create(path, kek, CLUSTER, MEMBER, &err), SR_OK);
+    assert_int_equal(sr_keyring_create(path, master_key, CLUSTER, MEMBER, &err), SR_OK);
     int fd = open(path, O_RDONLY);
     ssize_t size = read(fd, file, sizeof(file));
     close(fd);
@@ -183,7 +189,7 @@ static void an_altered_keyring_does_not_open(void **state)
     for (ssize_t i = 0; i < size; i++) {
         file[i] ^= 0x10;
         put_file(file, (size_t)size, 0600);
-        int status = sr_keyring_open(path, kek, CLUSTER, MEMBER, &keyring, &err);
+        int status = sr_keyring_open(path, master_key, CLUSTER, MEMBER, &keyring, &err);
         assert_true(status == SR_KEY || status == SR_FORMAT || status == SR_REJECTED ||
                     status == SR_CORRUPT);
         assert_null(keyring);
@@ -191,15 +197,17 @@ static void an_altered_keyring_does_not_open(void **state)
     }
     for (ssize_t cut = 0; cut < size; cut++) {
         put_file(file, (size_t)cut, 0600);
-        assert_int_equal(sr_keyring_open(path, kek, CLUSTER, MEMBER, &keyring, &err), SR_CORRUPT);
+        assert_int_equal(sr_keyring_open(path, master_key, CLUSTER, MEMBER, &keyring, &err),
+                         SR_CORRUPT);
     }
     put_file(file, (size_t)size + 1, 0600);
-    assert_int_equal(sr_keyring_open(path, kek, CLUSTER, MEMBER, &keyring, &err), SR_CORRUPT);
+    assert_int_equal(sr_keyring_open(path, master_key, CLUSTER, MEMBER, &keyring, &err),
+                     SR_CORRUPT);
     put_file(file, (size_t)size, 0600);
     sr_keyring_close(open_keyring());
 }
 
-/* No derived key, and so no data key, may be found in the file. */
+/* Two keyrings with the same master key derive different keys. */
 static void two_keyrings_share_nothing(void **state)
 {
     (void)state;
@@ -209,7 +217,7 @@ static void two_keyrings_share_nothing(void **state)
     uint8_t *keys[] = {a, b};
     for (size_t i = 0; i < 2; i++) {
         unlink(path);
-        assert_int_equal(sr_keyring_create(path, kek, CLUSTER, MEMBER, &err), SR_OK);
+        assert_int_equal(sr_keyring_create(path, master_key, CLUSTER, MEMBER, &err), SR_OK);
         struct sr_keyring *keyring = open_keyring();
         assert_int_equal(sr_keyring_derive(keyring, sr_keyring_active_id(keyring), "x",
                                            (const uint8_t *)"", 0, keys[i], &err),
@@ -222,8 +230,8 @@ static void two_keyrings_share_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_kek_is_32_bytes_or_64_digits),
-        cmocka_unit_test(a_kek_file_is_the_owners_alone),
+        cmocka_unit_test(a_master_key_is_32_bytes_or_64_hex_digits),
+        cmocka_unit_test(a_master_key_file_must_be_owner_only),
         cmocka_unit_test(a_keyring_gives_the_same_keys_each_time),
         cmocka_unit_test(a_keyring_opens_for_its_owner_only),
         cmocka_unit_test(an_altered_keyring_does_not_open),

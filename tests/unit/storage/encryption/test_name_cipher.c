@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The order of encrypted names, against memcmp over names chosen to be awkward; the processor's
- * AES against OpenSSL's.
+ * Tests the name cipher: that encrypted names compare like their plaintexts, including edge cases,
+ * and that the native AES implementation matches OpenSSL's.
  */
 #include "tests/unit/cmocka.h"
 
@@ -28,8 +28,8 @@ static const uint8_t key[SR_KEY_BYTES + 1] = "thirty-two bytes make an AES key";
 static const uint8_t iv[SR_NAME_BLOCK_BYTES + 1] = "sixteen an iv...";
 static struct name *names;
 static size_t name_count;
-static struct sr_name_cipher *codecs[2]; /* OpenSSL's, and the processor's where it can */
-static size_t codec_count;
+static struct sr_name_cipher *ciphers[2]; /* OpenSSL, and native AES if supported */
+static size_t cipher_count;
 static uint64_t seed = 88172645463325252U;
 
 static uint64_t random_u64(void)
@@ -48,11 +48,12 @@ static void add_name(const void *bytes, size_t size)
     struct name *name = &names[name_count++];
     name->size = size;
     memcpy(name->bytes, bytes, size);
-    name->encrypted_name_size = sr_name_encrypt(codecs[0], name->bytes, size, name->encrypted_name);
+    name->encrypted_name_size =
+        sr_name_encrypt(ciphers[0], name->bytes, size, name->encrypted_name);
     assert_int_equal(name->encrypted_name_size, sr_encrypted_name_size(size));
 }
 
-static void add_awkward_names(void)
+static void add_edge_case_names(void)
 {
     static const uint8_t fills[] = {0x00, 0x01, 0x02, 0x0e, 0x0f, 0x10,
                                     0x11, 0x7f, 0x80, 0xfe, 0xff};
@@ -67,7 +68,8 @@ static void add_awkward_names(void)
     for (size_t size = SR_SHORT_NAME_BYTES_MAX - 20; size <= SR_SHORT_NAME_BYTES_MAX; size++) {
         add_name(bytes, size);
     }
-    for (size_t size = 13; size <= 50; size++) { /* markers as content at the edges of blocks */
+    for (size_t size = 13; size <= 50;
+         size++) { /* bytes that equal the length markers, at block boundaries */
         for (uint8_t last = 14; last <= 17; last++) {
             bytes[size - 1] = last;
             add_name(bytes, size);
@@ -91,33 +93,33 @@ static void add_awkward_names(void)
 static int set_up(void **state)
 {
     (void)state;
-    codecs[codec_count++] = sr_name_cipher_from_key(key, iv, false);
+    ciphers[cipher_count++] = sr_name_cipher_from_key(key, iv, false);
     if (sr_name_cipher_native_supported()) {
-        codecs[codec_count++] = sr_name_cipher_from_key(key, iv, true);
+        ciphers[cipher_count++] = sr_name_cipher_from_key(key, iv, true);
     } else {
         print_message("this processor has no AES instructions: only OpenSSL's path is tested\n");
     }
     names = sr_calloc(NAMES_MAX, sizeof(*names));
-    add_awkward_names();
+    add_edge_case_names();
     return 0;
 }
 
 static int tear_down(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < codec_count; i++) {
-        sr_name_cipher_free(codecs[i]);
+    for (size_t i = 0; i < cipher_count; i++) {
+        sr_name_cipher_free(ciphers[i]);
     }
     sr_free(names);
     return 0;
 }
 
-/* Decode a name that has no links. */
-static int decode(const struct sr_name_cipher *codec, const uint8_t *encrypted_name, size_t size,
+/* Decrypts a name that has no links. */
+static int decode(const struct sr_name_cipher *cipher, const uint8_t *encrypted_name, size_t size,
                   uint8_t ret_name[SR_SHORT_NAME_BYTES_MAX], size_t *ret_size, struct sr_err *err)
 {
     struct sr_buf name = {0};
-    int status = sr_name_decrypt(codec, (struct sr_bytes){0},
+    int status = sr_name_decrypt(cipher, (struct sr_bytes){0},
                                  (struct sr_bytes){encrypted_name, size}, &name, err);
     if (status == SR_OK) {
         memcpy(ret_name, name.data, name.size);
@@ -136,12 +138,12 @@ static void a_long_name_needs_exactly_its_links(void **state)
         bytes[i] = (uint8_t)random_u64();
     }
     for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
-        const struct sr_name_cipher *other = codecs[codec_count - 1];
+        const struct sr_name_cipher *other = ciphers[cipher_count - 1];
         struct sr_bytes name = {bytes, sizes[i]};
         uint8_t last[SR_ENCRYPTED_NAME_BYTES_MAX];
         struct sr_buf buf = {0};
         struct sr_buf back = {0};
-        struct sr_bytes encrypted = {last, sr_name_encrypt_links(codecs[0], name, &buf, last)};
+        struct sr_bytes encrypted = {last, sr_name_encrypt_links(ciphers[0], name, &buf, last)};
         struct sr_bytes links = {buf.data, buf.size};
         assert_int_equal(links.size / SR_LINK_BYTES, (sizes[i] - 466) / 435 + 1);
         assert_int_equal(sr_name_decrypt(other, links, encrypted, &back, NULL), SR_OK);
@@ -160,21 +162,21 @@ static void a_long_name_needs_exactly_its_links(void **state)
     }
 }
 
-static void both_ways_compute_the_same(void **state)
+static void native_aes_matches_openssl(void **state)
 {
     (void)state;
     for (size_t i = 0; i < name_count; i++) {
-        for (size_t c = 0; c < codec_count; c++) {
+        for (size_t c = 0; c < cipher_count; c++) {
             uint8_t encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX];
             uint8_t back[SR_SHORT_NAME_BYTES_MAX];
             size_t size = 0;
             assert_int_equal(
-                sr_name_encrypt(codecs[c], names[i].bytes, names[i].size, encrypted_name),
+                sr_name_encrypt(ciphers[c], names[i].bytes, names[i].size, encrypted_name),
                 names[i].encrypted_name_size);
             assert_memory_equal(encrypted_name, names[i].encrypted_name,
                                 names[i].encrypted_name_size);
             assert_int_equal(
-                decode(codecs[c], encrypted_name, names[i].encrypted_name_size, back, &size, NULL),
+                decode(ciphers[c], encrypted_name, names[i].encrypted_name_size, back, &size, NULL),
                 0);
             assert_int_equal(size, names[i].size);
             assert_memory_equal(back, names[i].bytes, size);
@@ -182,7 +184,8 @@ static void both_ways_compute_the_same(void **state)
     }
 }
 
-/* FIPS 197, appendix C.3: with an IV that turns enc15's block into the standard's plaintext. */
+/* Checks the vector of FIPS 197, appendix C.3, using an IV that turns the first block into its
+ * plaintext. */
 static void the_cipher_is_aes(void **state)
 {
     (void)state;
@@ -197,11 +200,11 @@ static void the_cipher_is_aes(void **state)
     for (size_t i = 0; i < sizeof(aes_iv); i++) {
         aes_iv[i] = (uint8_t)(i * 0x11); /* the empty name is a block of zeros */
     }
-    for (size_t c = 0; c < codec_count; c++) {
-        struct sr_name_cipher *codec = sr_name_cipher_from_key(aes_key, aes_iv, c == 1);
-        assert_int_equal(sr_name_encrypt(codec, (const uint8_t *)"", 0, encrypted_name), 16);
+    for (size_t c = 0; c < cipher_count; c++) {
+        struct sr_name_cipher *cipher = sr_name_cipher_from_key(aes_key, aes_iv, c == 1);
+        assert_int_equal(sr_name_encrypt(cipher, (const uint8_t *)"", 0, encrypted_name), 16);
         assert_memory_equal(encrypted_name, expected, 16);
-        sr_name_cipher_free(codec);
+        sr_name_cipher_free(cipher);
     }
 }
 
@@ -220,9 +223,9 @@ static void names_order_as_memcmp(void **state)
             struct name *b = &names[k];
             int expected = sr_bytes_compare((struct sr_bytes){a->bytes, a->size},
                                             (struct sr_bytes){b->bytes, b->size});
-            for (size_t c = 0; c < codec_count; c++) {
+            for (size_t c = 0; c < cipher_count; c++) {
                 int order =
-                    sr_name_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
+                    sr_name_compare(ciphers[c], a->encrypted_name, a->encrypted_name_size + 8,
                                     b->encrypted_name, b->encrypted_name_size + 8);
                 wrong += sign(order) != sign(expected);
             }
@@ -244,14 +247,15 @@ static void equal_names_order_by_suffix(void **state)
         uint64_t y = random_u64() % 2 == 0 ? x : random_u64();
         sr_put_u64(a + size - 8, x);
         sr_put_u64(b + size - 8, y);
-        for (size_t c = 0; c < codec_count; c++) {
-            assert_int_equal(sign(sr_name_compare(codecs[c], a, size, b, size)), (x > y) - (x < y));
+        for (size_t c = 0; c < cipher_count; c++) {
+            assert_int_equal(sign(sr_name_compare(ciphers[c], a, size, b, size)),
+                             (x > y) - (x < y));
         }
     }
 }
 
-/* On bytes of any content and size the comparator is a total order: antisymmetric, transitive. */
-static void garbage_has_an_order_too(void **state)
+/* The comparator is a total order (antisymmetric and transitive) even on arbitrary bytes. */
+static void arbitrary_bytes_are_totally_ordered(void **state)
 {
     (void)state;
     enum { COUNT = 90 };
@@ -267,8 +271,8 @@ static void garbage_has_an_order_too(void **state)
     for (size_t i = 0; i < COUNT; i++) {
         for (size_t k = 0; k < COUNT; k++) {
             order[i][k] = sign(
-                sr_name_compare(codecs[codec_count - 1], bytes[i], sizes[i], bytes[k], sizes[k]));
-            assert_int_equal(order[i][k], sign(sr_name_compare(codecs[0], bytes[i], sizes[i],
+                sr_name_compare(ciphers[cipher_count - 1], bytes[i], sizes[i], bytes[k], sizes[k]));
+            assert_int_equal(order[i][k], sign(sr_name_compare(ciphers[0], bytes[i], sizes[i],
                                                                bytes[k], sizes[k])));
         }
     }
@@ -282,7 +286,7 @@ static void garbage_has_an_order_too(void **state)
     }
 }
 
-static void what_is_no_name_does_not_decode(void **state)
+static void invalid_ciphertext_is_rejected(void **state)
 {
     (void)state;
     uint8_t out[SR_SHORT_NAME_BYTES_MAX];
@@ -293,26 +297,27 @@ static void what_is_no_name_does_not_decode(void **state)
         size_t encrypted_name_size = names[i].encrypted_name_size;
         memcpy(encrypted_name, names[i].encrypted_name, encrypted_name_size);
         encrypted_name[encrypted_name_size - 1] ^= 1; /* scrambles the last block */
-        int status = decode(codecs[0], encrypted_name, encrypted_name_size, out, &size, &err);
-        if (status == SR_OK) { /* then it must be another name's one encoding */
+        int status = decode(ciphers[0], encrypted_name, encrypted_name_size, out, &size, &err);
+        if (status == SR_OK) { /* then it must be the unique encoding of another name */
             uint8_t again[SR_ENCRYPTED_NAME_BYTES_MAX];
-            assert_int_equal(sr_name_encrypt(codecs[0], out, size, again), encrypted_name_size);
+            assert_int_equal(sr_name_encrypt(ciphers[0], out, size, again), encrypted_name_size);
             assert_memory_equal(again, encrypted_name, encrypted_name_size);
         } else {
             assert_int_equal(status, SR_CORRUPT);
         }
-        if (encrypted_name_size > 16) { /* cut at a block: the last one says that more follows */
-            assert_int_equal(decode(codecs[0], names[i].encrypted_name, encrypted_name_size - 16,
+        if (encrypted_name_size >
+            16) { /* truncated at a block boundary: the last block is not marked as final */
+            assert_int_equal(decode(ciphers[0], names[i].encrypted_name, encrypted_name_size - 16,
                                     out, &size, &err),
                              SR_CORRUPT);
         }
         assert_int_equal(
-            decode(codecs[0], names[i].encrypted_name, encrypted_name_size - 1, out, &size, &err),
+            decode(ciphers[0], names[i].encrypted_name, encrypted_name_size - 1, out, &size, &err),
             SR_CORRUPT);
     }
     memset(encrypted_name, 0, sizeof(encrypted_name));
-    assert_int_equal(decode(codecs[0], encrypted_name, 0, out, &size, &err), SR_CORRUPT);
-    assert_int_equal(decode(codecs[0], encrypted_name, sizeof(encrypted_name), out, &size, &err),
+    assert_int_equal(decode(ciphers[0], encrypted_name, 0, out, &size, &err), SR_CORRUPT);
+    assert_int_equal(decode(ciphers[0], encrypted_name, sizeof(encrypted_name), out, &size, &err),
                      SR_CORRUPT);
 }
 
@@ -324,16 +329,16 @@ static void *compare_in_a_thread(void *arg)
         const struct name *b = &names[i + 1];
         int expected = sr_bytes_compare((struct sr_bytes){a->bytes, a->size},
                                         (struct sr_bytes){b->bytes, b->size});
-        for (size_t c = 0; c < codec_count; c++) {
-            *wrong += sign(sr_name_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
-                                           b->encrypted_name, b->encrypted_name_size + 8)) !=
-                      sign(expected);
+        for (size_t c = 0; c < cipher_count; c++) {
+            *wrong += sign(sr_name_compare(ciphers[c], a->encrypted_name,
+                                           a->encrypted_name_size + 8, b->encrypted_name,
+                                           b->encrypted_name_size + 8)) != sign(expected);
         }
     }
     return NULL;
 }
 
-static void threads_share_a_codec(void **state)
+static void threads_can_share_a_cipher(void **state)
 {
     (void)state;
     pthread_t threads[4];
@@ -352,12 +357,12 @@ static void cost_of_a_comparison(void **state)
 {
     (void)state;
     const struct name *a = &names[name_count / 2];
-    for (size_t c = 0; c < codec_count; c++) {
+    for (size_t c = 0; c < cipher_count; c++) {
         int sum = 0;
         uint64_t start = sr_clock_monotonic_ns();
         for (size_t i = 0; i < 200000; i++) {
             const struct name *b = &names[i % name_count];
-            sum += sr_name_compare(codecs[c], a->encrypted_name, a->encrypted_name_size + 8,
+            sum += sr_name_compare(ciphers[c], a->encrypted_name, a->encrypted_name_size + 8,
                                    b->encrypted_name, b->encrypted_name_size + 8);
         }
         uint64_t each = (sr_clock_monotonic_ns() - start) / 200000;
@@ -371,12 +376,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_cipher_is_aes),
         cmocka_unit_test(a_long_name_needs_exactly_its_links),
-        cmocka_unit_test(both_ways_compute_the_same),
+        cmocka_unit_test(native_aes_matches_openssl),
         cmocka_unit_test(names_order_as_memcmp),
         cmocka_unit_test(equal_names_order_by_suffix),
-        cmocka_unit_test(garbage_has_an_order_too),
-        cmocka_unit_test(what_is_no_name_does_not_decode),
-        cmocka_unit_test(threads_share_a_codec),
+        cmocka_unit_test(arbitrary_bytes_are_totally_ordered),
+        cmocka_unit_test(invalid_ciphertext_is_rejected),
+        cmocka_unit_test(threads_can_share_a_cipher),
         cmocka_unit_test(cost_of_a_comparison),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The table of subjects while it grows: each subject keeps its newest row, and no step is large.
+ * Tests incremental growth of the subject table: each subject keeps its newest row, and no step
+ * does much work.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -33,7 +34,7 @@ static void add(struct sr_subjects *table, uint64_t number)
     assert_true(sr_subjects_add(table, &subject));
 }
 
-/* The subjects 0 to 4096 in epoch 1. With the last one, a larger index is begun. */
+/* Returns a table with subjects 0 to 4096 in epoch 1. Adding the last one starts a larger index. */
 static struct sr_subjects *growing(void)
 {
     struct sr_subjects *table = sr_subjects_new();

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Files of bbolt: what was written is read again, and what is damaged does no harm.
+ * Tests reading and writing bbolt files: round trips, and safe handling of corrupt files.
  */
 #include "tests/unit/cmocka.h"
 
@@ -12,7 +12,7 @@
 #include "storage/etcd/bolt_reader.h"
 #include "storage/etcd/bolt_writer.h"
 
-/* Pairs drawn from their number, so that both passes and the reader know them. */
+/* Key-value pairs derived from their index, so that both writer passes and the reader agree. */
 struct pairs {
     size_t count;
     size_t value_max;
@@ -101,7 +101,7 @@ static int check_pair(void *arg, struct sr_bytes key, struct sr_bytes value, str
     return SR_OK;
 }
 
-static void what_was_written_is_read(void **state)
+static void files_round_trip(void **state)
 {
     static const struct pairs sets[] = {{.count = 0},
                                         {.count = 1},
@@ -143,14 +143,15 @@ static int count_pair(void *arg, struct sr_bytes key, struct sr_bytes value, str
     return SR_OK;
 }
 
-/* Whatever a byte says, reading ends, and touches nothing that is not its own (asan looks). */
-static void damage_does_no_harm(void **state)
+/* Whichever byte is corrupt, reading terminates without an out-of-bounds access (checked by
+ * ASan). */
+static void corrupt_files_are_handled_safely(void **state)
 {
     struct pairs pairs = {.count = 300, .value_max = 100};
     struct sr_buf file = make_file(&pairs);
     int fd = open_file(&file);
     uint64_t sum = 0;
-    unsigned refused = 0;
+    unsigned rejected = 0;
     (void)state;
     for (size_t at = 0; at < file.size; at += at % BOLT_PAGE_BYTES < 160 ? 1 : 61) {
         struct sr_bolt_reader *reader = NULL;
@@ -162,16 +163,16 @@ static void damage_does_no_harm(void **state)
             status = sr_bolt_reader_each(reader, "full", count_pair, &sum, &err);
         }
         assert_true(status == SR_OK || status == SR_CORRUPT || status == SR_FORMAT);
-        refused += status != SR_OK;
+        rejected += status != SR_OK;
         sr_bolt_reader_close(reader);
         assert_int_equal(pwrite(fd, file.data + at, 1, (off_t)at), 1);
     }
-    assert_true(refused > 100);
+    assert_true(rejected > 100);
     close(fd);
     sr_buf_close(&file);
 }
 
-static void what_is_no_database_is_refused(void **state)
+static void empty_and_truncated_files_are_rejected(void **state)
 {
     struct pairs pairs = {.count = 300, .value_max = 100};
     struct sr_buf file = make_file(&pairs);
@@ -190,9 +191,9 @@ static void what_is_no_database_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_was_written_is_read),
-        cmocka_unit_test(damage_does_no_harm),
-        cmocka_unit_test(what_is_no_database_is_refused),
+        cmocka_unit_test(files_round_trip),
+        cmocka_unit_test(corrupt_files_are_handled_safely),
+        cmocka_unit_test(empty_and_truncated_files_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

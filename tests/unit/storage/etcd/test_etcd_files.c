@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A state that leaves as a snapshot of etcd, and comes back from one: it answers as before at every
- * revision. tests/cluster/maintenance/test_etcd_files.py does the same with a real etcd.
+ * Tests exporting a store as an etcd snapshot and importing it again: reads return the same results
+ * at every revision. tests/cluster/maintenance/test_etcd_files.py does the same with a real etcd.
  */
 #include "tests/unit/storage/archive_fixture.h"
 
@@ -13,7 +13,7 @@
 
 struct file {
     int fd;
-    uint64_t promised;
+    uint64_t announced;
     uint64_t bytes;
 };
 
@@ -21,8 +21,8 @@ static int begin_file(void *arg, uint64_t bytes, struct sr_err *err)
 {
     struct file *file = arg;
     (void)err;
-    assert_int_equal(file->promised, 0);
-    file->promised = bytes;
+    assert_int_equal(file->announced, 0);
+    file->announced = bytes;
     return SR_OK;
 }
 
@@ -41,8 +41,8 @@ static struct file export_store(struct fixture *fixture)
     struct sr_export_sink sink = {.begin = begin_file, .put = put_file, .arg = &file};
     struct sr_err err = {0};
     fixture_ok(sr_export(fixture->store, &sink, NULL, &err), &err);
-    assert_int_equal(file.bytes, file.promised);
-    assert_int_equal(file.bytes % 512, 32); /* how etcdctl sees that there is a digest */
+    assert_int_equal(file.bytes, file.announced);
+    assert_int_equal(file.bytes % 512, 32); /* how etcdctl detects the digest */
     return file;
 }
 
@@ -60,119 +60,120 @@ static void open_imported(struct fixture *target)
     fixture_open(target);
 }
 
-static void check_same_leases(struct fixture *here, struct fixture *there)
+static void check_same_leases(struct fixture *source, struct fixture *target)
 {
     for (int64_t id = 1; id <= RANDOM_LEASES; id++) {
         struct sr_lease in_here = {0};
         struct sr_lease in_there = {0};
-        assert_int_equal(sr_lease_find(here->store, id, &in_here),
-                         sr_lease_find(there->store, id, &in_there));
+        assert_int_equal(sr_lease_find(source->store, id, &in_here),
+                         sr_lease_find(target->store, id, &in_there));
         assert_int_equal(in_here.ttl, in_there.ttl);
         if (in_here.id != 0) {
-            (void)applied(here, revoke_lease(id));
-            (void)applied(there, revoke_lease(id));
+            (void)applied(source, revoke_lease(id));
+            (void)applied(target, revoke_lease(id));
         }
     }
-    archive_check_same(here, there, sr_store_revision(here->store),
-                       sr_store_revision(here->store) + 1);
+    archive_check_same(source, target, sr_store_revision(source->store),
+                       sr_store_revision(source->store) + 1);
     commands_reset();
 }
 
-static void check_way_through_etcd(uint64_t seed, int entries, bool settled)
+static void check_round_trip(uint64_t seed, int entries, bool compacted)
 {
-    struct fixture here;
-    struct fixture there;
+    struct fixture source;
+    struct fixture target;
     struct sr_staged_result result = {0};
     struct sr_err err = {0};
-    fixture_init(&here);
-    fixture_open(&here);
-    archive_fill(&here, seed, entries);
-    if (settled) {
-        fixture_finish_compaction(&here);
+    fixture_init(&source);
+    fixture_open(&source);
+    archive_fill(&source, seed, entries);
+    if (compacted) {
+        fixture_finish_compaction(&source);
     }
-    struct file file = export_store(&here);
-    fixture_init(&there);
-    fixture_ok(import_file(&file, &there, &result, &err), &err);
-    open_imported(&there);
-    assert_int_equal(sr_store_revision(there.store), sr_store_revision(here.store));
-    assert_int_equal(sr_store_compact_revision(there.store), sr_store_compact_revision(here.store));
-    archive_check_same(&here, &there, 1, sr_store_revision(here.store) + 1);
-    fixture_finish_compaction(&there); /* compacted on the disk, too */
-    archive_check_same(&here, &there, 1, sr_store_revision(here.store) + 1);
-    check_same_leases(&here, &there);
+    struct file file = export_store(&source);
+    fixture_init(&target);
+    fixture_ok(import_file(&file, &target, &result, &err), &err);
+    open_imported(&target);
+    assert_int_equal(sr_store_revision(target.store), sr_store_revision(source.store));
+    assert_int_equal(sr_store_compact_revision(target.store),
+                     sr_store_compact_revision(source.store));
+    archive_check_same(&source, &target, 1, sr_store_revision(source.store) + 1);
+    fixture_finish_compaction(&target); /* also after compaction has removed the versions */
+    archive_check_same(&source, &target, 1, sr_store_revision(source.store) + 1);
+    check_same_leases(&source, &target);
     close(file.fd);
-    fixture_close(&here);
-    fixture_close(&there);
+    fixture_close(&source);
+    fixture_close(&target);
 }
 
-static void a_state_goes_through_etcd_and_back(void **state)
+static void a_store_round_trips_through_an_etcd_snapshot(void **state)
 {
     (void)state;
-    check_way_through_etcd(1, 0, false);
-    check_way_through_etcd(2, 30, false);
-    check_way_through_etcd(3, 300, true);
-    check_way_through_etcd(4, 300, false);
+    check_round_trip(1, 0, false);
+    check_round_trip(2, 30, false);
+    check_round_trip(3, 300, true);
+    check_round_trip(4, 300, false);
 }
 
-/* Each byte of the file counts, and nothing of a damaged one is taken. */
-static void a_damaged_file_is_refused(void **state)
+/* The digest covers the entire file, so a corrupt file is never imported. */
+static void a_corrupt_file_is_rejected(void **state)
 {
-    struct fixture here;
+    struct fixture source;
     (void)state;
-    fixture_init(&here);
-    fixture_open(&here);
-    archive_fill(&here, 5, 60);
-    struct file file = export_store(&here);
+    fixture_init(&source);
+    fixture_open(&source);
+    archive_fill(&source, 5, 60);
+    struct file file = export_store(&source);
     for (uint64_t at = 0; at < file.bytes; at += file.bytes / 40) {
-        struct fixture there;
+        struct fixture target;
         struct sr_staged_result result = {0};
         struct sr_err err = {0};
         uint8_t byte;
         assert_int_equal(pread(file.fd, &byte, 1, (off_t)at), 1);
         byte ^= 1;
         assert_int_equal(pwrite(file.fd, &byte, 1, (off_t)at), 1);
-        fixture_init(&there);
-        assert_int_equal(import_file(&file, &there, &result, &err), SR_CORRUPT);
+        fixture_init(&target);
+        assert_int_equal(import_file(&file, &target, &result, &err), SR_CORRUPT);
         assert_string_equal(err.text, "SHA-256 mismatch: the file is corrupt");
-        fixture_close(&there);
+        fixture_close(&target);
         byte ^= 1;
         assert_int_equal(pwrite(file.fd, &byte, 1, (off_t)at), 1);
     }
     close(file.fd);
-    fixture_close(&here);
+    fixture_close(&source);
 }
 
-static void a_file_without_digest_has_to_be_wanted(void **state)
+static void a_file_without_a_digest_needs_an_option(void **state)
 {
-    struct fixture here;
-    struct fixture there;
+    struct fixture source;
+    struct fixture target;
     struct sr_staged_result result = {0};
     struct sr_err err = {0};
     (void)state;
-    fixture_init(&here);
-    fixture_open(&here);
-    archive_fill(&here, 6, 60);
-    struct file file = export_store(&here);
+    fixture_init(&source);
+    fixture_open(&source);
+    archive_fill(&source, 6, 60);
+    struct file file = export_store(&source);
     assert_int_equal(ftruncate(file.fd, (off_t)file.bytes - 32), 0);
-    fixture_init(&there);
-    assert_int_equal(import_file(&file, &there, &result, &err), SR_REJECTED);
+    fixture_init(&target);
+    assert_int_equal(import_file(&file, &target, &result, &err), SR_REJECTED);
     struct sr_import import = {
-        .fd = file.fd, .without_digest = true, .staged = archive_staged_options(&there)};
+        .fd = file.fd, .without_digest = true, .staged = archive_staged_options(&target)};
     fixture_ok(sr_import_run(&import, &result, &err), &err);
-    open_imported(&there);
-    archive_check_same_at(&here, &there, 0);
+    open_imported(&target);
+    archive_check_same_at(&source, &target, 0);
     close(file.fd);
-    fixture_close(&here);
-    fixture_close(&there);
+    fixture_close(&source);
+    fixture_close(&target);
 }
 
 int main(void)
 {
     random_leases = true;
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_state_goes_through_etcd_and_back),
-        cmocka_unit_test(a_damaged_file_is_refused),
-        cmocka_unit_test(a_file_without_digest_has_to_be_wanted),
+        cmocka_unit_test(a_store_round_trips_through_an_etcd_snapshot),
+        cmocka_unit_test(a_corrupt_file_is_rejected),
+        cmocka_unit_test(a_file_without_a_digest_needs_an_option),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * HashKV: the numbers are those of a real etcd with the same history. tests/differential compares
+ * Tests HashKV against the hashes of a real etcd with the same history. tests/differential compares
  * many more.
  */
 #include "tests/unit/storage/commands.h"
@@ -20,7 +20,7 @@ static void assert_hash(struct fixture *fixture, int64_t revision, uint32_t hash
     assert_int_equal(found.compact_revision, sr_store_compact_revision(fixture->store));
 }
 
-static void the_hash_is_that_of_etcd(void **state)
+static void the_hash_matches_etcd(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, put_text("a", "1"));
@@ -36,11 +36,11 @@ static void the_hash_is_that_of_etcd(void **state)
     assert_hash(fixture, 5, 0x578ea8d2);
     applied(fixture, compact(5)); /* where b was deleted */
     assert_hash(fixture, 0, 0x0e99eae4);
-    applied(fixture, del(delete_request("a", "z"))); /* nothing is alive any more */
+    applied(fixture, del(delete_request("a", "z"))); /* no live keys remain */
     assert_hash(fixture, 0, 0x7ba2556e);
 }
 
-static void what_is_not_there_has_no_hash(void **state)
+static void compacted_and_future_revisions_have_no_hash(void **state)
 {
     static const atomic_bool never;
     struct fixture *fixture = *state;
@@ -54,11 +54,11 @@ static void what_is_not_there_has_no_hash(void **state)
     assert_int_equal(sr_etcd_hash(fixture->store, 4, &never, &found, &err), SR_INVALID);
 }
 
-static void crc32c_is_the_one_of_its_standard(void **state)
+static void crcs_match_their_check_values(void **state)
 {
     (void)state;
     assert_int_equal(sr_crc32c(0, "123456789", 9),
-                     0xe3069283); /* RFC 3720, and everybody's check */
+                     0xe3069283); /* the standard check value (RFC 3720) */
     assert_int_equal(sr_crc32("123456789", 9), 0xcbf43926);
     assert_int_equal(sr_crc32c(sr_crc32c(0, "1234", 4), "56789", 5), 0xe3069283);
 }
@@ -66,11 +66,10 @@ static void crc32c_is_the_one_of_its_standard(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_hash_is_that_of_etcd, commands_setup,
+        cmocka_unit_test_setup_teardown(the_hash_matches_etcd, commands_setup, commands_teardown),
+        cmocka_unit_test_setup_teardown(compacted_and_future_revisions_have_no_hash, commands_setup,
                                         commands_teardown),
-        cmocka_unit_test_setup_teardown(what_is_not_there_has_no_hash, commands_setup,
-                                        commands_teardown),
-        cmocka_unit_test(crc32c_is_the_one_of_its_standard),
+        cmocka_unit_test(crcs_match_their_check_values),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Users and roles go into etcd's database, and come back as they were. What has no place here is
- * refused.
+ * Tests converting users and roles to etcd's database format and back, and rejecting what exceeds
+ * Strongroom's limits.
  */
 #include "tests/unit/cmocka.h"
 
@@ -20,19 +20,19 @@ static int put_bytes(void *arg, struct sr_bytes data, struct sr_err *err)
     return SR_OK;
 }
 
-static struct sr_buf pack(const Strongroom__AuthState *record)
+static struct sr_buf pack(const Strongroom__AuthState *auth)
 {
     struct sr_buf packed = {0};
-    size_t size = strongroom__auth_state__get_packed_size(record);
-    (void)strongroom__auth_state__pack(record, sr_buf_extend(&packed, size));
+    size_t size = strongroom__auth_state__get_packed_size(auth);
+    (void)strongroom__auth_state__pack(auth, sr_buf_extend(&packed, size));
     return packed;
 }
 
-/* Write @record as etcd has it, and read that into @ret. */
-static int through_etcd(const Strongroom__AuthState *record, struct sr_buf *ret, struct sr_err *err)
+/* Writes @auth in etcd's format, and reads it back into @ret. */
+static int through_etcd(const Strongroom__AuthState *auth, struct sr_buf *ret, struct sr_err *err)
 {
     struct sr_buf file = {0};
-    struct sr_buf packed = pack(record);
+    struct sr_buf packed = pack(auth);
     struct sr_bolt_sink sink = {.put = put_bytes, .arg = &file};
     struct sr_bolt_shape shape;
     for (int pass = 0; pass < 2; pass++) {
@@ -54,7 +54,7 @@ static int through_etcd(const Strongroom__AuthState *record, struct sr_buf *ret,
     return status;
 }
 
-static void users_come_back(void **state)
+static void users_round_trip(void **state)
 {
     char hash[] = "$2b$04$abcdefghijklmnopqrstuuABCDEFGHIJKLMNOPQRSTUVWXYZabcde";
     char role_name[] = "care";
@@ -66,7 +66,7 @@ static void users_come_back(void **state)
     Strongroom__User with = STRONGROOM__USER__INIT;
     Strongroom__Role *all_roles[] = {&role};
     Strongroom__User *users[] = {&without, &with};
-    Strongroom__AuthState record = STRONGROOM__AUTH_STATE__INIT;
+    Strongroom__AuthState auth = STRONGROOM__AUTH_STATE__INIT;
     struct sr_buf found = {0};
     struct sr_err err = {0};
     (void)state;
@@ -77,48 +77,48 @@ static void users_come_back(void **state)
     without.n_roles = 1;
     with.name = root;
     with.hash = hash;
-    record.epoch = 1;
-    record.revision = without.password_revision = with.password_revision = 9;
-    record.enabled = true;
-    record.users = users;
-    record.n_users = 2;
-    record.roles = all_roles;
-    record.n_roles = 1;
-    assert_int_equal(through_etcd(&record, &found, &err), SR_OK);
-    struct sr_buf expected = pack(&record);
+    auth.epoch = 1;
+    auth.revision = without.password_revision = with.password_revision = 9;
+    auth.enabled = true;
+    auth.users = users;
+    auth.n_users = 2;
+    auth.roles = all_roles;
+    auth.n_roles = 1;
+    assert_int_equal(through_etcd(&auth, &found, &err), SR_OK);
+    struct sr_buf expected = pack(&auth);
     assert_int_equal(found.size, expected.size);
     assert_memory_equal(found.data, expected.data, expected.size);
     sr_buf_close(&expected);
     sr_buf_close(&found);
 }
 
-/* A name that is cut could be another user's. */
-static void names_that_are_too_long_are_refused(void **state)
+/* A truncated name could collide with another user's. */
+static void names_that_are_too_long_are_rejected(void **state)
 {
     char name[SR_USER_NAME_BYTES_MAX + 2] = {0};
     Strongroom__User user = STRONGROOM__USER__INIT;
     Strongroom__User *users[] = {&user};
-    Strongroom__AuthState record = STRONGROOM__AUTH_STATE__INIT;
+    Strongroom__AuthState auth = STRONGROOM__AUTH_STATE__INIT;
     struct sr_buf found = {0};
     struct sr_err err = {0};
     (void)state;
     memset(name, 'a', sizeof(name) - 1);
     user.name = name;
-    record.epoch = record.revision = 1;
-    record.users = users;
-    record.n_users = 1;
-    assert_int_equal(through_etcd(&record, &found, &err), SR_LIMIT);
+    auth.epoch = auth.revision = 1;
+    auth.users = users;
+    auth.n_users = 1;
+    assert_int_equal(through_etcd(&auth, &found, &err), SR_LIMIT);
     assert_string_equal(err.text, "a user has a name of 65 bytes; the limit is 64");
     name[SR_USER_NAME_BYTES_MAX] = '\0';
-    assert_int_equal(through_etcd(&record, &found, &err), SR_OK);
+    assert_int_equal(through_etcd(&auth, &found, &err), SR_OK);
     sr_buf_close(&found);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(users_come_back),
-        cmocka_unit_test(names_that_are_too_long_are_refused),
+        cmocka_unit_test(users_round_trip),
+        cmocka_unit_test(names_that_are_too_long_are_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

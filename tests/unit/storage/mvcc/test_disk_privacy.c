@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the ciphertext on a disk reveals: size classes and nonces. Also which code encrypts names.
+ * Tests what the ciphertext on disk reveals (size classes and nonces), and which implementation
+ * encrypts names.
  */
 #include "tests/unit/storage/store_fixture.h"
 

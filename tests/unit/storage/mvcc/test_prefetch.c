@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What is looked up before its entry is applied: it is used, but never when it is out of date.
+ * Tests prefetching keys before their entry is applied. Apply uses the prefetched results unless
+ * they are stale.
  */
 #include "tests/unit/storage/store_fixture.h"
 
@@ -48,7 +49,7 @@ static struct sr_buf batch_of(int first, int end)
     return batch;
 }
 
-static void look_ahead(int first, int end)
+static void prefetch(int first, int end)
 {
     struct sr_buf batch = batch_of(first, end);
     sr_store_prefetch(fixture.store, batch.data, batch.size);
@@ -71,7 +72,7 @@ static void index_all(void)
     fixture_index(&fixture);
 }
 
-/* How often the key was put since it was made; 0: it is not there. */
+/* Returns the key's version, or 0 if it does not exist. */
 static int64_t version_of(int number)
 {
     struct sr_version version = {0};
@@ -85,31 +86,31 @@ static int64_t version_of(int number)
     return version.version;
 }
 
-static uint64_t found_ahead(void)
+static uint64_t prefetch_hits(void)
 {
     return sr_counter_read(&sr_store_metrics(fixture.store)->prefetch_lookups);
 }
 
-static void apply_takes_what_was_found_or_missed(void **state)
+static void apply_uses_prefetched_hits_and_misses(void **state)
 {
     (void)state;
     apply(0, 1);
     index_all();
     for (int key = 0; key < 2; key++) {
-        look_ahead(key, key + 1);
+        prefetch(key, key + 1);
         apply(key, key + 1);
     }
-    assert_int_equal(found_ahead(), 2);
+    assert_int_equal(prefetch_hits(), 2);
     assert_int_equal(version_of(0), 2);
     assert_int_equal(version_of(1), 1);
 }
 
-static void a_change_in_between_counts_wherever_it_is(void **state)
+static void a_later_write_invalidates_a_prefetched_result(void **state)
 {
     (void)state;
     apply(0, 2);
     index_all();
-    look_ahead(0, 3);
+    prefetch(0, 3);
     apply(0, 1);
     apply(0, 1); /* the one before is in the memtable */
     assert_int_equal(version_of(0), 3);
@@ -122,31 +123,31 @@ static void a_change_in_between_counts_wherever_it_is(void **state)
     assert_int_equal(version_of(2), 2);
 }
 
-static void an_entry_that_never_comes_changes_nothing(void **state)
+static void an_entry_that_is_never_applied_has_no_effect(void **state)
 {
     (void)state;
     apply(0, 1);
-    look_ahead(0, 5);
+    prefetch(0, 5);
     sr_store_prefetch(fixture.store, (const uint8_t *)"no batch", 8);
-    index_all(); /* it would wait for a view that was left open */
+    index_all(); /* would block if a view had been left open */
     assert_int_equal(sr_store_revision(fixture.store), 2);
     assert_int_equal(version_of(4), 0);
 }
 
-static void keys_that_share_a_place_are_told_apart(void **state)
+static void keys_that_share_a_slot_are_distinguished(void **state)
 {
     (void)state;
     apply(0, 200);
     index_all();
-    look_ahead(0, 200);
+    prefetch(0, 200);
     apply(100, 700);
     for (int key = 100; key < 700; key++) {
         assert_int_equal(version_of(key), key < 200 ? 2 : 1);
     }
-    assert_in_range(found_ahead(), 50, 100);
+    assert_in_range(prefetch_hits(), 50, 100);
 }
 
-static void it_is_wanted_while_batches_search_much(void **state)
+static void prefetch_is_enabled_by_batches_with_many_lookups(void **state)
 {
     (void)state;
     apply(0, 1);
@@ -161,11 +162,11 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(apply_takes_what_was_found_or_missed),
-        TEST(a_change_in_between_counts_wherever_it_is),
-        TEST(an_entry_that_never_comes_changes_nothing),
-        TEST(keys_that_share_a_place_are_told_apart),
-        TEST(it_is_wanted_while_batches_search_much),
+        TEST(apply_uses_prefetched_hits_and_misses),
+        TEST(a_later_write_invalidates_a_prefetched_result),
+        TEST(an_entry_that_is_never_applied_has_no_effect),
+        TEST(keys_that_share_a_slot_are_distinguished),
+        TEST(prefetch_is_enabled_by_batches_with_many_lookups),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A quick open and a scrub in the smallest slices find what the whole check finds, and more. In a
- * store that is well they find nothing, whatever is written meanwhile.
+ * Tests that a quick open followed by a scrub in minimal batches detects everything that the full
+ * startup check does, and more, and that a scrub of an intact store reports nothing during
+ * concurrent writes.
  */
 #include "tests/unit/storage/store_fixture.h"
 
@@ -92,8 +93,8 @@ static void flip(off_t at, uint8_t bits)
     assert_int_equal(pwrite(fd, &byte, 1, at), 1);
 }
 
-/* Only the counts in the list of tables escape a scrub. No answer depends on them. */
-static void what_the_whole_check_finds_is_found(void **state)
+/* The scrub misses only the entry counts in the list of tables, on which no read depends. */
+static void the_scrub_detects_what_the_full_check_does(void **state)
 {
     off_t size = lseek(fd, 0, SEEK_END);
     size_t later = 0;
@@ -103,25 +104,25 @@ static void what_the_whole_check_finds_is_found(void **state)
     for (off_t at = 0; at < size;) {
         uint8_t bits = (uint8_t)(1u << fixture_random(&seed) % 8);
         flip(at, bits);
-        bool is_damage = !opens(0) && strstr(err.text, "entries instead of") == NULL;
+        bool is_corrupt = !opens(0) && strstr(err.text, "entries instead of") == NULL;
         if (opens(1)) {
             int status = scrub_by_pages();
             assert_int_equal(sr_store_failure(fixture.store, NULL), status);
-            if (is_damage && status == SR_OK) {
+            if (is_corrupt && status == SR_OK) {
                 fail_msg("byte %ld of page %ld", (long)(at % PAGE), (long)(at / PAGE));
             }
-            later += is_damage;
-            more += !is_damage && status != SR_OK;
+            later += is_corrupt;
+            more += !is_corrupt && status != SR_OK;
         }
         flip(at, bits);
-        /* Closely where the header is, and where a branch has its nodes. */
+        /* Sample densely in page headers and where branch pages keep their nodes. */
         at += 1 + (off_t)(fixture_random(&seed) % ((at + 250) % PAGE < 280 ? 24 : 400));
     }
     print_message("%zu found by the scrub instead, %zu by it alone\n", later, more);
     assert_true(later > 20 && more > 20);
 }
 
-/* As a snapshot reads them. -1: damage was noticed. */
+/* Counts the events as a snapshot reads them. Returns -1 if corruption is detected. */
 static int count_events(struct sr_buf *ret_keys)
 {
     struct sr_event event = {0};
@@ -148,9 +149,9 @@ static int count_events(struct sr_buf *ret_keys)
     return status == SR_NOT_FOUND ? count : -1;
 }
 
-static void no_event_is_hidden_before_the_scrub_has_come(void **state)
+static void corruption_hides_no_event_before_the_scrub(void **state)
 {
-    struct sr_buf keys = {0}; /* where they are in the file */
+    struct sr_buf keys = {0}; /* file offsets of the log keys */
     size_t opened = 0;
 
     (void)state;
@@ -171,7 +172,7 @@ static void no_event_is_hidden_before_the_scrub_has_come(void **state)
     sr_buf_close(&keys);
 }
 
-static void a_file_that_was_cut_does_not_open(void **state)
+static void a_truncated_file_does_not_open(void **state)
 {
     (void)state;
     for (off_t size = lseek(fd, 0, SEEK_END); size > 0; size -= PAGE) {
@@ -181,8 +182,8 @@ static void a_file_that_was_cut_does_not_open(void **state)
     }
 }
 
-/* As after a write that the disk has lost: every page is well in itself. */
-static void a_version_that_the_index_lacks_is_found(void **state)
+/* Simulates a write that the disk lost: each page is valid on its own. */
+static void a_version_missing_from_the_index_is_detected(void **state)
 {
     struct sr_lmdb *lmdb = &fixture.store->lmdb;
     MDB_cursor *cursor;
@@ -210,7 +211,7 @@ static void delete_row(MDB_dbi table, MDB_val key)
     assert_int_equal(mdb_txn_commit(txn), 0);
 }
 
-static void a_version_that_both_tables_lack_is_found(void **state)
+static void a_version_missing_from_both_tables_is_detected(void **state)
 {
     struct sr_lmdb *lmdb = &fixture.store->lmdb;
     uint8_t log_key[SR_LOG_KEY_BYTES];
@@ -279,7 +280,7 @@ static void work(unsigned compact_one_in)
     fixture_flush(&fixture);
 }
 
-static void a_pass_goes_on_through_writes_and_starts(void **state)
+static void a_scrub_continues_across_writes_and_restarts(void **state)
 {
     size_t compared = 0;
     uint64_t bytes = 0;
@@ -307,7 +308,7 @@ static void *scrub_until(void *stop)
     return NULL;
 }
 
-static void commits_during_a_slice_are_no_damage(void **state)
+static void concurrent_commits_are_not_reported_as_corruption(void **state)
 {
     atomic_bool stop = false;
     pthread_t thread;
@@ -325,19 +326,22 @@ static void commits_during_a_slice_are_no_damage(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_the_whole_check_finds_is_found, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(no_event_is_hidden_before_the_scrub_has_come, set_up,
+        cmocka_unit_test_setup_teardown(the_scrub_detects_what_the_full_check_does, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(a_file_that_was_cut_does_not_open, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_version_that_the_index_lacks_is_found, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_version_that_both_tables_lack_is_found, set_up,
+        cmocka_unit_test_setup_teardown(corruption_hides_no_event_before_the_scrub, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_truncated_file_does_not_open, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_version_missing_from_the_index_is_detected, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_version_missing_from_both_tables_is_detected, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_removed_link_is_found, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_flush_does_not_validate_a_removed_system_record, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(a_pass_goes_on_through_writes_and_starts, set_up,
+        cmocka_unit_test_setup_teardown(a_scrub_continues_across_writes_and_restarts, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(commits_during_a_slice_are_no_damage, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(concurrent_commits_are_not_reported_as_corruption, set_up,
+                                        tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

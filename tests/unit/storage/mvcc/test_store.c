@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests the MVCC store: views, flushes, limits, format checks, and failure handling.
+ */
 #include "tests/unit/storage/store_fixture.h"
 
 #include <fcntl.h>
@@ -38,7 +41,7 @@ static int try_open(const struct sr_store_options *options)
     return rc;
 }
 
-static void begins_as_etcd_does(void **state)
+static void a_new_store_matches_a_new_etcd(void **state)
 {
     uint8_t hash[32];
     uint8_t zeros[32] = {0};
@@ -79,7 +82,7 @@ static void reads_from_every_layer(void **state)
     assert_string_equal(fixture_get(&fixture, "a", 7), "in lmdb");
 }
 
-static void a_view_sees_whole_revisions_only(void **state)
+static void a_view_sees_only_published_revisions(void **state)
 {
     struct sr_bytes value = sr_bytes_of("v");
     struct sr_view *view;
@@ -89,7 +92,7 @@ static void a_view_sees_whole_revisions_only(void **state)
     (void)state;
     fixture_put(&fixture, "a", "old");
     fixture_change(&fixture, 0, sr_bytes_of("a"), &value);
-    /* The writer sees what it is doing; nobody else does. */
+    /* Only the writer's view sees unpublished changes. */
     fixture_ok(
         sr_view_get(sr_writer_view(fixture.store), sr_bytes_of("a"), INT64_MAX, &version, &err),
         &err);
@@ -98,7 +101,7 @@ static void a_view_sees_whole_revisions_only(void **state)
     fixture_ok(sr_view_open(fixture.store, &view, &err), &err);
     fixture_publish(&fixture);
     assert_string_equal(fixture_get(&fixture, "a", INT64_MAX), "v");
-    /* A view stays at its revision, whatever happens beside it. */
+    /* A view stays at its revision despite later writes and flushes. */
     fixture_finish_compaction(&fixture);
     assert_int_equal(sr_view_revision(view), 2);
     fixture_ok(sr_view_get(view, sr_bytes_of("a"), INT64_MAX, &version, &err), &err);
@@ -114,8 +117,9 @@ static void *open_one(void *arg)
     return sr_view_open(fixture.store, view, &err) == SR_OK ? NULL : arg;
 }
 
-/* Versions up to a compact revision may be gone before a view has taken that revision in. */
-static void a_view_that_compaction_overtook_is_taken_anew(void **state)
+/* Compaction may remove versions before its revision is published, so a view that opens then must
+ * wait for that revision. */
+static void a_view_overtaken_by_compaction_is_reopened(void **state)
 {
     struct sr_view *view = NULL;
     bool counted = false;
@@ -143,7 +147,7 @@ static void a_view_that_compaction_overtook_is_taken_anew(void **state)
     sr_view_close(view);
 }
 
-static void keeps_what_was_flushed(void **state)
+static void flushed_writes_survive_a_restart(void **state)
 {
     uint8_t hash[32];
     int64_t revision;
@@ -171,7 +175,7 @@ static void keeps_what_was_flushed(void **state)
     assert_int_equal(sr_store_revision(fixture.store), 3);
 }
 
-static void flushes_an_index_that_moved_alone(void **state)
+static void flushes_the_applied_index_without_writes(void **state)
 {
     (void)state;
     sr_store_publish(fixture.store, 41);
@@ -193,7 +197,7 @@ static void half_a_batch_is_never_frozen(void **state)
     assert_true(sr_store_freeze(fixture.store, true));
 }
 
-/* A database that does not fit is no store at all. */
+/* Opening fails if even an empty database does not fit. */
 static void no_space_at_open_fails(void **state)
 {
     struct fixture small;
@@ -256,7 +260,7 @@ static void opens_a_bounded_number_of_views(void **state)
     assert_string_equal(fixture_get(&fixture, "a", INT64_MAX), "v");
 }
 
-static void refuses_what_is_not_its_own(void **state)
+static void rejects_another_cluster_member_or_keyring(void **state)
 {
     struct sr_store_options options = fixture.options;
     char path[128];
@@ -273,7 +277,7 @@ static void refuses_what_is_not_its_own(void **state)
     options = fixture.options;
     options.member_id++;
     assert_int_equal(try_open(&options), SR_REJECTED);
-    /* The right names, but another keyring. */
+    /* The right IDs, but another keyring. */
     fixture_path(&fixture, "keyring2", path);
     fixture_ok(sr_keyring_create(path, fixture_master_key, FIXTURE_CLUSTER, FIXTURE_MEMBER, &err),
                &err);
@@ -284,12 +288,12 @@ static void refuses_what_is_not_its_own(void **state)
     options.keyring = other;
     assert_int_equal(try_open(&options), SR_KEY);
     sr_keyring_close(other);
-    /* None of that has changed anything. */
+    /* The failed opens changed nothing. */
     fixture_open(&fixture);
     assert_string_equal(fixture_get(&fixture, "a", INT64_MAX), "v");
 }
 
-/* Change value @name of `meta` behind the store's back. */
+/* Overwrites the u32 at offset @at of the "format" row in `meta`, bypassing the store. */
 static void set_format(size_t at, uint32_t number)
 {
     MDB_env *env;
@@ -314,7 +318,7 @@ static void set_format(size_t at, uint32_t number)
     mdb_env_close(env);
 }
 
-static void refuses_a_newer_format(void **state)
+static void rejects_a_newer_format(void **state)
 {
     (void)state;
     sr_store_close(fixture.store);
@@ -330,7 +334,7 @@ static void refuses_a_newer_format(void **state)
     fixture_open(&fixture);
 }
 
-static void refuses_files_that_are_none(void **state)
+static void rejects_invalid_files(void **state)
 {
     char path[128];
     int fd;
@@ -351,7 +355,7 @@ static void refuses_files_that_are_none(void **state)
     fixture.options.dir = fixture.dir;
 }
 
-static void a_full_map_is_no_failure(void **state)
+static void a_full_map_does_not_fail_the_store(void **state)
 {
     char key[32];
     struct sr_err err = {0};
@@ -377,7 +381,7 @@ static void a_full_map_is_no_failure(void **state)
     assert_int_equal(sr_store_durable_index(fixture.store), count - 50);
     assert_string_equal(fixture_get(&fixture, key, INT64_MAX), key);
     assert_string_equal(fixture_get(&fixture, "key 0", INT64_MAX), "key 0");
-    /* It stays as it is until there is room. */
+    /* Flushes keep failing until there is space. */
     assert_int_equal(sr_store_flush(fixture.store, &err), SR_NO_SPACE);
     fixture.options.map_bytes = 0;
     fixture_reopen(&fixture);
@@ -398,7 +402,7 @@ static void has_no_space_below_the_reserve(void **state)
     assert_true(sr_store_has_space(fixture.store));
 }
 
-static void the_first_failure_stays(void **state)
+static void the_first_failure_is_kept(void **state)
 {
     struct sr_err err = {0};
     struct sr_view *view;
@@ -438,7 +442,7 @@ static bool file_contains(const char *text)
     return found;
 }
 
-static void nothing_is_in_the_clear(void **state)
+static void nothing_is_stored_unencrypted(void **state)
 {
     char value[4096];
     struct sr_bytes bytes = {(const uint8_t *)value, sizeof(value)};
@@ -465,24 +469,26 @@ static void nothing_is_in_the_clear(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(begins_as_etcd_does, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_new_store_matches_a_new_etcd, set_up, tear_down),
         cmocka_unit_test_setup_teardown(reads_from_every_layer, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_view_sees_whole_revisions_only, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_view_that_compaction_overtook_is_taken_anew, set_up,
+        cmocka_unit_test_setup_teardown(a_view_sees_only_published_revisions, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_view_overtaken_by_compaction_is_reopened, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(keeps_what_was_flushed, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(flushes_an_index_that_moved_alone, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(flushed_writes_survive_a_restart, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(flushes_the_applied_index_without_writes, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(half_a_batch_is_never_frozen, set_up, tear_down),
         cmocka_unit_test_setup_teardown(is_full_with_two_memtables, set_up, tear_down),
         cmocka_unit_test_setup_teardown(no_space_at_open_fails, set_up, tear_down),
         cmocka_unit_test_setup_teardown(opens_a_bounded_number_of_views, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(refuses_what_is_not_its_own, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(refuses_a_newer_format, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(refuses_files_that_are_none, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_full_map_is_no_failure, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(rejects_another_cluster_member_or_keyring, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(rejects_a_newer_format, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(rejects_invalid_files, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_full_map_does_not_fail_the_store, set_up, tear_down),
         cmocka_unit_test_setup_teardown(has_no_space_below_the_reserve, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_first_failure_stays, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(nothing_is_in_the_clear, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_first_failure_is_kept, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(nothing_is_stored_unencrypted, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

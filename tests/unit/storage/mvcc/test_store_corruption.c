@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Every value in the file, damaged one at a time: a read gives the truth or fails, the store is
- * failed from then on, and a damaged record that compaction meets is not removed in silence.
+ * Corrupts each value in the database file in turn. A read must return the correct data or fail the
+ * store, and compaction must not silently remove a corrupt record.
  */
 #include "tests/unit/storage/corruption.h"
 
-/* Write the file with byte @offset of @target changed, wherever it is; NULL: as it was. */
-static void write_image(const struct target *target, size_t offset)
+/* Writes the file with byte @offset changed in every copy of @target. NULL writes it unchanged. */
+static void write_corrupted(const struct target *target, size_t offset)
 {
     uint8_t *copy = sr_memdup(file_bytes, file_size);
     uint8_t *at = copy;
@@ -29,7 +29,8 @@ static int set_up(void **state)
     return set_up_with(true);
 }
 
-/* The records are read at open, which makes the lacking part of the index of them. */
+/* Leaves the index incomplete, so that opening the store rebuilds the index buffer from the
+ * records. */
 static int set_up_index_buffer(void **state)
 {
     (void)state;
@@ -44,17 +45,18 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void every_damaged_value_is_found(void **state)
+static void every_corrupt_value_is_detected(void **state)
 {
     (void)state;
-    write_image(NULL, 0);
+    write_corrupted(NULL, 0);
     assert_true(check_all());
     for (size_t i = 0; i < target_count; i++) {
-        /* The last byte is in a tag, a salt's key number or a piece; the others anywhere. */
+        /* Corrupt the last byte (part of a tag, a salt's key number, or a fragment), then random
+         * ones. */
         for (int round = 0; round < 3; round++) {
             size_t size = targets[i].size;
             size_t offset = round == 0 ? size - 1 : fixture_random(&seed) % size;
-            write_image(&targets[i], offset);
+            write_corrupted(&targets[i], offset);
             if (check_all()) {
                 print_error("%s: byte %zu of %zu was not noticed\n", targets[i].table, offset,
                             size);
@@ -81,8 +83,8 @@ static void swap(const struct target *a, const struct target *b)
     assert_true(found >= 2);
 }
 
-/* Two headers, or two records, changed for one another are authentic, but not in their place. */
-static void swapped_values_are_found(void **state)
+/* Two swapped headers or records are authentic, but not for the rows that they are in. */
+static void swapped_values_are_detected(void **state)
 {
     struct target *before = NULL;
     size_t swaps = 0;
@@ -96,7 +98,7 @@ static void swapped_values_are_found(void **state)
             continue;
         }
         swap(before, target);
-        write_image(NULL, 0);
+        write_corrupted(NULL, 0);
         assert_false(check_all());
         swap(before, target);
         before = NULL;
@@ -105,7 +107,7 @@ static void swapped_values_are_found(void **state)
     assert_true(swaps > 10);
 }
 
-static void compaction_stops_at_damage(void **state)
+static void compaction_stops_at_corruption(void **state)
 {
     size_t found = 0;
 
@@ -115,9 +117,9 @@ static void compaction_stops_at_damage(void **state)
         if (strcmp(targets[i].table, "idx") != 0) {
             continue;
         }
-        write_image(NULL, 0);
-        fixture_open(&fixture); /* the damage comes when the file is open */
-        write_image(&targets[i], targets[i].size / 2);
+        write_corrupted(NULL, 0);
+        fixture_open(&fixture); /* corrupt the file after opening it */
+        write_corrupted(&targets[i], targets[i].size / 2);
         fixture_compact(&fixture, REVISIONS);
         assert_true(sr_store_freeze(fixture.store, true));
         assert_int_equal(sr_store_flush(fixture.store, &err), SR_CORRUPT);
@@ -133,12 +135,13 @@ static void compaction_stops_at_damage(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(every_damaged_value_is_found, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(every_damaged_value_is_found, set_up_index_buffer,
+        cmocka_unit_test_setup_teardown(every_corrupt_value_is_detected, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(every_corrupt_value_is_detected, set_up_index_buffer,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(swapped_values_are_found, set_up_index_buffer, tear_down),
-        cmocka_unit_test_setup_teardown(swapped_values_are_found, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(compaction_stops_at_damage, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(swapped_values_are_detected, set_up_index_buffer,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(swapped_values_are_detected, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(compaction_stops_at_corruption, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The store against a map that keeps everything: random changes, freezes, flushes, compactions
- * and crashes on tiny memtables; every read at every revision that may be read must agree.
+ * Compares the store with a model that keeps every version. Runs random writes, freezes, flushes,
+ * compactions, and crashes with tiny memtables, and checks reads at all readable revisions.
  */
 #include "tests/unit/storage/store_fixture.h"
 
@@ -16,7 +16,7 @@
 
 struct model_version {
     struct sr_version version;
-    uint64_t seed; /* its value is made from it */
+    uint64_t seed; /* generates the value */
 };
 
 struct model_key {
@@ -45,8 +45,8 @@ static int order(const void *a, const void *b)
                             ((const struct model_key *)b)->name);
 }
 
-/* Names that share prefixes and end at the edges of cipher blocks, and some of random bytes. Long
- * ones end at the edges of their parts. Some of these are prefixes of the longest. */
+/* Makes names that share prefixes and end at cipher block boundaries, some with random bytes. Long
+ * names end at link boundaries, and some are prefixes of the longest. */
 static void make_keys(bool are_long)
 {
     enum { SIZES = 12 };
@@ -130,7 +130,7 @@ static void check_get(struct sr_view *view, const struct model_key *key, int64_t
     sr_buf_close(&value);
 }
 
-/* Add a change of key @index to the store and the model; the last of three kinds deletes. */
+/* Puts or, one time in three, deletes key @index in both the store and the model. */
 static void change(size_t index, uint32_t sub)
 {
     static uint8_t bytes[VALUE_MAX];
@@ -221,7 +221,7 @@ static void check_scan(void)
         if (want == NULL || !sr_interval_contains(&interval, model.keys[i].name)) {
             continue;
         }
-        /* Now and then, go on with a new view, as a sliced range does. */
+        /* Sometimes continue in a new view, as a batched range does. */
         if (scan == NULL || any(6) == 0) {
             sr_scan_close(scan);
             sr_view_close(view);
@@ -299,7 +299,7 @@ static void check_event(const struct sr_events *events, const struct model_versi
     assert_true(sr_bytes_equal(events->value, (struct sr_bytes){value, want->version.value_size}));
 }
 
-/* Read what comes after a random place, in slices, while the store goes on changing. */
+/* Reads events from a random position in batches, while the store keeps changing. */
 static void check_events(void (*meanwhile)(void))
 {
     static uint8_t begin[SR_KEY_BYTES_MAX + 8];
@@ -310,7 +310,7 @@ static void check_events(void (*meanwhile)(void))
     uint32_t sub = 0;
     struct sr_err err = {0};
 
-    for (int slice = 0; slice < 4; slice++) {
+    for (int batch = 0; batch < 4; batch++) {
         struct sr_view *view = NULL;
         struct sr_events events;
         struct sr_work work = {.left = 1 + any(100)};
@@ -344,7 +344,7 @@ static void check_events(void (*meanwhile)(void))
     }
 }
 
-/* What was not flushed is gone, as it is until the log is applied again. */
+/* Simulates a crash: unflushed writes are lost, as they are until the Raft log is replayed. */
 static void crash(void)
 {
     uint64_t durable = sr_store_durable_index(fixture.store);
@@ -360,7 +360,7 @@ static void crash(void)
     }
 }
 
-/* After compaction has gone through, exactly what may still be read is there. */
+/* Asserts that after compaction the store holds exactly the versions that can still be read. */
 static void check_compacted(void)
 {
     int64_t compact;
@@ -369,7 +369,7 @@ static void check_compacted(void)
     size_t index_buffer_max = fixture.store->options.index_buffer_entries_max;
 
     fixture_finish_compaction(&fixture);
-    /* What a drain had written before a crash is counted twice until it is written again. */
+    /* Index entries written just before a crash are counted twice until they are written again. */
     fixture.store->options.index_buffer_entries_max = 1;
     fixture_index(&fixture);
     fixture.store->options.index_buffer_entries_max = index_buffer_max;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Any byte of the file, whatever it is for: page headers, offsets, names, separators, metas, the
- * list of free pages. An open refuses, or all that is read is the truth. And the file may end
- * anywhere.
+ * Corrupts arbitrary bytes of the database file (page headers, offsets, names, separators, meta
+ * pages, and the free list), and truncates it anywhere. Opening must fail, or every read must be
+ * correct.
  */
 #include "tests/unit/storage/corruption.h"
 
@@ -13,14 +13,14 @@
 #define META        160
 #define TAIL_STRIDE 97
 
-/* A sanitizer looks for other mistakes than this one: a part of the places is enough. */
+/* Under ASan, a sample of the offsets is enough to find memory errors. */
 #ifdef __SANITIZE_ADDRESS__
 #define EVERY 4
 #else
 #define EVERY 1
 #endif
 
-static size_t refused;
+static size_t rejected;
 static size_t harmless;
 
 static int set_up(void **state)
@@ -55,22 +55,22 @@ static void put_byte(size_t offset, uint8_t byte)
     close(fd);
 }
 
-/* check_all fails the test when anything is read that is not the truth. */
+/* check_all fails the test if any read returns wrong data. */
 static void flip(size_t offset)
 {
     put_byte(offset, file_bytes[offset] ^ (uint8_t)(1 + fixture_random(&seed) % 255));
     if (check_all()) {
         harmless++;
     } else {
-        refused++;
+        rejected++;
     }
     put_byte(offset, file_bytes[offset]);
 }
 
-static void any_byte_may_flip(void **state)
+static void any_flipped_byte_is_detected_or_harmless(void **state)
 {
     (void)state;
-    refused = harmless = 0;
+    rejected = harmless = 0;
     for (size_t page = 0; page < file_size; page += PAGE) {
         size_t header = page < 2 * PAGE ? META : HEADER;
         for (size_t at = fixture_random(&seed) % EVERY; at < header; at += EVERY) {
@@ -81,12 +81,12 @@ static void any_byte_may_flip(void **state)
             flip(page + at);
         }
     }
-    print_message("%zu flips refused, %zu without consequence\n", refused, harmless);
-    assert_true(refused > 1000 / EVERY);
+    print_message("%zu flips detected, %zu harmless\n", rejected, harmless);
+    assert_true(rejected > 1000 / EVERY);
     assert_true(check_all());
 }
 
-static void the_file_may_end_anywhere(void **state)
+static void any_truncation_is_detected_or_harmless(void **state)
 {
     size_t needed = 0;
 
@@ -104,8 +104,8 @@ static void the_file_may_end_anywhere(void **state)
     assert_true(check_all());
 }
 
-/* A page where another one should be: old copies of pages are in the file, and look right. */
-static void pages_are_exchanged(void **state)
+/* Copies one page over another. Old copies of pages remain in the file and look valid. */
+static void replaced_pages_are_detected_or_harmless(void **state)
 {
     size_t found = 0;
 
@@ -114,8 +114,7 @@ static void pages_are_exchanged(void **state)
         for (size_t to = fixture_random(&seed) % EVERY * PAGE; to < file_size; to += EVERY * PAGE) {
             uint8_t *copy = sr_memdup(file_bytes, file_size);
             memcpy(copy + to, file_bytes + from, PAGE);
-            memcpy(copy + to, file_bytes + to,
-                   8); /* its number, as whoever put it there would see to */
+            memcpy(copy + to, file_bytes + to, 8); /* keep the page number, as an attacker would */
             write_bytes(copy, file_size);
             found += !check_all();
             sr_free(copy);
@@ -124,9 +123,9 @@ static void pages_are_exchanged(void **state)
     assert_true(found > file_size / PAGE / EVERY);
 }
 
-/* Names, and the sizes before them, that change while the store is open. They are nowhere else to
- * be seen than in what is found, or not found, beside them. */
-static void names_may_change_while_it_is_open(void **state)
+/* Corrupts index keys and their sizes while the store is open. This is detectable only through the
+ * lookups that they affect. */
+static void names_corrupted_while_open_cause_no_wrong_reads(void **state)
 {
     size_t found = 0;
     size_t tried = 0;
@@ -161,11 +160,14 @@ static void names_may_change_while_it_is_open(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(any_byte_may_flip, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(any_byte_may_flip, set_up_index_buffer, tear_down),
-        cmocka_unit_test_setup_teardown(names_may_change_while_it_is_open, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_file_may_end_anywhere, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(pages_are_exchanged, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(any_flipped_byte_is_detected_or_harmless, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(any_flipped_byte_is_detected_or_harmless,
+                                        set_up_index_buffer, tear_down),
+        cmocka_unit_test_setup_teardown(names_corrupted_while_open_cause_no_wrong_reads, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(any_truncation_is_detected_or_harmless, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(replaced_pages_are_detected_or_harmless, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

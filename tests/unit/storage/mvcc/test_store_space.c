@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes that a disk cuts short: because it is full, or because it is broken.
+ * Tests short writes, caused by either a full disk or a failing one.
  */
 #include <dlfcn.h>
 #include <sys/statvfs.h>
@@ -12,7 +12,7 @@ static bool cuts_writes;
 static bool is_full;
 static unsigned cut;
 
-/* In place of libc's for all of the program, LMDB included. */
+/* These override libc's functions for the entire program, including LMDB. */
 int statvfs(const char *path, struct statvfs *ret)
 {
     int (*real)(const char *, struct statvfs *) =
@@ -60,7 +60,7 @@ static int try_flush(struct fixture *fixture, struct sr_err *err)
     return rc;
 }
 
-static void a_full_disk_that_cuts_a_write_short_is_waited_for(void **state)
+static void a_short_write_on_a_full_disk_is_retried(void **state)
 {
     (void)state;
     struct fixture fixture;
@@ -86,7 +86,7 @@ static void a_full_disk_that_cuts_a_write_short_is_waited_for(void **state)
     fixture_close(&fixture);
 }
 
-static void a_disk_with_room_that_cuts_a_write_short_is_broken(void **state)
+static void a_short_write_with_free_space_fails_the_store(void **state)
 {
     (void)state;
     struct fixture fixture;
@@ -103,8 +103,8 @@ static void a_disk_with_room_that_cuts_a_write_short_is_broken(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_full_disk_that_cuts_a_write_short_is_waited_for),
-        cmocka_unit_test(a_disk_with_room_that_cuts_a_write_short_is_broken),
+        cmocka_unit_test(a_short_write_on_a_full_disk_is_retried),
+        cmocka_unit_test(a_short_write_with_free_space_fails_the_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Readers beside an apply thread and a flush thread. What each revision does is fixed, so that a
- * reader knows by arithmetic what it must see at any revision it may ask for:
+ * Tests readers that run concurrently with an apply thread and a flush thread. Each revision's
+ * effect is fixed, so a reader can compute the expected result at any revision:
  *
  *   revision r sets "a/<r % KEYS>" and "b/<r % KEYS>" to r, or deletes both if r % 7 == 0
  */
@@ -32,7 +32,7 @@ static struct sr_bytes key_of(char group, int64_t number, char out[16])
     return sr_bytes_of(out);
 }
 
-/* The revision that made what key @number holds at @revision; 0: it holds nothing. */
+/* Returns the mod revision of key @number at @revision, or 0 if it does not exist then. */
 static int64_t expected(int64_t number, int64_t revision)
 {
     int64_t last = revision - (revision % KEYS - number + KEYS) % KEYS;
@@ -89,7 +89,7 @@ static void check_scan(struct sr_view *view, int64_t revision)
         if (sr_scan_next(scan, &key, &version, &err) != SR_OK ||
             !sr_bytes_equal(key, key_of(i < KEYS ? 'a' : 'b', i % KEYS, text)) ||
             version.mod_revision != want) {
-            problem("a scan went astray", revision);
+            problem("a scan returned the wrong key", revision);
         }
     }
     if (sr_scan_next(scan, &key, &version, &err) != SR_NOT_FOUND) {
@@ -126,7 +126,7 @@ static void *read_loop(void *arg)
         check_get(view, 'a', number, revision);
         check_get(view, 'b', number, revision);
         check_get(view, 'a', number, highest);
-        /* The oldest revision is the one that compaction is after. */
+        /* The oldest readable revision is the one most likely to race with compaction. */
         check_get(view, 'b', number, lowest);
         if (rounds % 8 == 0) {
             check_scan(view, revision);
@@ -141,7 +141,7 @@ static void *read_loop(void *arg)
     return NULL;
 }
 
-/* Read the events from @revision on. Returns where to go on. */
+/* Reads the events from @revision on. Returns the next revision to read. */
 static int64_t follow_events(struct sr_view *view, int64_t revision)
 {
     struct sr_work work = {.left = 1000};
@@ -168,23 +168,24 @@ static int64_t follow_events(struct sr_view *view, int64_t revision)
     return revision;
 }
 
-/* Hears of each new revision by a bell, and sees all events once, in order. */
+/* Waits for new revisions with a notifier, and checks that each event is seen once, in order. */
 static void *follow_loop(void *arg)
 {
-    static struct sr_mailbox mailbox; /* the apply thread may ring when this one has ended */
-    static struct sr_store_notifier bell = {.mailbox = &mailbox};
-    bool is_out = false; /* the bell is set, or its mail is on the way */
+    static struct sr_mailbox
+        mailbox; /* static: the apply thread may notify after this thread exits */
+    static struct sr_store_notifier notifier = {.mailbox = &mailbox};
+    bool is_armed = false; /* the notifier is armed, or its message is in flight */
     int64_t revision = 2;
 
     (void)arg;
     sr_mailbox_init(&mailbox, 1, NULL, NULL);
-    sr_store_add_notifier(fixture.store, &bell);
+    sr_store_add_notifier(fixture.store, &notifier);
     while (revision <= REVISIONS && atomic_load(&problems) == 0) {
         struct sr_view *view;
         struct sr_err err = {0};
-        if (!is_out) {
-            sr_store_notifier_arm(&bell);
-            is_out = true;
+        if (!is_armed) {
+            sr_store_notifier_arm(&notifier);
+            is_armed = true;
         }
         if (sr_view_open(fixture.store, &view, &err) != SR_OK) {
             problem(err.text, 0);
@@ -196,9 +197,9 @@ static void *follow_loop(void *arg)
         revision = follow_events(view, revision);
         bool has_all = revision > sr_view_revision(view);
         sr_view_close(view);
-        while (has_all && is_out && revision <= REVISIONS) {
-            sr_mailbox_wait(&mailbox, -1); /* for ever, if a bell did not ring */
-            is_out = sr_mailbox_take(&mailbox) == NULL;
+        while (has_all && is_armed && revision <= REVISIONS) {
+            sr_mailbox_wait(&mailbox, -1); /* hangs if a notification is lost */
+            is_armed = sr_mailbox_take(&mailbox) == NULL;
         }
     }
     return NULL;
@@ -242,7 +243,7 @@ static void apply_one(int64_t revision)
     }
 }
 
-/* What the flush thread had not come to, when it was stopped. */
+/* Finishes the work that the flush thread had left when it stopped. */
 static void flush_the_rest(void)
 {
     struct sr_err err = {0};
@@ -253,7 +254,7 @@ static void flush_the_rest(void)
     } while (sr_store_compaction_pending(fixture.store));
 }
 
-static void readers_see_what_they_must(void **state)
+static void concurrent_readers_see_consistent_revisions(void **state)
 {
     static uint64_t seeds[READERS] = {1, 2, 3};
     pthread_t readers[READERS];
@@ -288,7 +289,8 @@ static void readers_see_what_they_must(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(readers_see_what_they_must)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(concurrent_readers_see_consistent_revisions)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

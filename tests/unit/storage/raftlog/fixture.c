@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the fixture for the Raft log tests. See fixture.h.
+ */
 #include "tests/unit/storage/raftlog/fixture.h"
 
 #include <dirent.h>
@@ -16,7 +19,7 @@
 char fx_dir[64];
 struct sr_keyring *fx_keyring;
 
-static const uint8_t kek[SR_KEY_BYTES + 1] = "a master key for tests of logs..";
+static const uint8_t master_key[SR_KEY_BYTES + 1] = "a master key for tests of logs..";
 static char keyring_path[96];
 static uint64_t random_state = 88172645463325252U;
 
@@ -52,23 +55,25 @@ int fx_set_up(void **state)
 {
     (void)state;
     const char *base = getenv("TMPDIR");
-    if (access("/dev/shm", W_OK) == 0) { /* thousands of small files: not for a real disk */
+    if (access("/dev/shm", W_OK) == 0) { /* thousands of small files would be slow on a disk */
         base = "/dev/shm";
     }
     snprintf(fx_dir, sizeof(fx_dir), "%.32s/raftlog-XXXXXX", base != NULL ? base : "/tmp");
     sr_check(mkdtemp(fx_dir) != NULL);
     snprintf(keyring_path, sizeof(keyring_path), "%s.keyring", fx_dir);
-    sr_check(sr_keyring_create(keyring_path, kek, CLUSTER, MEMBER, NULL) == SR_OK);
-    sr_check(sr_keyring_open(keyring_path, kek, CLUSTER, MEMBER, &fx_keyring, NULL) == SR_OK);
+    sr_check(sr_keyring_create(keyring_path, master_key, CLUSTER, MEMBER, NULL) == SR_OK);
+    sr_check(sr_keyring_open(keyring_path, master_key, CLUSTER, MEMBER, &fx_keyring, NULL) ==
+             SR_OK);
     return 0;
 }
 
 void fx_rotate(void)
 {
-    struct sr_master_keys keks = {.count = 1};
+    struct sr_master_keys master_keys = {.count = 1};
     struct sr_err err;
-    memcpy(keks.keys[0], kek, SR_KEY_BYTES);
-    sr_check(sr_keyring_change(fx_keyring, keyring_path, &keks, SR_KEYRING_ROTATE, &err) == SR_OK);
+    memcpy(master_keys.keys[0], master_key, SR_KEY_BYTES);
+    sr_check(sr_keyring_change(fx_keyring, keyring_path, &master_keys, SR_KEYRING_ROTATE, &err) ==
+             SR_OK);
 }
 
 int fx_tear_down(void **state)
@@ -212,7 +217,7 @@ bool fx_image_equal(const struct fx_image *a, const struct fx_image *b)
 
 /* ---- The model ---- */
 
-/* The bytes of @seed: any two seeds differ early. */
+/* Fills @data with pseudorandom bytes from @seed. Different seeds differ in the first bytes. */
 static void fill(uint8_t *data, size_t size, uint32_t seed)
 {
     uint64_t x = seed * UINT64_C(0x9e3779b97f4a7c15) + 1;

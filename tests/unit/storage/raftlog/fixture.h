@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the tests of the log share: a directory, a keyring, directories as images in memory, a
- * model of what the log must hold, and disks that record or fail.
+ * Fixture for the Raft log tests: a directory, a keyring, in-memory copies of directories, a model
+ * of the log's expected content, and a disk that skips syncs.
  */
 #ifndef SR_TESTS_UNIT_STORAGE_RAFTLOG_FIXTURE_H
 #define SR_TESTS_UNIT_STORAGE_RAFTLOG_FIXTURE_H
@@ -17,7 +17,7 @@
 
 extern char fx_dir[64]; /* of the log under test */
 extern struct sr_keyring *fx_keyring;
-/* Give it a new data key. */
+/* Rotates the keyring's data key. */
 void fx_rotate(void);
 extern const struct sr_raftlog_disk fx_disk_fast; /* the real one, but sync does nothing */
 
@@ -42,7 +42,7 @@ struct fx_image {
 };
 
 void fx_image_read(struct fx_image *image, const char *dir);
-/* Make @dir hold exactly what the image does. */
+/* Replaces the content of @dir with the files of @image. */
 void fx_image_write(const struct fx_image *image, const char *dir);
 void fx_image_close(struct fx_image *image);
 bool fx_image_equal(const struct fx_image *a, const struct fx_image *b);
@@ -60,7 +60,7 @@ struct fx_entry {
     uint64_t term;
     uint32_t type;
     uint32_t size;
-    uint32_t seed; /* its bytes follow from this */
+    uint32_t seed; /* generates the data */
 };
 
 struct fx_model {
@@ -72,7 +72,7 @@ struct fx_model {
     uint32_t metadata; /* its seed; 0: none */
 };
 
-/* Do it to the log's memory and to the model. */
+/* These apply an operation to both the log and the model. */
 void fx_append(struct sr_raftlog *log, struct fx_model *model, size_t size);
 void fx_truncate(struct sr_raftlog *log, struct fx_model *model, uint64_t index);
 void fx_put_metadata(struct sr_raftlog *log, struct fx_model *model, struct sr_err *err,
@@ -80,7 +80,7 @@ void fx_put_metadata(struct sr_raftlog *log, struct fx_model *model, struct sr_e
 
 int fx_open(const struct sr_raftlog_disk *disk, size_t segment_bytes, struct sr_raftlog **ret,
             struct sr_raftlog_state *ret_state, struct sr_err *err);
-/* Whether the open log has exactly what the model says; @why says what differs. */
+/* Returns whether the open log matches the model. If not, @why describes the difference. */
 bool fx_matches(struct sr_raftlog *log, const struct sr_raftlog_state *state,
                 const struct fx_model *model, char why[128]);
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Damage: every byte flipped, every sector lost, files missing, exchanged, repeated, cut, or put
- * back from earlier. The log either refuses to open, says why and changes nothing, or holds
- * exactly what was synced. It never holds less in silence.
+ * Corrupts the Raft log: flipped bytes, lost sectors, and files that are missing, swapped,
+ * repeated, truncated, or rolled back. The log must either fail to open, with an error and without
+ * changing the disk, or hold exactly what was synced. It must never lose entries silently.
  */
 #include "tests/unit/storage/raftlog/fixture.h"
 
@@ -22,9 +22,9 @@
 static struct sr_err err;
 static struct fx_image good; /* a log of a few segments */
 static struct fx_model model;
-static struct fx_image earlier; /* the same log, some entries and an opening before */
+static struct fx_image earlier; /* the same log, some entries and one restart earlier */
 static char newest[32];
-static size_t last_frame; /* offset of it in the newest segment */
+static size_t last_frame; /* its offset in the newest segment */
 static size_t last_frame_end;
 
 static struct sr_raftlog *must_open(struct sr_raftlog_state *state)
@@ -108,14 +108,14 @@ static int drop_log(void **state)
     return fx_tear_down(state);
 }
 
-/* ---- What may happen ---- */
+/* ---- Allowed outcomes ---- */
 
-static bool is_refusal(int status)
+static bool is_rejection(int status)
 {
     return status == SR_CORRUPT || status == SR_FORMAT || status == SR_KEY;
 }
 
-/* @image NULL: not to be checked. */
+/* Asserts that the directory equals @image, unless that is NULL. */
 static void expect_unchanged(const struct fx_image *image, const char *what)
 {
     struct fx_image now;
@@ -126,13 +126,13 @@ static void expect_unchanged(const struct fx_image *image, const char *what)
     bool equal = fx_image_equal(&now, image);
     fx_image_close(&now);
     if (!equal) {
-        fail_msg("%s: refused, but changed the disk", what);
+        fail_msg("%s: rejected, but the disk was changed", what);
     }
 }
 
-/* Open the log with one file of it damaged. Returns whether it was refused; otherwise it holds
- * what was synced. @may_lack_last: or lacks the last frame. */
-static bool refused(const struct fx_image *damaged, bool may_lack_last, const char *what)
+/* Opens the log and returns whether it was rejected. If not, asserts that it holds what was synced,
+ * except for the last frame if @may_lack_last. */
+static bool is_rejected(const struct fx_image *corrupt, bool may_lack_last, const char *what)
 {
     struct sr_raftlog *log = NULL;
     struct sr_raftlog_state found;
@@ -141,15 +141,15 @@ static bool refused(const struct fx_image *damaged, bool may_lack_last, const ch
 
     int status = fx_open(&fx_disk_fast, SEGMENT_BYTES, &log, &found, &err);
     if (status != SR_OK) {
-        if (!is_refusal(status) || strlen(err.text) < 20) {
+        if (!is_rejection(status) || strlen(err.text) < 20) {
             fail_msg("%s: status %d, %s", what, status, err.text);
         }
-        expect_unchanged(damaged, what);
+        expect_unchanged(corrupt, what);
         return true;
     }
     status = sr_raftlog_get_metadata(log, &metadata, &err);
     sr_buf_close(&metadata);
-    if (is_refusal(status)) {
+    if (is_rejection(status)) {
         sr_raftlog_close(log);
         return true;
     }
@@ -183,14 +183,14 @@ static void flip(const struct fx_file *file, size_t at)
     uint8_t byte = file->data[at] ^ (uint8_t)(1U << (fx_random() % 8));
     snprintf(what, sizeof(what), "%s: flipped byte %zu", file->name, at);
     put_bytes(file->name, at, &byte, 1);
-    bool was_refused = refused(NULL, false, what);
-    if (!was_refused && (strstr(file->name, ".seg") == NULL ||
-                         (strcmp(file->name, newest) == 0 && at < last_frame_end + SECTOR))) {
-        /* Only what a successor has declared over may change unseen, or what looks like the
-         * remains of a write that was never synced. */
+    bool was_rejected = is_rejected(NULL, false, what);
+    if (!was_rejected && (strstr(file->name, ".seg") == NULL ||
+                          (strcmp(file->name, newest) == 0 && at < last_frame_end + SECTOR))) {
+        /* A change may go undetected only past the end that the next segment records, or where it
+         * resembles the remains of an unsynced write. */
         fail_msg("%s: not noticed", what);
     }
-    if (was_refused && strcmp(file->name, "manifest") != 0) {
+    if (was_rejected && strcmp(file->name, "manifest") != 0) {
         put_bytes(file->name, at, &file->data[at], 1);
     } else {
         fx_image_write(&good, fx_dir);
@@ -208,7 +208,7 @@ static void every_byte_flipped(void **state)
             flip(file, at);
         }
     }
-    assert_false(refused(NULL, false, "put right again"));
+    assert_false(is_rejected(NULL, false, "put right again"));
 }
 
 static void every_sector_lost(void **state)
@@ -224,10 +224,10 @@ static void every_sector_lost(void **state)
             fx_image_write(&good, fx_dir);
             put_bytes(file->name, at, zeros, size);
             snprintf(what, sizeof(what), "%s: lost sector at %zu", file->name, at);
-            bool was_refused = refused(NULL, last, what);
+            bool was_rejected = is_rejected(NULL, last, what);
             if (strcmp(file->name, newest) == 0) {
-                /* The last frame without a sector is what a power cut leaves. */
-                assert_int_equal(was_refused, !last);
+                /* A missing sector in the last frame is indistinguishable from a power cut. */
+                assert_int_equal(was_rejected, !last);
             }
         }
     }
@@ -249,18 +249,18 @@ static void sectors_exchanged(void **state)
             put_bytes(file->name, a, file->data + b, SECTOR);
             put_bytes(file->name, b, file->data + a, SECTOR);
             snprintf(what, sizeof(what), "%s: exchanged %zu and %zu", file->name, a, b);
-            assert_true(refused(NULL, false, what));
+            assert_true(is_rejected(NULL, false, what));
         }
     }
 }
 
 /* ---- Files ---- */
 
-static void try_image(struct fx_image *image, const char *what, bool must_refuse)
+static void try_image(struct fx_image *image, const char *what, bool must_reject)
 {
     fx_image_write(image, fx_dir);
-    bool was_refused = refused(image, false, what);
-    if (must_refuse && !was_refused) {
+    bool was_rejected = is_rejected(image, false, what);
+    if (must_reject && !was_rejected) {
         fail_msg("%s: not noticed", what);
     }
     fx_image_close(image);
@@ -273,7 +273,7 @@ static void a_file_is_missing(void **state)
         struct fx_image image;
         char what[64];
         if (strcmp(good.files[i].name, "manifest") == 0) {
-            continue; /* SR_NOT_FOUND: whether there must be one is for the caller to know */
+            continue; /* gives SR_NOT_FOUND; only the caller knows whether it must exist */
         }
         fx_image_copy(&image, &good);
         snprintf(what, sizeof(what), "without %s", good.files[i].name);
@@ -282,7 +282,7 @@ static void a_file_is_missing(void **state)
     }
 }
 
-static void a_file_is_cut_or_longer(void **state)
+static void a_file_is_truncated_or_extended(void **state)
 {
     (void)state;
     static const uint8_t more[SECTOR] = {1};
@@ -294,7 +294,7 @@ static void a_file_is_cut_or_longer(void **state)
             struct fx_file *file = fx_image_find(&image, good.files[i].name);
             file->size = size;
             snprintf(what, sizeof(what), "%s cut to %zu", file->name, size);
-            /* An older segment may lack what is after its end. */
+            /* An older segment may be truncated past its last frame. */
             bool past = strstr(file->name, ".seg") != NULL && strcmp(file->name, newest) != 0 &&
                         size >= end_of(&good.files[i]);
             try_image(&image, what, !past);
@@ -328,8 +328,8 @@ static void segments_are_exchanged_or_repeated(void **state)
     }
 }
 
-/* The newest segment again as the next one, and a stranger far beyond. */
-static void there_is_a_segment_too_many(void **state)
+/* Copies the newest segment to the next number, and to a number after a gap. */
+static void an_extra_segment_is_rejected(void **state)
 {
     (void)state;
     unsigned long long number = strtoull(newest, NULL, 16);
@@ -345,7 +345,7 @@ static void there_is_a_segment_too_many(void **state)
     }
 }
 
-static void files_are_put_back_from_earlier(void **state)
+static void rolled_back_files_are_rejected(void **state)
 {
     (void)state;
     for (size_t i = 0; i < earlier.count; i++) {
@@ -365,8 +365,8 @@ static void files_are_put_back_from_earlier(void **state)
     }
 }
 
-/* Within one run only the terms of entries tell that a vote was forgotten. */
-static void a_vote_is_put_back_from_before_the_last_entry(void **state)
+/* Without a restart in between, only the terms of entries reveal that a vote was rolled back. */
+static void a_rolled_back_vote_is_rejected(void **state)
 {
     (void)state;
     struct sr_raftlog_state found;
@@ -390,8 +390,8 @@ static void a_vote_is_put_back_from_before_the_last_entry(void **state)
     model = saved;
 }
 
-/* Two runs that went apart from one state, as after a restore: their segments are alike in all
- * but what they hold, and in the value of the chain. */
+/* Two histories diverge from one state, as after a restore. Their segments differ only in content
+ * and in the chain value. */
 static void a_segment_comes_from_another_history(void **state)
 {
     (void)state;
@@ -409,7 +409,7 @@ static void a_segment_comes_from_another_history(void **state)
             assert_int_equal(sr_raftlog_sync(log, &err), SR_OK);
         }
         sr_raftlog_close(log);
-        sr_raftlog_close(must_open(&found)); /* the segment is over */
+        sr_raftlog_close(must_open(&found)); /* reopening finishes the segment */
         fx_image_read(&histories[i], fx_dir);
     }
     snprintf(name, sizeof(name), "%016llx.seg", strtoull(newest, NULL, 16) + 1);
@@ -424,48 +424,48 @@ static void a_segment_comes_from_another_history(void **state)
     model = saved;
 }
 
-/* ---- A frame that was given up ---- */
+/* ---- Abandoned frames ---- */
 
-/* Writes a frame whole, keeps a copy, and says that there was no space. */
-struct liar {
+/* A disk that writes a complete frame, keeps a copy, and then returns ENOSPC. */
+struct failed_write {
     bool armed;
     uint64_t offset;
     size_t size;
     uint8_t data[4096];
 };
 
-static int lying_write(void *arg, int fd, const void *data, size_t size, uint64_t offset)
+static int write_and_fail(void *arg, int fd, const void *data, size_t size, uint64_t offset)
 {
-    struct liar *liar = arg;
+    struct failed_write *failed_write = arg;
     int result = sr_raftlog_disk_real.write(NULL, fd, data, size, offset);
-    if (!liar->armed) {
+    if (!failed_write->armed) {
         return result;
     }
-    liar->armed = false;
-    liar->offset = offset;
-    liar->size = size;
-    memcpy(liar->data, data, size);
+    failed_write->armed = false;
+    failed_write->offset = offset;
+    failed_write->size = size;
+    memcpy(failed_write->data, data, size);
     return -ENOSPC;
 }
 
-/* It is valid, for its place and in its epoch; only the frame after it knows that it was another
- * one that came before. */
-static void a_frame_that_was_given_up_is_put_back(void **state)
+/* The abandoned frame is valid for its offset and epoch. Only the next frame reveals that it is not
+ * the real predecessor. */
+static void a_replayed_abandoned_frame_is_rejected(void **state)
 {
     (void)state;
-    static struct liar liar;
+    static struct failed_write failed_write;
     struct sr_raftlog_disk disk = fx_disk_fast;
     struct sr_raftlog_state found;
     struct sr_raftlog *log = NULL;
     struct fx_image image;
     struct fx_model before = model;
 
-    disk.write = lying_write;
-    disk.arg = &liar;
+    disk.write = write_and_fail;
+    disk.arg = &failed_write;
     fx_image_write(&good, fx_dir);
     assert_int_equal(fx_open(&disk, SEGMENT_BYTES, &log, &found, &err), SR_OK);
     append(log, 1);
-    liar.armed = true;
+    failed_write.armed = true;
     fx_append(log, &model, 700);
     assert_int_equal(sr_raftlog_sync(log, &err), SR_NO_SPACE);
     fx_truncate(log, &model, model.last);
@@ -473,9 +473,9 @@ static void a_frame_that_was_given_up_is_put_back(void **state)
     assert_int_equal(sr_raftlog_sync(log, &err), SR_OK);
     append(log, 1);
     sr_raftlog_close(log);
-    assert_int_equal(liar.size, 1024);
+    assert_int_equal(failed_write.size, 1024);
     fx_image_read(&image, fx_dir);
-    assert_false(refused(NULL, false, "nothing put back"));
+    assert_false(is_rejected(NULL, false, "nothing put back"));
     struct fx_file *last = NULL;
     for (size_t i = 0; i < image.count; i++) {
         struct fx_file *file = &image.files[i];
@@ -485,7 +485,7 @@ static void a_frame_that_was_given_up_is_put_back(void **state)
         }
     }
     assert_non_null(last);
-    fx_file_write(last, liar.offset, liar.data, liar.size);
+    fx_file_write(last, failed_write.offset, failed_write.data, failed_write.size);
     try_image(&image, "a frame that was given up", true);
     assert_non_null(strstr(err.text, "does not match the previous frame"));
     model = before;
@@ -508,26 +508,25 @@ static int open_as(const struct sr_keyring *keyring, uint64_t cluster_id, uint64
     return status;
 }
 
-static void others_do_not_open_it(void **state)
+static void other_ids_and_keys_do_not_open_the_log(void **state)
 {
     (void)state;
-    static const uint8_t kek[SR_KEY_BYTES] = "another node's master key......";
+    static const uint8_t master_key[SR_KEY_BYTES] = "another node's master key......";
     struct sr_keyring *other = NULL;
     char path[96];
     fx_image_write(&good, fx_dir);
     assert_int_equal(open_as(fx_keyring, CLUSTER + 1, MEMBER), SR_KEY);
     assert_int_equal(open_as(fx_keyring, CLUSTER, MEMBER + 1), SR_KEY);
     snprintf(path, sizeof(path), "%s.other", fx_dir);
-    assert_int_equal(sr_keyring_create(path, kek, CLUSTER, MEMBER, &err), SR_OK);
-    assert_int_equal(sr_keyring_open(path, kek, CLUSTER, MEMBER, &other, &err), SR_OK);
+    assert_int_equal(sr_keyring_create(path, master_key, CLUSTER, MEMBER, &err), SR_OK);
+    assert_int_equal(sr_keyring_open(path, master_key, CLUSTER, MEMBER, &other, &err), SR_OK);
     assert_int_equal(open_as(other, CLUSTER, MEMBER), SR_KEY);
     sr_keyring_close(other);
     unlink(path);
     assert_int_equal(open_as(fx_keyring, CLUSTER, MEMBER), SR_OK);
 }
 
-/* Nothing of the entries is on disk in the clear. */
-static void nothing_is_in_the_clear(void **state)
+static void nothing_is_stored_unencrypted(void **state)
 {
     (void)state;
     static const char text[] = "correct horse battery staple";
@@ -557,15 +556,15 @@ int main(void)
         cmocka_unit_test(every_sector_lost),
         cmocka_unit_test(sectors_exchanged),
         cmocka_unit_test(a_file_is_missing),
-        cmocka_unit_test(a_file_is_cut_or_longer),
+        cmocka_unit_test(a_file_is_truncated_or_extended),
         cmocka_unit_test(segments_are_exchanged_or_repeated),
-        cmocka_unit_test(there_is_a_segment_too_many),
-        cmocka_unit_test(files_are_put_back_from_earlier),
-        cmocka_unit_test(a_vote_is_put_back_from_before_the_last_entry),
+        cmocka_unit_test(an_extra_segment_is_rejected),
+        cmocka_unit_test(rolled_back_files_are_rejected),
+        cmocka_unit_test(a_rolled_back_vote_is_rejected),
         cmocka_unit_test(a_segment_comes_from_another_history),
-        cmocka_unit_test(a_frame_that_was_given_up_is_put_back),
-        cmocka_unit_test(others_do_not_open_it),
-        cmocka_unit_test(nothing_is_in_the_clear),
+        cmocka_unit_test(a_replayed_abandoned_frame_is_rejected),
+        cmocka_unit_test(other_ids_and_keys_do_not_open_the_log),
+        cmocka_unit_test(nothing_is_stored_unencrypted),
     };
     return cmocka_run_group_tests(tests, make_log, drop_log);
 }

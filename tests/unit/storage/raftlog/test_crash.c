@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Power cuts, played through: every write, sync, rename and deletion of a run is recorded. Then,
- * for the moment after each of them, the disk is put together as a power cut may leave it: what
- * was synced is there; of what was not, any sectors, any names. The log must open, hold all that
- * it had promised and nothing else, and go on working, which is then cut again.
+ * Simulates power cuts. Every write, sync, rename, and unlink of a run is recorded. For the point
+ * after each operation, the test rebuilds the disk as a power cut could leave it: everything
+ * synced, plus any subset of the unsynced sectors and directory entries. The log must open, hold
+ * exactly what it had acknowledged, and keep working. The recovery is then cut in the same way.
  */
 #include "tests/unit/storage/raftlog/fixture.h"
 
@@ -16,10 +16,10 @@
 #include "base/alloc.h"
 #include "base/check.h"
 
-#define SEGMENT_BYTES 8192
-#define SECTOR        512
-#define OPS_MAX       4096
-#define MARKS_MAX     1024
+#define SEGMENT_BYTES   8192
+#define SECTOR          512
+#define OPS_MAX         4096
+#define CHECKPOINTS_MAX 1024
 
 enum op_kind { OP_WRITE, OP_SYNC, OP_SYNC_DIR, OP_RENAME, OP_UNLINK };
 
@@ -32,8 +32,8 @@ struct op {
     size_t size;
 };
 
-/* What the log had promised when so many operations were done. */
-struct mark {
+/* The state that the log had acknowledged after `ops` operations. */
+struct checkpoint {
     size_t ops;
     struct fx_model model;
 };
@@ -42,8 +42,8 @@ struct recording {
     struct fx_image start; /* durable before the first operation */
     struct op ops[OPS_MAX];
     size_t op_count;
-    struct mark *marks;
-    size_t mark_count;
+    struct checkpoint *checkpoints;
+    size_t checkpoint_count;
 };
 
 static struct sr_err err;
@@ -113,14 +113,14 @@ static struct sr_raftlog_disk recording_disk(struct recording *recording)
                                     .arg = recording};
 }
 
-static void mark(struct recording *recording, const struct fx_model *model)
+static void checkpoint(struct recording *recording, const struct fx_model *model)
 {
-    if (recording->marks == NULL) {
-        recording->marks = sr_calloc(MARKS_MAX, sizeof(*recording->marks));
+    if (recording->checkpoints == NULL) {
+        recording->checkpoints = sr_calloc(CHECKPOINTS_MAX, sizeof(*recording->checkpoints));
     }
-    sr_check(recording->mark_count < MARKS_MAX);
-    recording->marks[recording->mark_count++] =
-        (struct mark){.ops = recording->op_count, .model = *model};
+    sr_check(recording->checkpoint_count < CHECKPOINTS_MAX);
+    recording->checkpoints[recording->checkpoint_count++] =
+        (struct checkpoint){.ops = recording->op_count, .model = *model};
 }
 
 static void recording_close(struct recording *recording)
@@ -129,25 +129,25 @@ static void recording_close(struct recording *recording)
         sr_free(recording->ops[i].data);
     }
     fx_image_close(&recording->start);
-    sr_free(recording->marks);
+    sr_free(recording->checkpoints);
     memset(recording, 0, sizeof(*recording));
 }
 
 /* ---- The disk after a cut ---- */
 
 /* How much of what was not synced survives. */
-enum luck { LUCK_NONE, LUCK_ALL, LUCK_RANDOM, LUCK_NAMES_ONLY, LUCK_DATA_ONLY };
+enum survival { SURVIVE_NONE, SURVIVE_ALL, SURVIVE_RANDOM, SURVIVE_NAMES_ONLY, SURVIVE_DATA_ONLY };
 
-static bool lucky(enum luck luck, bool name)
+static bool survives(enum survival survival, bool name)
 {
-    switch (luck) {
-    case LUCK_NONE:
+    switch (survival) {
+    case SURVIVE_NONE:
         return false;
-    case LUCK_ALL:
+    case SURVIVE_ALL:
         return true;
-    case LUCK_NAMES_ONLY:
+    case SURVIVE_NAMES_ONLY:
         return name;
-    case LUCK_DATA_ONLY:
+    case SURVIVE_DATA_ONLY:
         return !name;
     default:
         return fx_random() % 2 == 0;
@@ -171,18 +171,19 @@ static bool was_synced(const struct recording *recording, size_t at, size_t cut)
 }
 
 /* Apply a write that may have reached the disk in part, by whole sectors. */
-static void apply_write(struct fx_file *file, const struct op *op, enum luck luck, bool synced)
+static void apply_write(struct fx_file *file, const struct op *op, enum survival survival,
+                        bool synced)
 {
     static const uint8_t zeros[SECTOR];
     size_t at = 0;
     while (at < op->size) {
-        size_t room = SECTOR - (op->offset + at) % SECTOR;
-        size_t part = op->size - at < room ? op->size - at : room;
-        if (synced || lucky(luck, false)) {
+        size_t sector_left = SECTOR - (op->offset + at) % SECTOR;
+        size_t part = op->size - at < sector_left ? op->size - at : sector_left;
+        if (synced || survives(survival, false)) {
             fx_file_write(file, op->offset + at, op->data + at, part);
         } else if (op->offset + at + part > file->size) {
             /* The size may be there without the data. */
-            if (lucky(luck, true)) {
+            if (survives(survival, true)) {
                 fx_file_write(file, op->offset + at, zeros, part);
             }
         }
@@ -190,9 +191,9 @@ static void apply_write(struct fx_file *file, const struct op *op, enum luck luc
     }
 }
 
-/* The image as a cut after @cut operations may leave it. The start of a file's life and the
- * deletion of its name are one with what else happens to names: durable by a directory's sync. */
-static void build(const struct recording *recording, size_t cut, enum luck luck,
+/* Builds the directory as a power cut after @cut operations may leave it. Creating, renaming, and
+ * unlinking a file become durable when the directory is synced. */
+static void build(const struct recording *recording, size_t cut, enum survival survival,
                   struct fx_image *ret)
 {
     fx_image_copy(ret, &recording->start);
@@ -202,13 +203,13 @@ static void build(const struct recording *recording, size_t cut, enum luck luck,
         struct fx_file *file = fx_image_find(ret, op->name);
         if (op->kind == OP_WRITE) {
             file = file != NULL ? file : fx_image_add(ret, op->name);
-            apply_write(file, op, luck, synced);
-        } else if (op->kind == OP_UNLINK && file != NULL && (synced || lucky(luck, true))) {
+            apply_write(file, op, survival, synced);
+        } else if (op->kind == OP_UNLINK && file != NULL && (synced || survives(survival, true))) {
             fx_image_remove(ret, op->name);
         } else if (op->kind == OP_UNLINK && file != NULL) {
             /* The name stays, and with it the file; a new one of that name replaces it. */
             continue;
-        } else if (op->kind == OP_RENAME && file != NULL && (synced || lucky(luck, true))) {
+        } else if (op->kind == OP_RENAME && file != NULL && (synced || survives(survival, true))) {
             fx_image_remove(ret, op->to);
             file = fx_image_find(ret, op->name);
             snprintf(file->name, sizeof(file->name), "%s", op->to);
@@ -217,7 +218,7 @@ static void build(const struct recording *recording, size_t cut, enum luck luck,
 }
 
 /* A file whose first write and name were never synced may be missing as a whole. */
-static void lose_new_names(const struct recording *recording, size_t cut, enum luck luck,
+static void lose_new_names(const struct recording *recording, size_t cut, enum survival survival,
                            struct fx_image *image)
 {
     size_t since = 0;
@@ -234,35 +235,37 @@ static void lose_new_names(const struct recording *recording, size_t cut, enum l
         for (size_t k = 0; k < recording->start.count && first; k++) {
             first = strcmp(recording->start.files[k].name, op->name) != 0;
         }
-        if (first && !lucky(luck, true)) {
+        if (first && !survives(survival, true)) {
             fx_image_remove(image, op->name);
         }
     }
 }
 
-/* ---- What must be there ---- */
+/* ---- Expected content ---- */
 
-static const struct mark *mark_before(const struct recording *recording, size_t cut)
+static const struct checkpoint *checkpoint_before(const struct recording *recording, size_t cut)
 {
-    const struct mark *found = &recording->marks[0];
-    for (size_t i = 0; i < recording->mark_count && recording->marks[i].ops <= cut; i++) {
-        found = &recording->marks[i];
+    const struct checkpoint *found = &recording->checkpoints[0];
+    for (size_t i = 0; i < recording->checkpoint_count && recording->checkpoints[i].ops <= cut;
+         i++) {
+        found = &recording->checkpoints[i];
     }
     return found;
 }
 
-/* After a cut the log must be as it was promised last, or as the call in flight would make it. */
+/* Asserts that the log is in the last acknowledged state, or in the state after the call in
+ * flight. */
 static const struct fx_model *expect_one_of(struct sr_raftlog *log,
                                             const struct sr_raftlog_state *state,
                                             const struct recording *recording, size_t cut)
 {
     char why[2][128] = {"", ""};
-    const struct mark *before = mark_before(recording, cut);
-    const struct mark *after = before + 1;
+    const struct checkpoint *before = checkpoint_before(recording, cut);
+    const struct checkpoint *after = before + 1;
     if (fx_matches(log, state, &before->model, why[0])) {
         return &before->model;
     }
-    if (after < recording->marks + recording->mark_count &&
+    if (after < recording->checkpoints + recording->checkpoint_count &&
         fx_matches(log, state, &after->model, why[1])) {
         return &after->model;
     }
@@ -270,35 +273,36 @@ static const struct fx_model *expect_one_of(struct sr_raftlog *log,
     return NULL;
 }
 
-/* Go on with the log that was opened, with the recording disk, and close it. */
-static void go_on(struct sr_raftlog *log, struct fx_model *model, struct recording *recording)
+/* Writes more to the reopened log, recording checkpoints if @recording is set, and closes it. */
+static void continue_writing(struct sr_raftlog *log, struct fx_model *model,
+                             struct recording *recording)
 {
     model->term++;
     assert_int_equal(sr_raftlog_set_vote(log, model->term, 9, &err), SR_OK);
     model->voted_for = 9;
     if (recording != NULL) {
-        mark(recording, model);
+        checkpoint(recording, model);
     }
     for (int i = 0; i < 3; i++) {
         fx_append(log, model, 700);
         assert_int_equal(sr_raftlog_sync(log, &err), SR_OK);
         if (recording != NULL) {
-            mark(recording, model);
+            checkpoint(recording, model);
         }
     }
     sr_raftlog_close(log);
 }
 
 static struct fx_model *open_after_cut(const struct recording *recording, size_t cut,
-                                       enum luck luck, struct recording *again,
+                                       enum survival survival, struct recording *again,
                                        struct sr_raftlog **ret_log)
 {
     struct fx_image image;
     struct sr_raftlog_state state;
     struct sr_raftlog_disk disk = again != NULL ? recording_disk(again) : fx_disk_fast;
 
-    build(recording, cut, luck, &image);
-    lose_new_names(recording, cut, luck, &image);
+    build(recording, cut, survival, &image);
+    lose_new_names(recording, cut, survival, &image);
     fx_image_write(&image, fx_dir);
     if (again != NULL) {
         again->start = image;
@@ -307,8 +311,8 @@ static struct fx_model *open_after_cut(const struct recording *recording, size_t
     }
     int status = fx_open(&disk, SEGMENT_BYTES, ret_log, &state, &err);
     if (status != SR_OK) {
-        fail_msg("cut after %zu of %zu operations, luck %d: %s", cut, recording->op_count, luck,
-                 err.text);
+        fail_msg("cut after %zu of %zu operations, survival mode %d: %s", cut, recording->op_count,
+                 survival, err.text);
     }
     struct fx_model *model =
         sr_memdup(expect_one_of(*ret_log, &state, recording, cut), sizeof(*model));
@@ -329,22 +333,23 @@ static void reopen_and_expect(const struct fx_model *model)
 }
 
 /* Cut @recording after @cut operations; when @deep, cut the recovery again, everywhere. */
-static void cut_once(const struct recording *recording, size_t cut, enum luck luck, bool deep)
+static void cut_once(const struct recording *recording, size_t cut, enum survival survival,
+                     bool deep)
 {
     struct sr_raftlog *log = NULL;
     static struct recording again;
     struct recording *record = deep ? &again : NULL;
-    struct fx_model *model = open_after_cut(recording, cut, luck, record, &log);
+    struct fx_model *model = open_after_cut(recording, cut, survival, record, &log);
 
     if (deep) {
-        mark(record, model); /* what is found at open is promised from then on */
-        record->marks[0].ops = 0;
+        checkpoint(record, model); /* the state found at open counts as acknowledged */
+        record->checkpoints[0].ops = 0;
     }
-    go_on(log, model, record);
+    continue_writing(log, model, record);
     reopen_and_expect(model);
     sr_free(model);
     for (size_t second = 0; deep && second <= again.op_count; second++) {
-        cut_once(&again, second, LUCK_RANDOM, false);
+        cut_once(&again, second, SURVIVE_RANDOM, false);
     }
     if (deep) {
         recording_close(&again);
@@ -362,7 +367,7 @@ struct run {
 static void run_sync(struct run *run)
 {
     assert_int_equal(sr_raftlog_sync(run->log, &err), SR_OK);
-    mark(&run->recording, &run->model);
+    checkpoint(&run->recording, &run->model);
 }
 
 static void run_step(struct run *run, int step)
@@ -381,18 +386,18 @@ static void run_step(struct run *run, int step)
         model->term++;
         model->voted_for = fx_random() % 5;
         status = sr_raftlog_set_vote(run->log, model->term, model->voted_for, &err);
-        mark(&run->recording, model);
+        checkpoint(&run->recording, model);
     } else if (step % 7 == 3) {
         fx_put_metadata(run->log, model, &err, &status);
-        mark(&run->recording, model);
+        checkpoint(&run->recording, model);
     } else if (step % 7 == 5) {
         status = sr_raftlog_prepare(run->log, &err);
-        mark(&run->recording, model);
+        checkpoint(&run->recording, model);
     } else if (step % 7 == 6) {
         model->first = model->last > model->first + 3 ? model->last - 2 : model->first;
-        mark(&run->recording, model); /* from here on the earlier ones may be gone */
+        checkpoint(&run->recording, model); /* from here on the earlier ones may be gone */
         status = sr_raftlog_release(run->log, model->first - 1, UINT64_MAX, &err);
-        mark(&run->recording, model);
+        checkpoint(&run->recording, model);
     }
     assert_int_equal(status, SR_OK);
 }
@@ -403,7 +408,7 @@ static void run_reset(struct run *run)
     assert_int_equal(sr_raftlog_reset(run->log, index, &err), SR_OK);
     run->model.last = index;
     run->model.first = index + 1;
-    mark(&run->recording, &run->model);
+    checkpoint(&run->recording, &run->model);
 }
 
 static void record_run(struct run *run, uint64_t seed, int steps)
@@ -416,9 +421,9 @@ static void record_run(struct run *run, uint64_t seed, int steps)
     fx_seed(seed);
     fx_image_write(&nothing, fx_dir);
     run->model.first = 1;
-    mark(&run->recording, &run->model);
+    checkpoint(&run->recording, &run->model);
     assert_int_equal(fx_open(&disk, SEGMENT_BYTES, &run->log, &state, &err), SR_OK);
-    mark(&run->recording, &run->model);
+    checkpoint(&run->recording, &run->model);
     for (int step = 0; step < steps; step++) {
         run_step(run, step);
         if (step == steps * 3 / 4) {
@@ -427,13 +432,13 @@ static void record_run(struct run *run, uint64_t seed, int steps)
         if (step == steps / 2) { /* recovery is part of the run */
             sr_raftlog_close(run->log);
             assert_int_equal(fx_open(&disk, SEGMENT_BYTES, &run->log, &state, &err), SR_OK);
-            mark(&run->recording, &run->model);
+            checkpoint(&run->recording, &run->model);
         }
     }
     sr_raftlog_close(run->log);
 }
 
-static void every_cut_leaves_what_was_promised(void **state)
+static void every_power_cut_preserves_acknowledged_writes(void **state)
 {
     (void)state;
     static struct run run;
@@ -441,25 +446,25 @@ static void every_cut_leaves_what_was_promised(void **state)
         record_run(&run, seed, 40);
         assert_true(run.recording.op_count > 150);
         for (size_t cut = 0; cut <= run.recording.op_count; cut++) {
-            cut_once(&run.recording, cut, LUCK_NONE, false);
-            cut_once(&run.recording, cut, LUCK_ALL, false);
-            cut_once(&run.recording, cut, LUCK_NAMES_ONLY, false);
-            cut_once(&run.recording, cut, LUCK_DATA_ONLY, false);
+            cut_once(&run.recording, cut, SURVIVE_NONE, false);
+            cut_once(&run.recording, cut, SURVIVE_ALL, false);
+            cut_once(&run.recording, cut, SURVIVE_NAMES_ONLY, false);
+            cut_once(&run.recording, cut, SURVIVE_DATA_ONLY, false);
             for (int i = 0; i < 4; i++) {
-                cut_once(&run.recording, cut, LUCK_RANDOM, false);
+                cut_once(&run.recording, cut, SURVIVE_RANDOM, false);
             }
         }
         recording_close(&run.recording);
     }
 }
 
-static void a_recovery_may_be_cut_too(void **state)
+static void a_power_cut_during_recovery_is_safe(void **state)
 {
     (void)state;
     static struct run run;
     record_run(&run, 7, 24);
     for (size_t cut = 0; cut <= run.recording.op_count; cut += 3) {
-        cut_once(&run.recording, cut, cut % 2 == 0 ? LUCK_RANDOM : LUCK_NONE, true);
+        cut_once(&run.recording, cut, cut % 2 == 0 ? SURVIVE_RANDOM : SURVIVE_NONE, true);
     }
     recording_close(&run.recording);
 }
@@ -490,7 +495,7 @@ static void every_subset_of_a_torn_frame(void **state)
     sr_raftlog_close(run.log);
     for (unsigned subset = 0; subset < 128; subset++) {
         struct fx_image image;
-        build(&run.recording, before, LUCK_ALL, &image);
+        build(&run.recording, before, SURVIVE_ALL, &image);
         struct fx_file *file = fx_image_find(&image, frame->name);
         for (unsigned i = 0; i < 7; i++) {
             if ((subset >> i & 1) != 0) {
@@ -500,13 +505,13 @@ static void every_subset_of_a_torn_frame(void **state)
         fx_image_write(&image, fx_dir);
         fx_image_close(&image);
         assert_int_equal(fx_open(&fx_disk_fast, SEGMENT_BYTES, &run.log, &found, &err), SR_OK);
-        struct fx_model *model = &run.recording.marks[subset == 127].model;
+        struct fx_model *model = &run.recording.checkpoints[subset == 127].model;
         char why[128] = "";
         if (!fx_matches(run.log, &found, model, why)) {
             fail_msg("subset %x: %s", subset, why);
         }
         assert_int_equal(found.dropped_bytes > 0, subset != 0 && subset != 127);
-        go_on(run.log, model, NULL);
+        continue_writing(run.log, model, NULL);
         reopen_and_expect(model);
         model->term--; /* the next subset begins where this one did */
         model->voted_for = 0;
@@ -518,8 +523,8 @@ static void every_subset_of_a_torn_frame(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_cut_leaves_what_was_promised),
-        cmocka_unit_test(a_recovery_may_be_cut_too),
+        cmocka_unit_test(every_power_cut_preserves_acknowledged_writes),
+        cmocka_unit_test(a_power_cut_during_recovery_is_safe),
         cmocka_unit_test(every_subset_of_a_torn_frame),
     };
     return cmocka_run_group_tests(tests, fx_set_up, fx_tear_down);

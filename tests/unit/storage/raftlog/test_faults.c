@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A disk that fails: the 1st call, then the 2nd, and so on until the whole run passes unharmed.
+ * Tests the Raft log on a disk that fails the first call, then the second, and so on until a run
+ * completes without a failure.
  */
 #include "tests/unit/storage/raftlog/fixture.h"
 
@@ -77,13 +78,13 @@ static struct sr_raftlog_disk disk_of(struct faulty *faulty)
 
 struct run {
     struct sr_raftlog *log;
-    struct fx_model model; /* with what waits, and what a failed call was to do */
-    struct fx_model promised;
-    unsigned no_space; /* calls that said so */
+    struct fx_model model; /* includes unsynced entries and the effect of a failed call */
+    struct fx_model acknowledged;
+    unsigned no_space; /* calls that returned SR_NO_SPACE */
     bool retry;
 };
 
-/* Do @call until there is room. */
+/* Runs @call, and repeats it while it returns SR_NO_SPACE if retries are enabled. */
 #define TRY(run, call)                                                                             \
     do {                                                                                           \
         status = (call);                                                                           \
@@ -95,7 +96,7 @@ static int run_group(struct run *run, int step)
     int status = SR_OK;
     fx_append(run->log, &run->model, 900);
     if (step % 4 == 3) {
-        fx_truncate(run->log, &run->model, run->promised.last);
+        fx_truncate(run->log, &run->model, run->acknowledged.last);
     }
     fx_append(run->log, &run->model, 100);
     TRY(run, sr_raftlog_sync(run->log, &err));
@@ -108,7 +109,7 @@ static int run_step(struct run *run, int step)
     if (status != SR_OK) {
         return status;
     }
-    run->promised = run->model;
+    run->acknowledged = run->model;
     if (step % 5 == 2) {
         run->model.term++;
         TRY(run, sr_raftlog_set_vote(run->log, run->model.term, 1, &err));
@@ -120,7 +121,7 @@ static int run_step(struct run *run, int step)
             fx_put_metadata(run->log, &run->model, &err, &status);
         }
     } else if (step == 10) {
-        run->promised.first = run->model.first = 6;
+        run->acknowledged.first = run->model.first = 6;
         TRY(run, sr_raftlog_release(run->log, 5, UINT64_MAX, &err));
     } else if (step == 6) {
         TRY(run, sr_raftlog_prepare(run->log, &err));
@@ -130,7 +131,7 @@ static int run_step(struct run *run, int step)
         run->model.first = 101;
     }
     if (status == SR_OK) {
-        run->promised = run->model;
+        run->acknowledged = run->model;
     }
     return status;
 }
@@ -143,7 +144,7 @@ static int run_all(struct run *run, const struct sr_raftlog_disk *disk)
     run->log = NULL;
     run->no_space = 0;
     run->model.first = 1;
-    run->promised = run->model;
+    run->acknowledged = run->model;
     TRY(run, fx_open(disk, SEGMENT_BYTES, &run->log, &state, &err));
     if (status != SR_OK) {
         return status;
@@ -151,7 +152,7 @@ static int run_all(struct run *run, const struct sr_raftlog_disk *disk)
     run->model.term = 1;
     TRY(run, sr_raftlog_set_vote(run->log, 1, 0, &err));
     if (status == SR_OK) {
-        run->promised = run->model;
+        run->acknowledged = run->model;
     }
     for (int step = 0; step < 18 && status == SR_OK; step++) {
         status = run_step(run, step);
@@ -167,7 +168,7 @@ static void start_empty(void)
 }
 
 /* The failed call may or may not have taken effect; everything before it has. */
-static void expect_promised(struct run *run, unsigned nth)
+static void expect_acknowledged(struct run *run, unsigned nth)
 {
     struct sr_raftlog *log = NULL;
     struct sr_raftlog_state state;
@@ -175,14 +176,14 @@ static void expect_promised(struct run *run, unsigned nth)
     if (fx_open(&fx_disk_fast, SEGMENT_BYTES, &log, &state, &err) != SR_OK) {
         fail_msg("failure of call %u: %s", nth, err.text);
     }
-    if (!fx_matches(log, &state, &run->promised, why[0]) &&
+    if (!fx_matches(log, &state, &run->acknowledged, why[0]) &&
         !fx_matches(log, &state, &run->model, why[1])) {
         fail_msg("failure of call %u: %s; %s", nth, why[0], why[1]);
     }
     sr_raftlog_close(log);
 }
 
-/* After a failure nothing works any more, whatever the disk would do. */
+/* Asserts that after a failure every call fails, even though the disk works again. */
 static void expect_stopped(struct run *run)
 {
     struct sr_buf scratch = {0};
@@ -197,7 +198,8 @@ static void expect_stopped(struct run *run)
     assert_int_equal(sr_raftlog_reset(run->log, 1000, &err), SR_IO);
     assert_int_equal(sr_raftlog_prepare(run->log, &err), SR_IO);
     assert_int_equal(sr_raftlog_put_metadata(run->log, "x", 1, &err), SR_IO);
-    assert_int_equal(sr_raftlog_read(run->log, run->promised.first, &scratch, &entry, &err), SR_IO);
+    assert_int_equal(sr_raftlog_read(run->log, run->acknowledged.first, &scratch, &entry, &err),
+                     SR_IO);
     sr_buf_close(&scratch);
 }
 
@@ -220,13 +222,14 @@ static void every_call_fails_once(void **state)
         assert_non_null(strstr(err.text, "Input/output error"));
         expect_stopped(&run);
         sr_raftlog_close(run.log);
-        expect_promised(&run, nth);
+        expect_acknowledged(&run, nth);
     }
     assert_true(nth > 80);
 }
 
-/* A disk that is full for one call, or for three, having written a part of it or nothing: the
- * call says so and works when it is made again, or the log stops; nothing is lost or half there.*/
+/* The disk is full for one or three calls, after writing part of the data or none. Either the call
+ * returns SR_NO_SPACE and a retry succeeds, or the log fails. Nothing is lost or partially
+ * written. */
 static void every_write_finds_no_space(void **state)
 {
     (void)state;
@@ -245,14 +248,14 @@ static void every_write_finds_no_space(void **state)
             int status = run_all(&run, &disk);
             tried_again += run.no_space;
             if (status == SR_OK) {
-                run.promised = run.model;
+                run.acknowledged = run.model;
             } else {
                 assert_int_equal(status, SR_IO);
                 expect_stopped(&run);
             }
             sr_raftlog_close(run.log);
             if (status == SR_OK || !faulty.torn) {
-                expect_promised(&run, nth);
+                expect_acknowledged(&run, nth);
             }
             if (faulty.calls < nth) {
                 break;
@@ -262,7 +265,7 @@ static void every_write_finds_no_space(void **state)
     assert_true(tried_again > 40);
 }
 
-/* A sync that reports a full disk has lost something: no second chance. */
+/* ENOSPC from a sync means that data may be lost, so it must not be retried. */
 static void a_full_disk_at_sync_is_final(void **state)
 {
     (void)state;
@@ -277,14 +280,14 @@ static void a_full_disk_at_sync_is_final(void **state)
         assert_int_equal(status, faulty.calls < nth ? SR_OK : SR_IO);
         assert_int_equal(run.no_space, 0);
         sr_raftlog_close(run.log);
-        expect_promised(&run, nth);
+        expect_acknowledged(&run, nth);
         if (faulty.calls < nth) {
             break;
         }
     }
 }
 
-/* Nothing of a large group that found no space may be left behind a smaller one. */
+/* No remains of a large group that failed may be left after a smaller group that replaces it. */
 static void a_smaller_group_follows_one_without_space(void **state)
 {
     (void)state;
@@ -315,7 +318,7 @@ static void a_smaller_group_follows_one_without_space(void **state)
     sr_raftlog_close(log);
 }
 
-/* Room for a small segment only. */
+/* A disk with space for a small segment only. */
 static int small_write(void *arg, int fd, const void *data, size_t size, uint64_t offset)
 {
     (void)arg;
@@ -325,7 +328,7 @@ static int small_write(void *arg, int fd, const void *data, size_t size, uint64_
     return sr_raftlog_disk_real.write(NULL, fd, data, size, offset);
 }
 
-/* A node must be able to start on a full disk, or it could never be told to free some. */
+/* A node must be able to start on a full disk, or it could never be made to free space. */
 static void an_almost_full_disk_gets_a_small_segment(void **state)
 {
     (void)state;

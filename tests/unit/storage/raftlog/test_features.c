@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a later version may write: features that this one may pass over, and features that it must
- * refuse, in every file of the log.
+ * Tests the version and feature flags in every Raft log file: unknown compatible features are
+ * ignored, and unknown incompatible ones are rejected.
  */
 #include "tests/unit/storage/raftlog/fixture.h"
 
@@ -26,14 +26,14 @@ static struct sr_raftlog_identity identity(void)
 /* The status of opening a preamble with @value at @at. */
 static int open_with(const char *magic, size_t at, uint8_t value, struct sr_err *err)
 {
-    struct sr_raftlog_identity who = identity();
+    struct sr_raftlog_identity id = identity();
     uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES];
-    struct sr_aead *sealer = NULL;
+    struct sr_aead *encryptor = NULL;
     struct sr_aead *decryptor = NULL;
-    sr_check(sr_raftlog_epoch_new(&who, magic, preamble, &sealer, err) == SR_OK);
-    sr_aead_free(sealer);
+    sr_check(sr_raftlog_epoch_new(&id, magic, preamble, &encryptor, err) == SR_OK);
+    sr_aead_free(encryptor);
     preamble[at] = value;
-    int status = sr_raftlog_epoch_open(&who, magic, preamble, &decryptor, err);
+    int status = sr_raftlog_epoch_open(&id, magic, preamble, &decryptor, err);
     sr_aead_free(decryptor);
     return status;
 }
@@ -51,33 +51,32 @@ static void preambles(void **state)
     }
 }
 
-/* A segment with a feature that may be passed over, sealed as its writer would: it opens, and what
- * the header says is kept. */
+/* A segment with an unknown compatible feature opens, and its header fields are preserved. */
 static void a_segment_of_a_later_version(void **state)
 {
     (void)state;
-    struct sr_raftlog_identity who = identity();
+    struct sr_raftlog_identity id = identity();
     struct sr_raftlog_segment_header header = {.number = 7, .next_index = 9, .size = 4096};
     struct sr_raftlog_segment_header found;
-    struct sr_aead *sealer = NULL;
+    struct sr_aead *encryptor = NULL;
     struct sr_aead *decryptor = NULL;
     uint8_t sector[SR_RAFTLOG_SECTOR];
     struct sr_err err;
     assert_int_equal(
-        sr_raftlog_epoch_new(&who, SR_RAFTLOG_MAGIC_SEGMENT, header.preamble, &sealer, &err),
+        sr_raftlog_epoch_new(&id, SR_RAFTLOG_MAGIC_SEGMENT, header.preamble, &encryptor, &err),
         SR_OK);
     header.preamble[COMPATIBLE_AT] = 0x02;
-    assert_int_equal(sr_raftlog_segment_header_encrypt(&header, sealer, sector, &err), SR_OK);
-    assert_int_equal(sr_raftlog_segment_header_decrypt(&who, sector, &found, &decryptor, &err),
+    assert_int_equal(sr_raftlog_segment_header_encrypt(&header, encryptor, sector, &err), SR_OK);
+    assert_int_equal(sr_raftlog_segment_header_decrypt(&id, sector, &found, &decryptor, &err),
                      SR_OK);
     assert_int_equal(found.number, 7);
     assert_int_equal(found.next_index, 9);
     assert_int_equal(found.preamble[COMPATIBLE_AT], 0x02);
     sr_aead_free(decryptor);
-    sector[COMPATIBLE_AT] ^= 0x01; /* but only its writer can say so */
-    assert_int_equal(sr_raftlog_segment_header_decrypt(&who, sector, &found, &decryptor, &err),
+    sector[COMPATIBLE_AT] ^= 0x01; /* the flags are authenticated */
+    assert_int_equal(sr_raftlog_segment_header_decrypt(&id, sector, &found, &decryptor, &err),
                      SR_CORRUPT);
-    sr_aead_free(sealer);
+    sr_aead_free(encryptor);
 }
 
 int main(void)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A log that is opened without reading its old segments has the same entries, and is as loud about
- * damage when it meets it.
+ * Tests opening the Raft log without reading its old segments: it has the same entries, and reports
+ * corruption when it later reads them.
  */
 #include "tests/unit/storage/raftlog/fixture.h"
 
@@ -64,7 +64,8 @@ static void work_at_random(void)
     assert_int_equal(sr_raftlog_sync(raftlog, &err), SR_OK);
 }
 
-/* It may begin earlier than it said. Those entries must be the right ones too. */
+/* The log may start before the first index that it reported. Finds those entries so that they are
+ * checked too. */
 static void find_beginning(void)
 {
     struct sr_buf scratch = {0};
@@ -98,7 +99,7 @@ static void entries_that_were_replaced_do_not_come_back(void **state)
     }
 }
 
-static void damage_is_found_later(void **state)
+static void corruption_is_detected_on_read_and_by_the_scrub(void **state)
 {
     struct fx_image image = {0};
     struct sr_buf scratch = {0};
@@ -130,7 +131,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(entries_that_were_replaced_do_not_come_back),
-        cmocka_unit_test(damage_is_found_later),
+        cmocka_unit_test(corruption_is_detected_on_read_and_by_the_scrub),
     };
     return cmocka_run_group_tests(tests, fx_set_up, fx_tear_down);
 }

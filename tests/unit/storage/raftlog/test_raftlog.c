@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The log against a model: random work, opened again and again.
+ * Compares the Raft log with a model under random operations and restarts, and tests segment
+ * release and concurrent use.
  */
 #include "tests/unit/storage/raftlog/fixture.h"
 
@@ -72,7 +73,7 @@ static void an_empty_log_opens(void **state)
     }
 }
 
-static void what_is_not_synced_is_not_there(void **state)
+static void unsynced_entries_are_not_readable_or_durable(void **state)
 {
     (void)state;
     start_empty();
@@ -148,7 +149,7 @@ static size_t random_size(void)
 struct walk {
     struct sr_raftlog *log;
     struct sr_raftlog_state found;
-    struct fx_model model; /* with what waits */
+    struct fx_model model; /* includes unsynced entries */
     struct fx_model synced;
 };
 
@@ -185,7 +186,7 @@ static void walk_release(struct walk *walk)
         return;
     }
     assert_int_equal(sr_raftlog_release(walk->log, index, UINT64_MAX, &err), SR_OK);
-    /* Entries above index must stay; which ones below do is the log's business. */
+    /* Entries above the index must remain. The log may also keep some below it. */
     walk->model.first = walk->synced.first = index + 1;
 }
 
@@ -268,7 +269,7 @@ static size_t count_segments(void)
     return count;
 }
 
-static void released_segments_give_their_disk_back(void **state)
+static void releasing_segments_frees_disk_space(void **state)
 {
     (void)state;
     start_empty();
@@ -300,7 +301,7 @@ static void released_segments_give_their_disk_back(void **state)
     sr_raftlog_close(log);
 }
 
-static void a_step_of_a_release_grows_with_what_is_left(void **state)
+static void a_release_step_grows_with_the_backlog(void **state)
 {
     (void)state;
     start_empty();
@@ -318,7 +319,7 @@ static void a_step_of_a_release_grows_with_what_is_left(void **state)
     sr_raftlog_close(log);
 }
 
-static void only_what_a_former_key_sealed_has_to_go(void **state)
+static void reencryption_waits_only_for_entries_under_a_retired_key(void **state)
 {
     (void)state;
     start_empty();
@@ -372,7 +373,7 @@ static void restarts_do_not_fill_the_disk(void **state)
     sr_raftlog_close(log);
 }
 
-static void a_group_larger_than_a_frame_is_cut(void **state)
+static void a_group_larger_than_a_frame_is_split(void **state)
 {
     (void)state;
     start_empty();
@@ -420,14 +421,14 @@ static void metrics_count(void **state)
     sync_log(log);
     assert_int_equal(sr_counter_read(&metrics->bytes_written), bytes + 512);
     assert_int_equal(sr_counter_read(&metrics->syncs), syncs + 1);
-    sync_log(log); /* nothing waits: nothing is written */
+    sync_log(log); /* nothing is pending, so nothing is written */
     assert_int_equal(sr_counter_read(&metrics->syncs), syncs + 1);
     sr_raftlog_close(log);
 }
 
 /* ---- Threads ---- */
 
-struct beside {
+struct shared {
     struct sr_raftlog *log;
     const struct fx_model *model; /* its entries do not change once synced */
     atomic_uint_fast64_t synced;
@@ -437,96 +438,96 @@ struct beside {
     atomic_uint_fast64_t releases;
 };
 
-static void *read_beside(void *arg)
+static void *read_concurrently(void *arg)
 {
-    struct beside *beside = arg;
+    struct shared *shared = arg;
     struct sr_buf scratch = {0};
-    uint64_t turn = 0;
-    while (!atomic_load(&beside->stop)) {
-        uint64_t last = atomic_load(&beside->synced);
+    uint64_t round = 0;
+    while (!atomic_load(&shared->stop)) {
+        uint64_t last = atomic_load(&shared->synced);
         struct sr_raftlog_entry entry;
-        for (uint64_t i = turn++ % 3 == 0 || last < 10 ? 1 : last - 9; i <= last; i++) {
-            int status = sr_raftlog_read(beside->log, i, &scratch, &entry, NULL);
+        for (uint64_t i = round++ % 3 == 0 || last < 10 ? 1 : last - 9; i <= last; i++) {
+            int status = sr_raftlog_read(shared->log, i, &scratch, &entry, NULL);
             if (status == SR_NOT_FOUND) {
-                assert_true(i <= atomic_load(&beside->released));
+                assert_true(i <= atomic_load(&shared->released));
                 continue;
             }
             assert_int_equal(status, SR_OK);
-            assert_int_equal(entry.data.size, beside->model->entries[i].size);
-            atomic_fetch_add(&beside->reads, 1);
+            assert_int_equal(entry.data.size, shared->model->entries[i].size);
+            atomic_fetch_add(&shared->reads, 1);
         }
     }
     sr_buf_close(&scratch);
     return NULL;
 }
 
-static void *vote_beside(void *arg)
+static void *vote_concurrently(void *arg)
 {
-    struct beside *beside = arg;
-    for (uint64_t vote = 0; !atomic_load(&beside->stop); vote++) {
-        assert_int_equal(sr_raftlog_set_vote(beside->log, 5 + vote / 4, vote, NULL), SR_OK);
-        assert_int_equal(sr_raftlog_prepare(beside->log, NULL), SR_OK);
-        assert_int_equal(sr_raftlog_put_metadata(beside->log, &vote, sizeof(vote), NULL), SR_OK);
-        uint64_t synced = atomic_load(&beside->synced);
+    struct shared *shared = arg;
+    for (uint64_t vote = 0; !atomic_load(&shared->stop); vote++) {
+        assert_int_equal(sr_raftlog_set_vote(shared->log, 5 + vote / 4, vote, NULL), SR_OK);
+        assert_int_equal(sr_raftlog_prepare(shared->log, NULL), SR_OK);
+        assert_int_equal(sr_raftlog_put_metadata(shared->log, &vote, sizeof(vote), NULL), SR_OK);
+        uint64_t synced = atomic_load(&shared->synced);
         if (vote % 8 == 0 && synced > 200) {
-            atomic_store(&beside->released, synced - 100);
-            assert_int_equal(sr_raftlog_release(beside->log, synced - 100, UINT64_MAX, NULL),
+            atomic_store(&shared->released, synced - 100);
+            assert_int_equal(sr_raftlog_release(shared->log, synced - 100, UINT64_MAX, NULL),
                              SR_OK);
-            atomic_fetch_add(&beside->releases, 1);
+            atomic_fetch_add(&shared->releases, 1);
         }
     }
     return NULL;
 }
 
-static void others_may_read_vote_and_release_beside(void **state)
+static void reads_votes_and_releases_run_concurrently(void **state)
 {
     (void)state;
     start_empty();
     static struct fx_model model = {.first = 1};
-    static struct beside beside = {.model = &model};
+    static struct shared shared = {.model = &model};
     struct sr_raftlog_state found;
     pthread_t threads[3];
-    beside.log = open_log(SEGMENT_BYTES, &found);
-    set_term(beside.log, &model, 5, 0);
-    assert_int_equal(pthread_create(&threads[0], NULL, read_beside, &beside), 0);
-    assert_int_equal(pthread_create(&threads[1], NULL, read_beside, &beside), 0);
-    assert_int_equal(pthread_create(&threads[2], NULL, vote_beside, &beside), 0);
+    shared.log = open_log(SEGMENT_BYTES, &found);
+    set_term(shared.log, &model, 5, 0);
+    assert_int_equal(pthread_create(&threads[0], NULL, read_concurrently, &shared), 0);
+    assert_int_equal(pthread_create(&threads[1], NULL, read_concurrently, &shared), 0);
+    assert_int_equal(pthread_create(&threads[2], NULL, vote_concurrently, &shared), 0);
     for (int i = 0; i < 1000; i++) {
-        fx_append(beside.log, &model, 300);
-        fx_append(beside.log, &model, 30);
-        sync_log(beside.log);
-        atomic_store(&beside.synced, model.last);
+        fx_append(shared.log, &model, 300);
+        fx_append(shared.log, &model, 30);
+        sync_log(shared.log);
+        atomic_store(&shared.synced, model.last);
     }
-    while (atomic_load(&beside.reads) < 1000 || atomic_load(&beside.releases) == 0) {
+    while (atomic_load(&shared.reads) < 1000 || atomic_load(&shared.releases) == 0) {
         sched_yield();
     }
-    atomic_store(&beside.stop, true);
+    atomic_store(&shared.stop, true);
     for (int i = 0; i < 3; i++) {
         pthread_join(threads[i], NULL);
     }
-    sr_raftlog_close(beside.log);
-    beside.log = open_log(SEGMENT_BYTES, &found);
+    sr_raftlog_close(shared.log);
+    shared.log = open_log(SEGMENT_BYTES, &found);
     assert_int_equal(found.last_index, model.last);
     assert_true(found.first_index > 1);
-    assert_true(found.first_index <= atomic_load(&beside.released) + 1);
-    sr_raftlog_close(beside.log);
+    assert_true(found.first_index <= atomic_load(&shared.released) + 1);
+    sr_raftlog_close(shared.log);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_empty_log_opens),
-        cmocka_unit_test(what_is_not_synced_is_not_there),
+        cmocka_unit_test(unsynced_entries_are_not_readable_or_durable),
         cmocka_unit_test(truncation_is_in_order),
         cmocka_unit_test(random_work_matches_the_model),
-        cmocka_unit_test(released_segments_give_their_disk_back),
-        cmocka_unit_test(a_step_of_a_release_grows_with_what_is_left),
-        cmocka_unit_test(only_what_a_former_key_sealed_has_to_go),
+        cmocka_unit_test(releasing_segments_frees_disk_space),
+        cmocka_unit_test(a_release_step_grows_with_the_backlog),
+        cmocka_unit_test(reencryption_waits_only_for_entries_under_a_retired_key),
         cmocka_unit_test(restarts_do_not_fill_the_disk),
-        cmocka_unit_test(a_group_larger_than_a_frame_is_cut),
+        cmocka_unit_test(a_group_larger_than_a_frame_is_split),
         cmocka_unit_test(one_process_at_a_time),
         cmocka_unit_test(metrics_count),
-        cmocka_unit_test(others_may_read_vote_and_release_beside),
+        cmocka_unit_test(reads_votes_and_releases_run_concurrently),
     };
     return cmocka_run_group_tests(tests, fx_set_up, fx_tear_down);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests that an open log notices changes to its files, but never its own.
+ * Tests that an open Raft log detects external changes to its files, and never reports its own
+ * writes.
  */
 #include "tests/unit/storage/raftlog/fixture.h"
 
@@ -87,7 +88,7 @@ static void *verify_until_done(void *log)
     return NULL;
 }
 
-static void its_own_writes_are_not(void **state)
+static void its_own_writes_are_not_corruption(void **state)
 {
     (void)state;
     struct sr_raftlog *log = open_filled();
@@ -109,7 +110,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(changes_to_its_files_are_corruption, fx_set_up,
                                         fx_tear_down),
-        cmocka_unit_test_setup_teardown(its_own_writes_are_not, fx_set_up, fx_tear_down),
+        cmocka_unit_test_setup_teardown(its_own_writes_are_not_corruption, fx_set_up, fx_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Images: a state goes through a stream to another node and is the same there; the stream is the
- * same wherever it is made; whatever goes wrong on the way is refused, and a crash costs little.
+ * Tests Raft snapshots: the receiver ends up with the same state, every node produces the same
+ * stream, invalid chunks are rejected, and an interrupted transfer resumes.
  */
 #include "storage/snapshot/new_cluster.h"
 #include "storage/snapshot/snapshot.h"
@@ -100,7 +100,7 @@ static void put_all(struct fixture *fixture, const struct stream *stream, size_t
     finish(writer);
 }
 
-/* A node to stage on, with keys of its own. */
+/* Prepares a receiving node with its own keys. */
 static void target_init(struct fixture *fixture)
 {
     fixture_init(fixture);
@@ -125,7 +125,7 @@ static void check_same_point(struct fixture *a, struct fixture *b)
     sr_buf_close(&in_b.configuration);
 }
 
-/* What a reader at @revision sees. */
+/* Returns the packed response to a range over all keys at @revision. */
 static struct sr_buf dump(struct fixture *fixture, int64_t revision, enum sr_api_error *ret_error)
 {
     struct sr_buf body = {0};
@@ -209,7 +209,7 @@ static void fill(struct fixture *fixture, uint64_t seed, int entries)
     }
 }
 
-static void a_state_is_the_same_on_the_other_side(void **state)
+static void the_receiver_gets_the_same_state(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -224,10 +224,10 @@ static void a_state_is_the_same_on_the_other_side(void **state)
     fixture_open(&target);
     check_same_point(source, &target);
     check_same_content(source, &target);
-    /* Both go on alike: what is remembered is, too. */
+    /* Both stores behave the same afterward, including deduplication. */
     assert_int_equal(sr_requests_count(source->store), sr_requests_count(target.store));
     uint64_t seed = 1;
-    Strongroom__Command *again = random_command(&seed, 1); /* the first one of fill */
+    Strongroom__Command *again = random_command(&seed, 1); /* the first command that fill applied */
     int64_t revision = sr_store_revision(source->store);
     const struct sr_outcome *first = apply(source, with_id(again, 1));
     enum sr_api_error error = first->error;
@@ -245,7 +245,7 @@ static void a_state_is_the_same_on_the_other_side(void **state)
     stream_free(stream);
 }
 
-static void a_snapshot_goes_on_forgetting_where_its_source_was(void **state)
+static void request_ids_expire_as_on_the_sender(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -276,18 +276,18 @@ static void a_snapshot_goes_on_forgetting_where_its_source_was(void **state)
 
 static void all_nodes_at_one_point_make_the_same_snapshot(void **state)
 {
-    struct fixture *calm = *state;
+    struct fixture *idle = *state;
     struct fixture busy;
     fixture_init(&busy);
     busy.options.memtable_entries_max = 16;
     busy.options.index_buffer_entries_max = 24;
     fixture_open(&busy);
     for (uint64_t seed = 1; seed < 5; seed++) {
-        fill(calm, seed, 160);
+        fill(idle, seed, 160);
         fill(&busy, seed, 160);
-        fixture_flush(calm);              /* whose compaction has its work before it */
-        fixture_finish_compaction(&busy); /* whose is done */
-        struct stream *a = stream_of(calm);
+        fixture_flush(idle);              /* compaction is still pending */
+        fixture_finish_compaction(&busy); /* compaction has finished */
+        struct stream *a = stream_of(idle);
         struct stream *b = stream_of(&busy);
         check_same_stream(a, b);
         stream_free(a);
@@ -296,7 +296,7 @@ static void all_nodes_at_one_point_make_the_same_snapshot(void **state)
     fixture_close(&busy);
 }
 
-static void the_point_stays_while_the_store_goes_on(void **state)
+static void a_snapshot_is_unaffected_by_later_writes(void **state)
 {
     struct fixture *source = *state;
     struct sr_snapshot_reader *reader = NULL;
@@ -311,13 +311,14 @@ static void the_point_stays_while_the_store_goes_on(void **state)
     fill(source, 4, 300); /* deletes, compacts */
     (void)apply(source, compact(sr_store_revision(source->store)));
     fixture_flush(source);
-    assert_false(sr_store_compaction_pending(source->store)); /* nobody need call flush for it */
+    assert_false(sr_store_compaction_pending(
+        source->store)); /* the pin blocks compaction, so no flush is due */
     struct sr_snapshot_position start = {0};
     fixture_ok(sr_snapshot_reader_seek(reader, &start, &err), &err);
     stream_read(during, reader);
     check_same_stream(before, during);
     sr_snapshot_reader_close(reader);
-    /* Now compaction does what it could not. */
+    /* With the pin released, compaction proceeds. */
     int64_t keys = sr_gauge_read(&sr_store_metrics(source->store)->keys);
     (void)apply(source, put_text("k", "v"));
     fixture_finish_compaction(source);
@@ -326,7 +327,7 @@ static void the_point_stays_while_the_store_goes_on(void **state)
     stream_free(during);
 }
 
-static void a_reader_does_not_pin_for_ever(void **state)
+static void a_readers_pin_expires(void **state)
 {
     struct fixture *source = *state;
     struct sr_snapshot_reader *reader = NULL;
@@ -347,8 +348,8 @@ static void a_reader_does_not_pin_for_ever(void **state)
     stream_free(stream);
 }
 
-/* A position comes from another node: one that cannot be is refused, and harms nothing. */
-static void a_position_that_is_nowhere_is_refused(void **state)
+/* The position comes from another node, so an invalid one must be rejected without side effects. */
+static void an_invalid_position_is_rejected(void **state)
 {
     struct fixture *source = *state;
     struct sr_snapshot_reader *reader = NULL;
@@ -378,7 +379,7 @@ static void a_position_that_is_nowhere_is_refused(void **state)
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
 }
 
-static void readers_are_few(void **state)
+static void the_number_of_readers_is_limited(void **state)
 {
     struct fixture *source = *state;
     struct sr_snapshot_reader *readers[SR_SNAPSHOT_READERS_MAX];
@@ -398,8 +399,8 @@ static void readers_are_few(void **state)
     sr_snapshot_reader_close(more);
 }
 
-/* The last chunks come while the index takes in those before them. */
-static void a_snapshot_ends_while_its_index_follows(void **state)
+/* The last chunks arrive while earlier ones are still being indexed. */
+static void a_snapshot_finishes_while_the_index_lags(void **state)
 {
     static char value[60001];
     struct fixture *source = *state;
@@ -424,14 +425,14 @@ static void a_snapshot_ends_while_its_index_follows(void **state)
     stream_free(stream);
 }
 
-/* After any number of chunks the receiver is gone, and another one asks for the rest. */
-static void a_crash_costs_little(void **state)
+/* The receiver restarts after a random number of chunks and requests the rest. */
+static void a_transfer_resumes_after_a_crash(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
     struct sr_err err = {0};
     fill(source, 7, 600);
-    for (uint64_t i = 0; i < 300; i++) { /* a dozen chunks that nobody has deleted again */
+    for (uint64_t i = 0; i < 300; i++) { /* a dozen chunks of keys that are not deleted */
         (void)apply(source, put_large(10000 + i, 40000));
     }
     commands_reset();
@@ -478,8 +479,8 @@ static void a_crash_costs_little(void **state)
     stream_free(stream);
 }
 
-static void refuses(struct fixture *target, const struct stream *stream, size_t after,
-                    const struct sr_snapshot_chunk *chunk)
+static void assert_rejected(struct fixture *target, const struct stream *stream, size_t after,
+                            const struct sr_snapshot_chunk *chunk)
 {
     struct sr_snapshot_writer *writer = writer_open(target);
     struct sr_snapshot_position position;
@@ -489,13 +490,13 @@ static void refuses(struct fixture *target, const struct stream *stream, size_t 
         fixture_ok(sr_snapshot_writer_put(writer, &stream->chunks[i], &err), &err);
     }
     assert_int_equal(sr_snapshot_writer_put(writer, chunk, &err), SR_CORRUPT);
-    /* It does not recover by itself, whatever comes next. */
+    /* The writer stays failed, even for a valid chunk. */
     assert_int_equal(sr_snapshot_writer_put(writer, &stream->chunks[after], &err), SR_CLOSED);
     assert_int_equal(sr_snapshot_writer_finish(writer, &err), SR_CLOSED);
     sr_snapshot_writer_close(writer);
 }
 
-static void what_is_not_the_next_chunk_unharmed_is_refused(void **state)
+static void corrupt_and_out_of_order_chunks_are_rejected(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -514,42 +515,42 @@ static void what_is_not_the_next_chunk_unharmed_is_refused(void **state)
             size_t at = below(&seed, chunk.data.size);
             uint8_t bit = (uint8_t)(1u << below(&seed, 8));
             data[at] ^= bit;
-            refuses(&target, stream, i, &chunk);
+            assert_rejected(&target, stream, i, &chunk);
             data[at] ^= bit;
         }
         chunk.content[below(&seed, SR_SNAPSHOT_HASH_BYTES)] ^= 1;
-        refuses(&target, stream, i, &chunk);
+        assert_rejected(&target, stream, i, &chunk);
         chunk = stream->chunks[i];
-        chunk.data.size--; /* cut */
-        refuses(&target, stream, i, &chunk);
+        chunk.data.size--; /* truncated */
+        assert_rejected(&target, stream, i, &chunk);
         chunk.data.size = 0;
-        refuses(&target, stream, i, &chunk);
-        if (i > 0) { /* repeated, also under the next number; of another snapshot */
-            refuses(&target, stream, i, &stream->chunks[i - 1]);
+        assert_rejected(&target, stream, i, &chunk);
+        if (i > 0) { /* a repeated chunk, also renumbered; a chunk of another snapshot */
+            assert_rejected(&target, stream, i, &stream->chunks[i - 1]);
             chunk = stream->chunks[i - 1];
             chunk.number = i;
-            refuses(&target, stream, i, &chunk);
-            refuses(&target, stream, i, &other->chunks[i]);
+            assert_rejected(&target, stream, i, &chunk);
+            assert_rejected(&target, stream, i, &other->chunks[i]);
         }
-        if (i + 1 < stream->count) { /* one is missing, also when the number hides it */
-            refuses(&target, stream, i, &stream->chunks[i + 1]);
+        if (i + 1 < stream->count) { /* a skipped chunk, also renumbered */
+            assert_rejected(&target, stream, i, &stream->chunks[i + 1]);
             chunk = stream->chunks[i + 1];
             chunk.number = i;
-            refuses(&target, stream, i, &chunk);
+            assert_rejected(&target, stream, i, &chunk);
         }
     }
     struct sr_snapshot_writer *writer = writer_open(&target);
     struct sr_snapshot_position position;
     sr_snapshot_writer_position(writer, &position);
     put_from(writer, stream, position.chunk);
-    finish(writer); /* nothing of that did harm */
+    finish(writer); /* the rejected chunks left no trace */
     fixture_close(&target);
     stream_free(stream);
     stream_free(other);
 }
 
-/* As a sender with a defect would make them, its checksums included. */
-static void what_a_store_would_abort_on_is_refused(void **state)
+/* Sends invalid content with valid checksums, as a buggy sender would. */
+static void invalid_content_is_rejected(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -576,7 +577,7 @@ static void what_a_store_would_abort_on_is_refused(void **state)
     sr_buf_clear(&data);
     sr_buf_append_u8(&data, SR_SNAPSHOT_VERSIONS);
     sr_snapshot_version_pack(&version, &data);
-    version.version.sub = 1; /* one revision changes a name once */
+    version.version.sub = 1; /* a revision may change a key only once */
     sr_snapshot_version_pack(&version, &data);
     struct sr_snapshot_chunk second = {.number = 1, .data = {data.data, data.size}};
     memcpy(second.content, first.content, sizeof(second.content));
@@ -588,7 +589,7 @@ static void what_a_store_would_abort_on_is_refused(void **state)
     stream_free(stream);
 }
 
-static void a_snapshot_of_another_cluster_is_refused(void **state)
+static void a_snapshot_of_another_cluster_is_rejected(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -609,7 +610,7 @@ static void a_snapshot_of_another_cluster_is_refused(void **state)
     stream_free(stream);
 }
 
-static void a_state_of_its_own_is_not_overwritten(void **state)
+static void an_existing_store_is_not_overwritten(void **state)
 {
     struct fixture *source = *state;
     struct sr_err err = {0};
@@ -625,8 +626,8 @@ static void a_state_of_its_own_is_not_overwritten(void **state)
     assert_int_equal(sr_snapshot_writer_open(&options, &writer, &err), SR_EXISTS);
 }
 
-/* Damage at rest, between the last put and the verification, is found. */
-static void what_is_staged_is_read_back(void **state)
+/* Verification detects changes on disk after the last chunk. */
+static void staged_data_is_verified(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -648,7 +649,7 @@ static void what_is_staged_is_read_back(void **state)
     stream_free(stream);
 }
 
-static void a_disk_without_room_is_waited_for(void **state)
+static void a_transfer_resumes_after_a_full_disk(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -676,7 +677,7 @@ static void a_disk_without_room_is_waited_for(void **state)
     }
     assert_int_equal(rc, SR_NO_SPACE);
     sr_snapshot_writer_close(writer);
-    /* The next one has room and goes on. */
+    /* A new writer with enough space resumes. */
     writer = writer_open(&target);
     struct sr_snapshot_position position;
     sr_snapshot_writer_position(writer, &position);
@@ -688,7 +689,7 @@ static void a_disk_without_room_is_waited_for(void **state)
     stream_free(stream);
 }
 
-static void a_new_cluster_takes_over_an_old_state(void **state)
+static void a_snapshot_can_seed_a_new_cluster(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -722,14 +723,14 @@ static void a_new_cluster_takes_over_an_old_state(void **state)
     stream_free(stream);
 }
 
-/* ---- Beside a store that works ---- */
+/* ---- Concurrent writes ---- */
 
 struct work {
     struct fixture *fixture;
     atomic_bool stop;
 };
 
-/* Applies, flushes and compacts, all that the two threads of a node do. */
+/* Applies, flushes, and compacts, as a node's apply and flush threads do. */
 static void *work_on(void *arg)
 {
     struct work *work = arg;
@@ -749,8 +750,8 @@ static void *work_on(void *arg)
     return NULL;
 }
 
-/* The revisions that it is about must be whole, whatever is removed and added meanwhile. */
-static void snapshots_are_whole_while_the_store_works(void **state)
+/* A snapshot must be consistent despite concurrent writes and compactions. */
+static void snapshots_are_consistent_during_writes(void **state)
 {
     struct fixture *source = *state;
     struct work work = {.fixture = source};
@@ -776,26 +777,26 @@ int main(void)
 {
     random_leases = true;
     const struct CMUnitTest tests[] = {
-        commands_test(a_state_is_the_same_on_the_other_side),
-        commands_test(a_snapshot_goes_on_forgetting_where_its_source_was),
+        commands_test(the_receiver_gets_the_same_state),
+        commands_test(request_ids_expire_as_on_the_sender),
         commands_test(all_nodes_at_one_point_make_the_same_snapshot),
-        commands_test(the_point_stays_while_the_store_goes_on),
-        commands_test(a_reader_does_not_pin_for_ever),
-        commands_test(a_position_that_is_nowhere_is_refused),
-        commands_test(readers_are_few),
-        commands_test(a_snapshot_ends_while_its_index_follows),
-        commands_test(a_crash_costs_little),
-        commands_test(what_is_not_the_next_chunk_unharmed_is_refused),
-        commands_test(what_a_store_would_abort_on_is_refused),
-        commands_test(a_snapshot_of_another_cluster_is_refused),
-        commands_test(a_state_of_its_own_is_not_overwritten),
-        commands_test(what_is_staged_is_read_back),
-        commands_test(a_disk_without_room_is_waited_for),
-        commands_test(a_new_cluster_takes_over_an_old_state),
-        commands_test(snapshots_are_whole_while_the_store_works),
+        commands_test(a_snapshot_is_unaffected_by_later_writes),
+        commands_test(a_readers_pin_expires),
+        commands_test(an_invalid_position_is_rejected),
+        commands_test(the_number_of_readers_is_limited),
+        commands_test(a_snapshot_finishes_while_the_index_lags),
+        commands_test(a_transfer_resumes_after_a_crash),
+        commands_test(corrupt_and_out_of_order_chunks_are_rejected),
+        commands_test(invalid_content_is_rejected),
+        commands_test(a_snapshot_of_another_cluster_is_rejected),
+        commands_test(an_existing_store_is_not_overwritten),
+        commands_test(staged_data_is_verified),
+        commands_test(a_transfer_resumes_after_a_full_disk),
+        commands_test(a_snapshot_can_seed_a_new_cluster),
+        commands_test(snapshots_are_consistent_during_writes),
     };
 #ifdef __SANITIZE_THREAD__
-    cmocka_set_test_filter("images_are_whole_while_the_store_works"); /* the one with threads */
+    cmocka_set_test_filter("snapshots_are_consistent_during_writes"); /* the one with threads */
 #endif
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Puts, deletes, compaction, and what holds for whole entries. The rules are etcd's.
+ * Tests applying puts, deletes, and compactions by etcd's rules, and the handling of entire log
+ * entries.
  */
 #include "storage/state/entry.h"
 #include "tests/unit/storage/commands.h"
@@ -17,7 +18,7 @@ static void revisions_begin_at_1_and_count_changes(void **state)
     assert_int_equal(applied(fixture, put_text("l", "")), 5);
 }
 
-static void a_put_counts_versions_and_a_delete_begins_anew(void **state)
+static void a_put_increments_the_version_and_a_delete_resets_it(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, put_text("k", "a"));
@@ -30,7 +31,7 @@ static void a_put_counts_versions_and_a_delete_begins_anew(void **state)
     assert_string_equal(pair_of(fixture, "k"), "k= 5/5/1");
 }
 
-static void a_put_answers_with_the_pair_before(void **state)
+static void a_put_returns_the_previous_pair(void **state)
 {
     struct fixture *fixture = *state;
     Etcdserverpb__PutRequest *request = put_request("k", "first");
@@ -41,7 +42,7 @@ static void a_put_answers_with_the_pair_before(void **state)
     request->value = data_of("second");
     applied(fixture, put(request));
     assert_string_equal(pair_text(put_response()->prev_kv), "k=first 2/2/1");
-    applied(fixture, put_text("k", "third")); /* not asked for */
+    applied(fixture, put_text("k", "third")); /* without prev_kv */
     assert_int_equal(outcomes.list[0].body.size, 0);
     applied(fixture, del(delete_request("k", "")));
     applied(fixture, put(request));
@@ -66,7 +67,7 @@ static void a_put_may_keep_the_value(void **state)
     apply_fails(fixture, put(request), SR_API_KEY_NOT_FOUND);
 }
 
-static void there_are_no_leases_yet(void **state)
+static void a_put_with_an_unknown_lease_fails(void **state)
 {
     struct fixture *fixture = *state;
     Etcdserverpb__PutRequest *request = put_request("k", "v");
@@ -79,14 +80,14 @@ static void there_are_no_leases_yet(void **state)
     applied(fixture, put_text("k", "a"));
     applied(fixture, put(request));
     assert_string_equal(pair_of(fixture, "k"), "k=v 2/3/2");
-    /* The lease is looked for before the key. */
+    /* The lease is checked before the key. */
     request = put_request("missing", "");
     request->lease = 9;
     request->ignore_value = true;
     apply_fails(fixture, put(request), SR_API_LEASE_NOT_FOUND);
 }
 
-static void keys_have_their_limit(void **state)
+static void the_key_size_is_limited(void **state)
 {
     struct fixture *fixture = *state;
     static char longest[SR_KEY_BYTES_MAX + 2];
@@ -129,7 +130,7 @@ static void a_delete_takes_an_interval(void **state)
     assert_int_equal(read_range(fixture, range_request("a", "z"))->count, 0);
 }
 
-static void a_delete_answers_with_the_pairs_before(void **state)
+static void a_delete_returns_the_previous_pairs(void **state)
 {
     struct fixture *fixture = *state;
     three_keys(fixture);
@@ -150,7 +151,7 @@ static void a_delete_answers_with_the_pairs_before(void **state)
     assert_int_equal(delete_response()->n_prev_kvs, 0);
 }
 
-/* More than is collected at a time, from memory and disk, in one revision. */
+/* Deletes more keys than one batch collects, from both memory and disk, in one revision. */
 static void a_large_delete_is_one_revision(void **state)
 {
     struct fixture *fixture = *state;
@@ -200,7 +201,7 @@ static void compaction_has_its_bounds(void **state)
 
 /* ---- entries ---- */
 
-static void an_entry_is_answered_in_order(void **state)
+static void results_are_delivered_in_order(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_buf batch = {0};
@@ -210,7 +211,7 @@ static void an_entry_is_answered_in_order(void **state)
     batch_add(&batch, put(keep));
     batch_add(&batch, put_text("k", "v"));
     Strongroom__Command *foreign = put_text("k", "w");
-    foreign->origin = COMMANDS_ORIGIN + 1; /* nobody here waits for it */
+    foreign->origin = COMMANDS_ORIGIN + 1; /* proposed by another node, so no result is delivered */
     batch_add(&batch, foreign);
     batch_add(&batch, put(keep));
     fixture_ok(apply_batch(fixture, &batch, &err), &err);
@@ -246,8 +247,8 @@ static void an_entry_is_applied_once(void **state)
     sr_buf_close(&batch);
 }
 
-/* The store is failed by it, keeps its state, and says why. */
-static void is_refused(struct fixture *fixture, const struct sr_buf *batch, int status)
+/* Asserts that @batch fails the store with @status and leaves its state unchanged. */
+static void assert_fails_store(struct fixture *fixture, const struct sr_buf *batch, int status)
 {
     struct sr_err err = {0};
     uint64_t index = sr_store_applied_index(fixture->store);
@@ -261,8 +262,8 @@ static void is_refused(struct fixture *fixture, const struct sr_buf *batch, int 
     assert_int_equal(sr_store_failure(fixture->store, &err), SR_OK);
 }
 
-/* Put there by a member that means no good, and a leader that did not look. */
-static void what_is_no_command_has_no_effect(void **state)
+/* A malicious member may propose these, and the leader may not have checked them. */
+static void an_invalid_command_has_no_effect(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_buf batch = {0};
@@ -295,7 +296,7 @@ static void what_is_no_command_has_no_effect(void **state)
     sr_buf_close(&batch);
 }
 
-static int enter(struct fixture *fixture, uint64_t term, const void *data, size_t size)
+static int apply_entry(struct fixture *fixture, uint64_t term, const void *data, size_t size)
 {
     struct sr_err err = {0};
     struct sr_raftlog_entry entry = {term, SR_ENTRY_COMMAND, {data, size}};
@@ -303,44 +304,44 @@ static int enter(struct fixture *fixture, uint64_t term, const void *data, size_
                           &err);
 }
 
-/* Likewise, by a leader that means no good. */
-static void an_entry_that_is_no_batch_has_no_effect(void **state)
+/* A malicious leader may append these. */
+static void an_invalid_batch_has_no_effect(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_buf batch = {0};
     struct sr_store_point point;
     batch_add(&batch, put_text("k", "v"));
-    assert_int_equal(enter(fixture, COMMANDS_TERM, "garbage", 7), SR_OK);
-    assert_int_equal(enter(fixture, COMMANDS_TERM, NULL, 0), SR_OK);
-    assert_int_equal(enter(fixture, COMMANDS_TERM, batch.data, batch.size - 1), SR_OK);
-    assert_int_equal(enter(fixture, COMMANDS_TERM + 1, batch.data, batch.size), SR_OK);
+    assert_int_equal(apply_entry(fixture, COMMANDS_TERM, "garbage", 7), SR_OK);
+    assert_int_equal(apply_entry(fixture, COMMANDS_TERM, NULL, 0), SR_OK);
+    assert_int_equal(apply_entry(fixture, COMMANDS_TERM, batch.data, batch.size - 1), SR_OK);
+    assert_int_equal(apply_entry(fixture, COMMANDS_TERM + 1, batch.data, batch.size), SR_OK);
     assert_string_equal(pair_of(fixture, "k"), "none");
     assert_int_equal(sr_counter_read(&sr_store_metrics(fixture->store)->apply_skipped), 4);
     sr_store_point(fixture->store, &point);
     assert_int_equal(point.index, 4);
     assert_int_equal(point.term, COMMANDS_TERM + 1);
     sr_buf_close(&point.configuration);
-    batch.data[1]++; /* a newer format, which others may understand */
-    assert_int_equal(enter(fixture, COMMANDS_TERM + 1, batch.data, batch.size), SR_FORMAT);
+    batch.data[1]++; /* a newer format, which other members may support */
+    assert_int_equal(apply_entry(fixture, COMMANDS_TERM + 1, batch.data, batch.size), SR_FORMAT);
     sr_buf_close(&batch);
 }
 
-static void what_a_newer_version_wrote_stops_the_store(void **state)
+static void an_entry_from_a_newer_version_fails_the_store(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_buf batch = {0};
     batch_add(&batch, put_text("k", "v"));
     sr_batch_add(&batch, (const uint8_t *)"\x32\x00\xfa\x01\x00", 5); /* a put, and field 31 */
-    is_refused(fixture, &batch, SR_FORMAT);
+    assert_fails_store(fixture, &batch, SR_FORMAT);
     assert_string_equal(pair_of(fixture, "k"), "none");
 
     sr_buf_clear(&batch);
     batch_add(&batch, put_text("k", "v"));
     batch.data[1]++;
-    is_refused(fixture, &batch, SR_FORMAT);
+    assert_fails_store(fixture, &batch, SR_FORMAT);
     batch.data[1]--;
     batch.size--;
-    is_refused(fixture, &batch, SR_CORRUPT);
+    assert_fails_store(fixture, &batch, SR_CORRUPT);
     batch.size++;
     struct sr_err err = {0};
     fixture_ok(apply_batch(fixture, &batch, &err), &err);
@@ -348,8 +349,8 @@ static void what_a_newer_version_wrote_stops_the_store(void **state)
     sr_buf_close(&batch);
 }
 
-static void is_point(struct fixture *fixture, uint64_t index, uint64_t term,
-                     uint64_t configuration_index, const char *configuration)
+static void assert_point(struct fixture *fixture, uint64_t index, uint64_t term,
+                         uint64_t configuration_index, const char *configuration)
 {
     struct sr_store_point point;
     sr_store_point(fixture->store, &point);
@@ -374,29 +375,29 @@ static int configure(struct fixture *fixture, uint64_t index, uint64_t term, con
                                         strlen(text), &err);
 }
 
-static void the_state_knows_its_place_in_the_log(void **state)
+static void the_store_tracks_its_log_position(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_buf batch = {0};
     struct sr_err err = {0};
-    is_point(fixture, 0, 0, 0, "");
+    assert_point(fixture, 0, 0, 0, "");
     assert_int_equal(configure(fixture, 1, 1, "abc"), SR_OK);
-    is_point(fixture, 1, 1, 1, "abc");
+    assert_point(fixture, 1, 1, 1, "abc");
     assert_int_equal(configure(fixture, 1, 1, "again"), SR_OK); /* applied once */
-    is_point(fixture, 1, 1, 1, "abc");
+    assert_point(fixture, 1, 1, 1, "abc");
     batch_add(&batch, put_text("k", "v"));
     fixture_ok(apply_batch(fixture, &batch, &err), &err);
-    is_point(fixture, 2, COMMANDS_TERM, 1, "abc");
+    assert_point(fixture, 2, COMMANDS_TERM, 1, "abc");
     fixture_flush(fixture);
     assert_int_equal(configure(fixture, 3, COMMANDS_TERM, "a longer one"), SR_OK);
     fixture_ok(sr_store_apply_empty(fixture->store, 4, COMMANDS_TERM + 1, &err), &err);
-    is_point(fixture, 4, COMMANDS_TERM + 1, 3, "a longer one");
+    assert_point(fixture, 4, COMMANDS_TERM + 1, 3, "a longer one");
     fixture_reopen(fixture);
-    is_point(fixture, 2, COMMANDS_TERM, 1, "abc");
+    assert_point(fixture, 2, COMMANDS_TERM, 1, "abc");
     assert_int_equal(configure(fixture, 3, COMMANDS_TERM, "a longer one"), SR_OK);
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    is_point(fixture, 3, COMMANDS_TERM, 3, "a longer one");
+    assert_point(fixture, 3, COMMANDS_TERM, 3, "a longer one");
     assert_int_equal(sr_store_apply_empty(fixture->store, 4, COMMANDS_TERM - 1, &err), SR_CORRUPT);
     fixture_reopen(fixture);
     char *long_text = sr_zalloc(SR_CONFIGURATION_BYTES_MAX + 2);
@@ -407,7 +408,7 @@ static void the_state_knows_its_place_in_the_log(void **state)
     assert_int_equal(configure(fixture, 4, COMMANDS_TERM, long_text), SR_OK);
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    is_point(fixture, 4, COMMANDS_TERM, 4, long_text);
+    assert_point(fixture, 4, COMMANDS_TERM, 4, long_text);
     sr_free(long_text);
     sr_buf_close(&batch);
 }
@@ -416,21 +417,21 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         commands_test(revisions_begin_at_1_and_count_changes),
-        commands_test(a_put_counts_versions_and_a_delete_begins_anew),
-        commands_test(a_put_answers_with_the_pair_before),
+        commands_test(a_put_increments_the_version_and_a_delete_resets_it),
+        commands_test(a_put_returns_the_previous_pair),
         commands_test(a_put_may_keep_the_value),
-        commands_test(there_are_no_leases_yet),
-        commands_test(keys_have_their_limit),
+        commands_test(a_put_with_an_unknown_lease_fails),
+        commands_test(the_key_size_is_limited),
         commands_test(a_delete_takes_an_interval),
-        commands_test(a_delete_answers_with_the_pairs_before),
+        commands_test(a_delete_returns_the_previous_pairs),
         commands_test(a_large_delete_is_one_revision),
         commands_test(compaction_has_its_bounds),
-        commands_test(an_entry_is_answered_in_order),
+        commands_test(results_are_delivered_in_order),
         commands_test(an_entry_is_applied_once),
-        commands_test(what_is_no_command_has_no_effect),
-        commands_test(an_entry_that_is_no_batch_has_no_effect),
-        commands_test(what_a_newer_version_wrote_stops_the_store),
-        commands_test(the_state_knows_its_place_in_the_log),
+        commands_test(an_invalid_command_has_no_effect),
+        commands_test(an_invalid_batch_has_no_effect),
+        commands_test(an_entry_from_a_newer_version_fails_the_store),
+        commands_test(the_store_tracks_its_log_position),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

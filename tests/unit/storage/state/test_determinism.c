@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The same entries give the same state and the same answers on every node (P5): whatever keys it
- * seals with, however large its memtables are, whenever it flushes, and from wherever its log is
- * replayed after a crash.
+ * Tests that the same log entries give the same state and results on every node (P5), regardless of
+ * its encryption keys, its memtable size, when it flushes, and where it replays the log from after
+ * a crash.
  */
 #include "tests/unit/storage/random_commands.h"
 
@@ -12,7 +12,8 @@ struct script {
     struct sr_buf entries[ENTRIES];
 };
 
-/* Entries of one to eight commands; the revision that they aim at is a guess, as a client's. */
+/* Generates entries of one to eight commands. The revisions in them are estimates, as a client's
+ * would be. */
 static void script_write(struct script *script, uint64_t seed)
 {
     for (int i = 0; i < ENTRIES; i++) {
@@ -31,7 +32,7 @@ static void script_close(struct script *script)
     }
 }
 
-static void check_answers(const struct sr_outcome *expected, size_t count)
+static void check_results(const struct sr_outcome *expected, size_t count)
 {
     assert_int_equal(outcomes.count, count);
     for (size_t i = 0; i < count; i++) {
@@ -98,26 +99,26 @@ static void check_same_content(struct fixture *a, struct fixture *b)
 static void two_nodes_agree_after_every_entry(void **state)
 {
     (void)state;
-    struct fixture calm;
+    struct fixture idle;
     struct fixture busy;
     struct script script;
     uint64_t seed = 0xbead;
     script_write(&script, 0x5eed);
-    fixture_init(&calm); /* one memtable, never flushed */
-    fixture_open(&calm);
+    fixture_init(&idle); /* one memtable, never flushed */
+    fixture_open(&idle);
     fixture_init(&busy); /* other keys; flushes and compacts all the time */
     busy.options.memtable_entries_max = 16;
     busy.options.index_buffer_entries_max = 24;
     fixture_open(&busy);
     for (int entry = 0; entry < ENTRIES; entry++) {
-        apply_entry(&calm, &script, entry);
+        apply_entry(&idle, &script, entry);
         struct sr_outcome expected[COMMANDS_OUTCOMES_MAX];
         size_t count = outcomes.count;
         memcpy(expected, outcomes.list, sizeof(expected));
-        outcomes.count = 0; /* they are ours now */
+        outcomes.count = 0; /* `expected` now owns the bodies */
         apply_entry(&busy, &script, entry);
-        check_answers(expected, count);
-        check_same_state(&calm, &busy);
+        check_results(expected, count);
+        check_same_state(&idle, &busy);
         for (size_t i = 0; i < count; i++) {
             sr_buf_close(&expected[i].body);
         }
@@ -126,13 +127,13 @@ static void two_nodes_agree_after_every_entry(void **state)
             fixture_ok(sr_store_flush(busy.store, &err), &err);
         }
         if (below(&seed, 20) == 0) {
-            check_same_content(&calm, &busy);
+            check_same_content(&idle, &busy);
         }
     }
-    assert_true(sr_store_revision(calm.store) > ENTRIES / 2);
+    assert_true(sr_store_revision(idle.store) > ENTRIES / 2);
     fixture_finish_compaction(&busy);
-    check_same_content(&calm, &busy);
-    fixture_close(&calm);
+    check_same_content(&idle, &busy);
+    fixture_close(&idle);
     fixture_close(&busy);
     script_close(&script);
 }
@@ -175,7 +176,7 @@ static void replay_from_anywhere_gives_the_same(void **state)
     script_close(&script);
 }
 
-/* The hash tells states apart that read the same. */
+/* The hash distinguishes states whose current keys and values are equal. */
 static void different_histories_have_different_hashes(void **state)
 {
     (void)state;
@@ -197,7 +198,7 @@ static void different_histories_have_different_hashes(void **state)
     sr_store_state_hash(a.store, hash_a, &revision, &index);
     sr_store_state_hash(b.store, hash_b, &revision, &index);
     assert_memory_not_equal(hash_a, hash_b, sizeof(hash_a));
-    /* And a compaction changes it, though no revision. */
+    /* A compaction changes the hash, although it creates no revision. */
     applied(&a, compact(2));
     sr_store_state_hash(a.store, hash_b, &revision, &index);
     assert_int_equal(revision, 3);

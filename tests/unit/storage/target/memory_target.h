@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A target in memory, whose clock and whose faults are the test's: behind the same front as a
- * bucket, and so fast that years of shipping fit into seconds. One thread.
+ * An in-memory backup target with a clock and faults that the test controls. It has the same
+ * interface as an S3 bucket, and is fast enough to simulate years of backups in seconds. Not
+ * thread-safe.
  */
 #ifndef SR_TESTS_UNIT_STORAGE_TARGET_MEMORY_TARGET_H
 #define SR_TESTS_UNIT_STORAGE_TARGET_MEMORY_TARGET_H
@@ -17,23 +18,23 @@ struct memory_object {
     char name[SR_TARGET_NAME_MAX];
     struct sr_buf data;
     uint64_t modified_ms;
-    bool unreadable; /* in cold storage: it is listed, and not given out */
+    bool unreadable; /* in cold storage: listed, but cannot be downloaded */
 };
 
-/* What lies there, whoever looks at it. */
+/* The stored objects, shared by all targets opened on them. */
 struct memory_bucket {
-    struct memory_object **objects; /* by name */
+    struct memory_object **objects; /* sorted by name */
     size_t count;
-    size_t room;
+    size_t capacity;
     const uint64_t *now_ms;
-    bool away;     /* nobody reaches it */
-    bool full;     /* nothing more fits */
-    bool for_ever; /* nothing is removed: a default lock, or no right to */
+    bool away;     /* unreachable */
+    bool full;     /* the quota is reached */
+    bool for_ever; /* deletes fail, as with a default lock or missing permission */
 };
 
 struct memory_target {
     struct sr_target base;
-    struct memory_bucket *place;
+    struct memory_bucket *bucket;
 };
 
 struct memory_put {
@@ -43,17 +44,17 @@ struct memory_put {
 
 static inline struct memory_bucket *memory_bucket_of(struct sr_target *target)
 {
-    return ((struct memory_target *)(void *)target)->place;
+    return ((struct memory_target *)(void *)target)->bucket;
 }
 
-/* Where @name is, or would be. */
-static inline size_t memory_find(const struct memory_bucket *place, const char *name)
+/* Returns the index of @name, or where it would be inserted. */
+static inline size_t memory_find(const struct memory_bucket *bucket, const char *name)
 {
     size_t low = 0;
-    size_t high = place->count;
+    size_t high = bucket->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (strcmp(place->objects[middle]->name, name) < 0) {
+        if (strcmp(bucket->objects[middle]->name, name) < 0) {
             low = middle + 1;
         } else {
             high = middle;
@@ -62,39 +63,41 @@ static inline size_t memory_find(const struct memory_bucket *place, const char *
     return low;
 }
 
-static inline struct memory_object *memory_get_object(const struct memory_bucket *place,
+static inline struct memory_object *memory_get_object(const struct memory_bucket *bucket,
                                                       const char *name)
 {
-    size_t at = memory_find(place, name);
-    bool found = at < place->count && strcmp(place->objects[at]->name, name) == 0;
-    return found ? place->objects[at] : NULL;
+    size_t at = memory_find(bucket, name);
+    bool found = at < bucket->count && strcmp(bucket->objects[at]->name, name) == 0;
+    return found ? bucket->objects[at] : NULL;
 }
 
-static inline void memory_drop(struct memory_bucket *place, size_t at)
+static inline void memory_drop(struct memory_bucket *bucket, size_t at)
 {
-    sr_buf_close(&place->objects[at]->data);
-    sr_free(place->objects[at]);
-    place->count--;
-    memmove(&place->objects[at], &place->objects[at + 1],
-            (place->count - at) * sizeof(struct memory_object *));
+    sr_buf_close(&bucket->objects[at]->data);
+    sr_free(bucket->objects[at]);
+    bucket->count--;
+    memmove(&bucket->objects[at], &bucket->objects[at + 1],
+            (bucket->count - at) * sizeof(struct memory_object *));
 }
 
-static inline void memory_clear(struct memory_bucket *place)
+static inline void memory_clear(struct memory_bucket *bucket)
 {
-    while (place->count > 0) {
-        memory_drop(place, place->count - 1);
+    while (bucket->count > 0) {
+        memory_drop(bucket, bucket->count - 1);
     }
-    sr_free(place->objects);
-    place->objects = NULL;
-    place->room = 0;
+    sr_free(bucket->objects);
+    bucket->objects = NULL;
+    bucket->capacity = 0;
 }
 
 static inline int memory_reach(struct sr_target *target, struct sr_err *err)
 {
-    return memory_bucket_of(target)->away ? sr_err_set(err, SR_NETWORK, "nobody answers") : SR_OK;
+    return memory_bucket_of(target)->away
+               ? sr_err_set(err, SR_NETWORK, "the server is not responding")
+               : SR_OK;
 }
 
-/* ---- What a target does ---- */
+/* ---- Target operations ---- */
 
 static inline void memory_close(struct sr_target *target)
 {
@@ -146,29 +149,29 @@ static inline void memory_describe(const struct memory_object *object, struct sr
     ret->retain_until_ms = 0;
 }
 
-static inline struct memory_object *memory_add(struct memory_bucket *place, const char *name)
+static inline struct memory_object *memory_add(struct memory_bucket *bucket, const char *name)
 {
-    struct memory_object *object = memory_get_object(place, name);
+    struct memory_object *object = memory_get_object(bucket, name);
     if (object != NULL) {
         return object;
     }
-    size_t at = memory_find(place, name);
-    if (place->count == place->room) {
-        size_t room = place->room == 0 ? 64 : 2 * place->room;
-        struct memory_object **grown = sr_calloc(room, sizeof(struct memory_object *));
-        if (place->count > 0) {
-            memcpy(grown, place->objects, place->count * sizeof(struct memory_object *));
+    size_t at = memory_find(bucket, name);
+    if (bucket->count == bucket->capacity) {
+        size_t capacity = bucket->capacity == 0 ? 64 : 2 * bucket->capacity;
+        struct memory_object **grown = sr_calloc(capacity, sizeof(struct memory_object *));
+        if (bucket->count > 0) {
+            memcpy(grown, bucket->objects, bucket->count * sizeof(struct memory_object *));
         }
-        sr_free(place->objects);
-        place->objects = grown;
-        place->room = room;
+        sr_free(bucket->objects);
+        bucket->objects = grown;
+        bucket->capacity = capacity;
     }
-    memmove(&place->objects[at + 1], &place->objects[at],
-            (place->count - at) * sizeof(struct memory_object *));
-    place->count++;
+    memmove(&bucket->objects[at + 1], &bucket->objects[at],
+            (bucket->count - at) * sizeof(struct memory_object *));
+    bucket->count++;
     object = sr_zalloc(sizeof(*object));
     (void)snprintf(object->name, sizeof(object->name), "%s", name);
-    place->objects[at] = object;
+    bucket->objects[at] = object;
     return object;
 }
 
@@ -176,13 +179,13 @@ static inline int memory_put_finish(struct sr_target_put *base, struct sr_target
                                     struct sr_err *err)
 {
     struct memory_put *put = (struct memory_put *)(void *)base;
-    struct memory_bucket *place = memory_bucket_of(base->target);
+    struct memory_bucket *bucket = memory_bucket_of(base->target);
     int status = memory_reach(base->target, err);
     if (status == SR_OK) {
-        struct memory_object *object = memory_add(place, base->name);
+        struct memory_object *object = memory_add(bucket, base->name);
         sr_buf_close(&object->data);
         object->data = put->data;
-        object->modified_ms = *place->now_ms;
+        object->modified_ms = *bucket->now_ms;
         put->data = (struct sr_buf){0};
         memory_describe(object, ret);
     }
@@ -190,8 +193,8 @@ static inline int memory_put_finish(struct sr_target_put *base, struct sr_target
     return status;
 }
 
-static inline int memory_look(struct sr_target *target, const char *name,
-                              struct memory_object **ret, struct sr_err *err)
+static inline int memory_lookup(struct sr_target *target, const char *name,
+                                struct memory_object **ret, struct sr_err *err)
 {
     int status = memory_reach(target, err);
     *ret = memory_get_object(memory_bucket_of(target), name);
@@ -204,7 +207,7 @@ static inline int memory_get(struct sr_target *target, const char *name, uint64_
                              uint64_t size, sr_target_data_cb take, void *arg, struct sr_err *err)
 {
     struct memory_object *object = NULL;
-    int status = memory_look(target, name, &object, err);
+    int status = memory_lookup(target, name, &object, err);
     if (status == SR_OK && object->unreadable) {
         status = sr_err_set(err, SR_REJECTED, "the server returned 403: InvalidObjectState");
     }
@@ -222,7 +225,7 @@ static inline int memory_head(struct sr_target *target, const char *name,
                               struct sr_target_object *ret, struct sr_err *err)
 {
     struct memory_object *object = NULL;
-    int status = memory_look(target, name, &object, err);
+    int status = memory_lookup(target, name, &object, err);
     if (status == SR_OK) {
         memory_describe(object, ret);
     }
@@ -232,15 +235,15 @@ static inline int memory_head(struct sr_target *target, const char *name,
 static inline int memory_list(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                               void *arg, struct sr_err *err)
 {
-    struct memory_bucket *place = memory_bucket_of(target);
+    struct memory_bucket *bucket = memory_bucket_of(target);
     int status = memory_reach(target, err);
     size_t size = strlen(prefix);
-    for (size_t i = memory_find(place, prefix); status == SR_OK && i < place->count; i++) {
+    for (size_t i = memory_find(bucket, prefix); status == SR_OK && i < bucket->count; i++) {
         struct sr_target_object object;
-        if (memcmp(place->objects[i]->name, prefix, size) != 0) {
+        if (memcmp(bucket->objects[i]->name, prefix, size) != 0) {
             break;
         }
-        memory_describe(place->objects[i], &object);
+        memory_describe(bucket->objects[i], &object);
         status = each(arg, &object, err);
     }
     return status;
@@ -248,14 +251,14 @@ static inline int memory_list(struct sr_target *target, const char *prefix, sr_t
 
 static inline int memory_remove(struct sr_target *target, const char *name, struct sr_err *err)
 {
-    struct memory_bucket *place = memory_bucket_of(target);
+    struct memory_bucket *bucket = memory_bucket_of(target);
     struct memory_object *object = NULL;
-    int status = memory_look(target, name, &object, err);
-    if (status == SR_OK && place->for_ever) {
+    int status = memory_lookup(target, name, &object, err);
+    if (status == SR_OK && bucket->for_ever) {
         status = sr_err_set(err, SR_REJECTED, "the server returned 403: AccessDenied");
     }
     if (status == SR_OK) {
-        memory_drop(place, memory_find(place, name));
+        memory_drop(bucket, memory_find(bucket, name));
     }
     return status;
 }
@@ -269,8 +272,8 @@ static inline int memory_clean(struct sr_target *target, const char *prefix, uin
     return memory_reach(target, err);
 }
 
-/* A target that looks at @place, to be closed as any other. */
-static inline struct sr_target *memory_target(struct memory_bucket *place)
+/* Opens a target on @bucket. Close it with sr_target_close. */
+static inline struct sr_target *memory_target(struct memory_bucket *bucket)
 {
     static const struct sr_target_kind kind = {
         .close = memory_close,
@@ -288,7 +291,7 @@ static inline struct sr_target *memory_target(struct memory_bucket *place)
     };
     struct memory_target *target = sr_zalloc(sizeof(*target));
     target->base.kind = &kind;
-    target->place = place;
+    target->bucket = bucket;
     (void)snprintf(target->base.title, sizeof(target->base.title), "memory://");
     return &target->base;
 }

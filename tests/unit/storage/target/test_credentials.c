@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Credentials in their two forms, from a file, a command and the environment; and that no sentence
- * about them shows any.
+ * Tests loading S3 credentials in INI and JSON format from a file, a command, and the environment,
+ * and that errors never contain them.
  */
 #include <signal.h>
 #include <stdatomic.h>
@@ -32,7 +32,7 @@ static void assert_got(const char *access_key, const char *secret_key, const cha
     assert_string_equal(got->session_token, token);
 }
 
-static void test_lines(void **state)
+static void test_ini(void **state)
 {
     static const char text[] = "# a comment\n"
                                "[default]\n"
@@ -51,7 +51,7 @@ static void test_lines(void **state)
     assert_got("AKIA2", "zzz", "t/o+k==");
     assert_int_equal(parse(text, "third"), SR_NOT_FOUND);
     assert_string_equal(err.text, "there is no profile [third]");
-    /* What a command prints may go without a section. */
+    /* A command's output may omit the section header. */
     assert_int_equal(parse("aws_access_key_id=a\naws_secret_access_key=b\n", "default"), SR_OK);
     assert_got("a", "b", "");
 }
@@ -68,7 +68,7 @@ static void test_json(void **state)
     assert_int_equal(got->expires_ms, 1795428000000);
 }
 
-/* As services give them to machines, as AssumeRole prints them, and as people write them. */
+/* Covers the formats of instance metadata services, AssumeRole, and handwritten profiles. */
 static void test_other_forms(void **state)
 {
     (void)state;
@@ -94,7 +94,7 @@ static void test_other_forms(void **state)
     assert_got("a", "b", "t");
 }
 
-static void test_refusals(void **state)
+static void test_invalid_input_is_rejected_without_leaking(void **state)
 {
     static const char *const texts[] = {
         "",
@@ -121,7 +121,7 @@ static void test_refusals(void **state)
     }
 }
 
-/* Whatever the bytes: no crash, no read behind the end (AddressSanitizer looks on). */
+/* No truncated input causes a crash or an overread (checked by ASan). */
 static void test_every_prefix(void **state)
 {
     static const char json[] = "{\"AccessKeyId\":\"ASIA\",\"SecretAccessKey\":\"a\\u002fb\"}";
@@ -165,7 +165,7 @@ static void test_command(void **state)
 {
     atomic_bool canceled = false;
     struct sr_credentials_source source = {
-        .command = "echo complaint >&2; printf 'aws_access_key_id=x\\naws_secret_access_key=y'",
+        .command = "echo warning >&2; printf 'aws_access_key_id=x\\naws_secret_access_key=y'",
         .canceled = &canceled};
     (void)state;
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_OK);
@@ -182,7 +182,8 @@ static void test_command(void **state)
     assert_non_null(strstr(err.text, "signal 13"));
     source.command = "cat /dev/zero";
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_LIMIT);
-    /* One that never ends, with its output closed or not, is not waited for by a node that stops.*/
+    /* Cancellation interrupts a command that never exits, whether or not it has closed its
+     * output. */
     atomic_store(&canceled, true);
     source.command = "sleep 1000";
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_CLOSED);
@@ -213,10 +214,14 @@ static void test_environment(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_lines),        cmocka_unit_test(test_json),
-        cmocka_unit_test(test_other_forms),  cmocka_unit_test(test_refusals),
-        cmocka_unit_test(test_every_prefix), cmocka_unit_test(test_file),
-        cmocka_unit_test(test_command),      cmocka_unit_test(test_environment),
+        cmocka_unit_test(test_ini),
+        cmocka_unit_test(test_json),
+        cmocka_unit_test(test_other_forms),
+        cmocka_unit_test(test_invalid_input_is_rejected_without_leaking),
+        cmocka_unit_test(test_every_prefix),
+        cmocka_unit_test(test_file),
+        cmocka_unit_test(test_command),
+        cmocka_unit_test(test_environment),
     };
     got = sr_secret_alloc(sizeof(*got));
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

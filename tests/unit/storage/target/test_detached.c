@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A target that hangs wherever it is told to, as a mount whose server is gone.
+ * Tests detached targets, using a fake target that hangs on demand like a mount whose server is
+ * down.
  */
 #include "storage/target/detached.h"
 
@@ -13,100 +14,100 @@
 #include "base/clock.h"
 #include "tests/unit/cmocka.h"
 
-#define PATIENCE_MS 400
+#define TIMEOUT_MS 400
 
 static struct {
-    atomic_bool hangs; /* whoever comes waits until it is false */
+    atomic_bool hangs; /* calls block until this is false */
     atomic_int waiting;
-    atomic_int puts; /* that are open */
-    atomic_int open; /* targets */
+    atomic_int puts; /* open puts */
+    atomic_int open; /* open targets */
     uint8_t bytes[64];
     size_t size;
-} place;
+} fake;
 
 static int hang(void)
 {
-    atomic_fetch_add(&place.waiting, 1);
-    while (atomic_load(&place.hangs)) {
+    atomic_fetch_add(&fake.waiting, 1);
+    while (atomic_load(&fake.hangs)) {
         usleep(1000);
     }
-    atomic_fetch_sub(&place.waiting, 1);
+    atomic_fetch_sub(&fake.waiting, 1);
     return SR_OK;
 }
 
-static void place_close(struct sr_target *target)
+static void fake_close(struct sr_target *target)
 {
-    atomic_fetch_sub(&place.open, 1);
+    atomic_fetch_sub(&fake.open, 1);
     sr_free(target);
 }
 
-static void place_wake(struct sr_target *target)
+static void fake_wake(struct sr_target *target)
 {
     (void)target;
 }
 
-static int place_probe(struct sr_target *target, struct sr_err *err)
+static int fake_probe(struct sr_target *target, struct sr_err *err)
 {
     (void)target;
     (void)hang();
     return sr_err_set(err, SR_REJECTED, "not today");
 }
 
-static int place_put_begin(struct sr_target *target, const char *name,
-                           const struct sr_target_put_options *options, struct sr_target_put **ret,
-                           struct sr_err *err)
+static int fake_put_begin(struct sr_target *target, const char *name,
+                          const struct sr_target_put_options *options, struct sr_target_put **ret,
+                          struct sr_err *err)
 {
     (void)target;
     (void)name;
     (void)options;
     (void)err;
     *ret = sr_zalloc(sizeof(**ret));
-    place.size = 0;
-    atomic_fetch_add(&place.puts, 1);
+    fake.size = 0;
+    atomic_fetch_add(&fake.puts, 1);
     return hang();
 }
 
-static int place_put_write(struct sr_target_put *put, const void *data, size_t size,
-                           struct sr_err *err)
+static int fake_put_write(struct sr_target_put *put, const void *data, size_t size,
+                          struct sr_err *err)
 {
     (void)put;
     (void)err;
     int status = hang();
-    memcpy(place.bytes + place.size, data, size); /* of the caller, who may have gone */
-    place.size += size;
+    memcpy(fake.bytes + fake.size, data, size); /* the caller may have returned by now */
+    fake.size += size;
     return status;
 }
 
-static void place_put_abort(struct sr_target_put *put)
+static void fake_put_abort(struct sr_target_put *put)
 {
-    atomic_fetch_sub(&place.puts, 1);
+    atomic_fetch_sub(&fake.puts, 1);
     sr_free(put);
 }
 
-static int place_put_finish(struct sr_target_put *put, struct sr_target_object *ret,
-                            struct sr_err *err)
+static int fake_put_finish(struct sr_target_put *put, struct sr_target_object *ret,
+                           struct sr_err *err)
 {
     (void)err;
     *ret = (struct sr_target_object){.size = put->size};
-    place_put_abort(put);
+    fake_put_abort(put);
     return hang();
 }
 
-static int place_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
-                     sr_target_data_cb take, void *arg, struct sr_err *err)
+static int fake_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
+                    sr_target_data_cb take, void *arg, struct sr_err *err)
 {
     int status = SR_OK;
     (void)target;
     (void)name;
     (void)size;
-    for (size_t i = offset; i < place.size && status == SR_OK; i++) {
-        status = take(arg, place.bytes + i, 1, err);
+    for (size_t i = offset; i < fake.size && status == SR_OK; i++) {
+        status = take(arg, fake.bytes + i, 1, err);
     }
     return status == SR_OK ? hang() : status;
 }
 
-static int place_head(struct sr_target *target, const char *name, struct sr_target_object *ret,
-                      struct sr_err *err)
+static int fake_head(struct sr_target *target, const char *name, struct sr_target_object *ret,
+                     struct sr_err *err)
 {
     (void)target;
     (void)ret;
@@ -114,8 +115,8 @@ static int place_head(struct sr_target *target, const char *name, struct sr_targ
     return sr_err_set(err, SR_NOT_FOUND, "there is no %s", name);
 }
 
-static int place_list(struct sr_target *target, const char *prefix, sr_target_each_cb each,
-                      void *arg, struct sr_err *err)
+static int fake_list(struct sr_target *target, const char *prefix, sr_target_each_cb each,
+                     void *arg, struct sr_err *err)
 {
     struct sr_target_object object = {0};
     int status = SR_OK;
@@ -129,24 +130,24 @@ static int place_list(struct sr_target *target, const char *prefix, sr_target_ea
 }
 
 static const struct sr_target_kind kind = {
-    .close = place_close,
-    .wake = place_wake,
-    .probe = place_probe,
-    .put_begin = place_put_begin,
-    .put_write = place_put_write,
-    .put_finish = place_put_finish,
-    .put_abort = place_put_abort,
-    .get = place_get,
-    .head = place_head,
-    .list = place_list,
+    .close = fake_close,
+    .wake = fake_wake,
+    .probe = fake_probe,
+    .put_begin = fake_put_begin,
+    .put_write = fake_put_write,
+    .put_finish = fake_put_finish,
+    .put_abort = fake_put_abort,
+    .get = fake_get,
+    .head = fake_head,
+    .list = fake_list,
 };
 
-static struct sr_target *open_place(void)
+static struct sr_target *open_fake(void)
 {
     struct sr_target *inner = sr_zalloc(sizeof(*inner));
     inner->kind = &kind;
-    atomic_fetch_add(&place.open, 1);
-    return sr_target_detach(inner, PATIENCE_MS);
+    atomic_fetch_add(&fake.open, 1);
+    return sr_target_detach(inner, TIMEOUT_MS);
 }
 
 static void await(const atomic_int *number, int wanted)
@@ -165,7 +166,7 @@ static int count_up(void *arg, const struct sr_target_object *object, struct sr_
     return SR_OK;
 }
 
-static int refuse_third(void *arg, const void *data, size_t size, struct sr_err *err)
+static int fail_at_third_byte(void *arg, const void *data, size_t size, struct sr_err *err)
 {
     size_t *count = arg;
     (void)data;
@@ -173,9 +174,9 @@ static int refuse_third(void *arg, const void *data, size_t size, struct sr_err 
     return *count == 3 ? sr_err_set(err, SR_LIMIT, "enough") : SR_OK;
 }
 
-static void test_it_does_what_the_other_does(void **state)
+static void test_calls_are_forwarded(void **state)
 {
-    struct sr_target *target = open_place();
+    struct sr_target *target = open_fake();
     struct sr_err err = {0};
     uint8_t *data = NULL;
     size_t size = 0;
@@ -189,58 +190,58 @@ static void test_it_does_what_the_other_does(void **state)
     assert_memory_equal(data, "bytes", 5);
     sr_free(data);
     size = 0;
-    assert_int_equal(sr_target_get(target, "a", 0, 0, refuse_third, &size, &err), SR_LIMIT);
+    assert_int_equal(sr_target_get(target, "a", 0, 0, fail_at_third_byte, &size, &err), SR_LIMIT);
     assert_non_null(strstr(err.text, "enough"));
     assert_int_equal(sr_target_list(target, "", count_up, &next, &err), SR_OK);
     assert_int_equal(next, 2500);
     sr_target_close(target);
-    assert_int_equal(atomic_load(&place.open), 0);
-    sr_target_close(open_place()); /* nobody has asked it anything */
-    assert_int_equal(atomic_load(&place.open), 0);
+    assert_int_equal(atomic_load(&fake.open), 0);
+    sr_target_close(open_fake()); /* never used */
+    assert_int_equal(atomic_load(&fake.open), 0);
 }
 
-static void test_one_that_hangs_is_left_behind(void **state)
+static void test_a_hung_call_times_out(void **state)
 {
-    struct sr_target *target = open_place();
+    struct sr_target *target = open_fake();
     struct sr_target_object object;
     struct sr_err err = {0};
     (void)state;
-    atomic_store(&place.hangs, true);
+    atomic_store(&fake.hangs, true);
     assert_int_equal(sr_target_head(target, "a", &object, &err), SR_TIMEOUT);
     assert_int_equal(sr_target_head(target, "a", &object, &err), SR_TIMEOUT);
     assert_non_null(strstr(err.text, "still not responding"));
-    assert_int_equal(atomic_load(&place.waiting), 1); /* and no more of them */
-    atomic_store(&place.hangs, false);
+    assert_int_equal(atomic_load(&fake.waiting), 1); /* the second call did not reach the target */
+    atomic_store(&fake.hangs, false);
     while (sr_target_head(target, "a", &object, &err) == SR_TIMEOUT) {
-        usleep(1000); /* it is back, and so is the target */
+        usleep(1000); /* until the hung call has returned */
     }
     assert_non_null(strstr(err.text, "there is no a"));
-    atomic_store(&place.hangs, true);
+    atomic_store(&fake.hangs, true);
     assert_int_equal(sr_target_probe(target, false, &err), SR_TIMEOUT);
     sr_target_close(target);
-    assert_int_equal(atomic_load(&place.open), 1);
-    atomic_store(&place.hangs, false);
-    await(&place.open, 0);
+    assert_int_equal(atomic_load(&fake.open), 1);
+    atomic_store(&fake.hangs, false);
+    await(&fake.open, 0);
 }
 
 static void *cancel(void *arg)
 {
-    await(&place.waiting, 1);
+    await(&fake.waiting, 1);
     sr_target_cancel(arg);
     return NULL;
 }
 
-/* Its caller has gone, and the bytes with it, when it looks at them. */
+/* The hung write reads its data after the caller has returned and freed its buffer. */
 static void test_a_put_that_hangs_is_canceled(void **state)
 {
-    struct sr_target *target = open_place();
+    struct sr_target *target = open_fake();
     struct sr_target_put *put = NULL;
     struct sr_err err = {0};
     pthread_t other;
     char *bytes = sr_strdup("bytes");
     (void)state;
     assert_int_equal(sr_target_put_begin(target, "a", NULL, &put, &err), SR_OK);
-    atomic_store(&place.hangs, true);
+    atomic_store(&fake.hangs, true);
     assert_int_equal(pthread_create(&other, NULL, cancel, target), 0);
     uint64_t begun_ns = sr_clock_monotonic_ns();
     assert_int_equal(sr_target_put_write(put, bytes, 5, &err), SR_CLOSED);
@@ -250,18 +251,18 @@ static void test_a_put_that_hangs_is_canceled(void **state)
     sr_free(bytes);
     sr_target_close(target);
     assert_true(sr_clock_monotonic_ns() - begun_ns < UINT64_C(20000000000));
-    assert_int_equal(atomic_load(&place.puts), 1);
-    atomic_store(&place.hangs, false);
-    await(&place.open, 0);
-    assert_int_equal(atomic_load(&place.puts), 0); /* nothing of it stays */
-    assert_memory_equal(place.bytes, "bytes", 5);
+    assert_int_equal(atomic_load(&fake.puts), 1);
+    atomic_store(&fake.hangs, false);
+    await(&fake.open, 0);
+    assert_int_equal(atomic_load(&fake.puts), 0); /* the put was aborted */
+    assert_memory_equal(fake.bytes, "bytes", 5);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_it_does_what_the_other_does),
-        cmocka_unit_test(test_one_that_hangs_is_left_behind),
+        cmocka_unit_test(test_calls_are_forwarded),
+        cmocka_unit_test(test_a_hung_call_times_out),
         cmocka_unit_test(test_a_put_that_hangs_is_canceled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

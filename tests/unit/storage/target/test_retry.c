@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What S3 and libcurl say, and what becomes of it; how long is waited.
+ * Tests how S3 responses and libcurl errors map to retry decisions, and the backoff between
+ * attempts.
  */
 #include <stdint.h>
 
@@ -9,7 +10,7 @@
 
 #define SECOND_NS ((uint64_t)1000 * 1000 * 1000)
 
-static void test_answers(void **state)
+static void test_responses(void **state)
 {
     static const struct {
         long http_status;
@@ -43,22 +44,22 @@ static void test_answers(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct sr_retry_decision verdict = sr_retry_response(cases[i].http_status, cases[i].code);
-        assert_int_equal(verdict.status, cases[i].status);
-        assert_int_equal(verdict.retry, cases[i].retry);
-        assert_false(verdict.credentials);
+        struct sr_retry_decision decision = sr_retry_response(cases[i].http_status, cases[i].code);
+        assert_int_equal(decision.status, cases[i].status);
+        assert_int_equal(decision.retry, cases[i].retry);
+        assert_false(decision.credentials);
     }
 }
 
-static void test_answers_about_credentials(void **state)
+static void test_credential_errors(void **state)
 {
     static const char *const codes[] = {"ExpiredToken", "InvalidToken", "InvalidAccessKeyId",
                                         "SignatureDoesNotMatch", "AccessDenied"};
     (void)state;
     for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
-        struct sr_retry_decision verdict = sr_retry_response(403, codes[i]);
-        assert_int_equal(verdict.status, SR_REJECTED);
-        assert_true(verdict.retry && verdict.credentials);
+        struct sr_retry_decision decision = sr_retry_response(403, codes[i]);
+        assert_int_equal(decision.status, SR_REJECTED);
+        assert_true(decision.retry && decision.credentials);
     }
 }
 
@@ -66,12 +67,12 @@ static void test_transport(void **state)
 {
     (void)state;
     assert_int_equal(sr_retry_transport(CURLE_OK).status, SR_OK);
-    const CURLcode passing[] = {CURLE_COULDNT_CONNECT, CURLE_COULDNT_RESOLVE_HOST,
-                                CURLE_RECV_ERROR,      CURLE_SEND_ERROR,
-                                CURLE_PARTIAL_FILE,    CURLE_GOT_NOTHING};
-    for (size_t i = 0; i < sizeof(passing) / sizeof(passing[0]); i++) {
-        assert_int_equal(sr_retry_transport(passing[i]).status, SR_NETWORK);
-        assert_true(sr_retry_transport(passing[i]).retry);
+    const CURLcode transient[] = {CURLE_COULDNT_CONNECT, CURLE_COULDNT_RESOLVE_HOST,
+                                  CURLE_RECV_ERROR,      CURLE_SEND_ERROR,
+                                  CURLE_PARTIAL_FILE,    CURLE_GOT_NOTHING};
+    for (size_t i = 0; i < sizeof(transient) / sizeof(transient[0]); i++) {
+        assert_int_equal(sr_retry_transport(transient[i]).status, SR_NETWORK);
+        assert_true(sr_retry_transport(transient[i]).retry);
     }
     assert_int_equal(sr_retry_transport(CURLE_OPERATION_TIMEDOUT).status, SR_TIMEOUT);
     assert_int_equal(sr_retry_transport(CURLE_PEER_FAILED_VERIFICATION).status, SR_REJECTED);
@@ -79,7 +80,7 @@ static void test_transport(void **state)
     assert_false(sr_retry_transport(CURLE_SSL_CACERT_BADFILE).retry);
 }
 
-static void test_waits(void **state)
+static void test_backoff(void **state)
 {
     (void)state;
     uint64_t usual_ms = 200;
@@ -99,10 +100,10 @@ static void test_waits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_answers),
-        cmocka_unit_test(test_answers_about_credentials),
+        cmocka_unit_test(test_responses),
+        cmocka_unit_test(test_credential_errors),
         cmocka_unit_test(test_transport),
-        cmocka_unit_test(test_waits),
+        cmocka_unit_test(test_backoff),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

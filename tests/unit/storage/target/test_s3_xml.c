@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Answers of S3: what is read of them, and what is refused.
+ * Tests parsing S3's XML responses, and rejecting invalid ones.
  */
 #include <stdio.h>
 #include <string.h>
@@ -36,7 +36,7 @@ static void test_elements(void **state)
     assert_string_equal(trace, "A/B=1;A/Stop=;");
 }
 
-static void test_refusals(void **state)
+static void test_invalid_xml_is_rejected(void **state)
 {
     static const char *const texts[] = {
         "",
@@ -77,11 +77,11 @@ static void test_error(void **state)
     assert_string_equal(error.code, "");
     read_error("<html><body><p>Bad Gateway", &error);
     assert_string_equal(error.code, "");
-    /* What is to stand in a sentence is a word. */
+    /* Values that end up in error messages must be single words. */
     read_error("<Error><Code>a b</Code><Region>&#10;</Region></Error>", &error);
     assert_string_equal(error.code, "");
     assert_string_equal(error.region, "");
-    /* S3 shows the request that it would have signed, which has a token in it. */
+    /* S3 echoes the request that it expected to be signed, which includes a token. */
     char long_one[3 * SR_S3_TEXT_MAX];
     memset(long_one, 'x', sizeof(long_one));
     static const char begin[] = "<Error><Code>SignatureDoesNotMatch</Code><CanonicalRequest>";
@@ -98,7 +98,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_elements),
-        cmocka_unit_test(test_refusals),
+        cmocka_unit_test(test_invalid_xml_is_rejected),
         cmocka_unit_test(test_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opening targets, and everything about a directory as one. S3 is tested against a real server:
- * tests/backup.
+ * Tests opening backup targets, and all operations on a directory target. tests/backup covers S3
+ * with a real server.
  */
 #include <dirent.h>
 #include <fcntl.h>
@@ -74,18 +74,18 @@ static unsigned count_entries(void)
 
 static void test_put_and_get(void **state)
 {
-    struct sr_target_put *begun = NULL;
+    struct sr_target_put *upload = NULL;
     struct sr_target_object object;
     (void)state;
     assert_string_equal(sr_target_region(target), "here");
-    assert_int_equal(sr_target_put_begin(target, "a/b/c.sra", NULL, &begun, &err), SR_OK);
-    assert_int_equal(sr_target_put_write(begun, "12345", 5, &err), SR_OK);
-    assert_int_equal(sr_target_put_write(begun, "", 0, &err), SR_OK);
-    assert_int_equal(sr_target_put_write(begun, "6789", 4, &err), SR_OK);
-    /* Not there before it is complete. */
+    assert_int_equal(sr_target_put_begin(target, "a/b/c.sra", NULL, &upload, &err), SR_OK);
+    assert_int_equal(sr_target_put_write(upload, "12345", 5, &err), SR_OK);
+    assert_int_equal(sr_target_put_write(upload, "", 0, &err), SR_OK);
+    assert_int_equal(sr_target_put_write(upload, "6789", 4, &err), SR_OK);
+    /* The object is not visible until it is complete. */
     assert_int_equal(access(dir, F_OK), 0);
     assert_int_equal(sr_target_head(target, "a/b/c.sra", &object, &err), SR_NOT_FOUND);
-    assert_int_equal(sr_target_put_finish(begun, &object, &err), SR_OK);
+    assert_int_equal(sr_target_put_finish(upload, &object, &err), SR_OK);
     assert_string_equal(object.name, "a/b/c.sra");
     assert_int_equal(object.size, 9);
     assert_true(object.modified_ms > 0);
@@ -95,38 +95,38 @@ static void test_put_and_get(void **state)
     assert_content("empty", "");
 }
 
-static void test_taken(void **state)
+static void test_existing_objects(void **state)
 {
-    struct sr_target_put *begun = NULL;
+    struct sr_target_put *upload = NULL;
     (void)state;
     assert_int_equal(put("a", "one", false), SR_OK);
     assert_int_equal(put("a", "two", false), SR_EXISTS);
     assert_content("a", "one");
     assert_int_equal(put("a", "two", true), SR_OK);
     assert_content("a", "two");
-    /* Somebody else was faster. */
-    assert_int_equal(sr_target_put_begin(target, "b", NULL, &begun, &err), SR_OK);
+    /* Another writer creates the object first. */
+    assert_int_equal(sr_target_put_begin(target, "b", NULL, &upload, &err), SR_OK);
     char path[64];
     snprintf(path, sizeof(path), "%s/b", dir);
     int fd = open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
     assert_true(fd >= 0);
     close(fd);
-    assert_int_equal(sr_target_put_finish(begun, NULL, &err), SR_EXISTS);
+    assert_int_equal(sr_target_put_finish(upload, NULL, &err), SR_EXISTS);
     assert_content("b", "");
     assert_int_equal(count_entries(), 2);
 }
 
 static void test_abort_and_clean(void **state)
 {
-    struct sr_target_put *begun = NULL;
+    struct sr_target_put *upload = NULL;
     uint64_t count = 0;
     char path[64];
     (void)state;
-    assert_int_equal(sr_target_put_begin(target, "a", NULL, &begun, &err), SR_OK);
+    assert_int_equal(sr_target_put_begin(target, "a", NULL, &upload, &err), SR_OK);
     assert_int_equal(count_entries(), 1);
-    sr_target_put_abort(begun);
+    sr_target_put_abort(upload);
     assert_int_equal(count_entries(), 0);
-    /* What a process leaves that is killed. */
+    /* A temporary file left by a killed process. */
     snprintf(path, sizeof(path), "%s/.incoming-0123", dir);
     int fd = open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
     const struct timespec hour_ago[2] = {{.tv_sec = time(NULL) - 3600},
@@ -227,8 +227,9 @@ static void test_remove(void **state)
     assert_memory_equal(err.text, expected, strlen(expected));
 }
 
-/* Whoever holds the place of the backups could lead us to files of the node otherwise. */
-static void test_symbolic_links_lead_nowhere(void **state)
+/* Otherwise an attacker who controls the backup directory could redirect the node to its own
+ * files. */
+static void test_symbolic_links_are_not_followed(void **state)
 {
     char elsewhere[64];
     char link[64];
@@ -240,7 +241,7 @@ static void test_symbolic_links_lead_nowhere(void **state)
     snprintf(link, sizeof(link), "%s/a", dir);
     snprintf(file, sizeof(file), "%s/kept", elsewhere);
     assert_int_equal(mkdir(elsewhere, 0700), 0);
-    assert_int_equal(mkdir(file, 0700), 0); /* a directory: rmdir below tells that nothing came */
+    assert_int_equal(mkdir(file, 0700), 0); /* rmdir below fails if anything was written */
     assert_int_equal(symlink(elsewhere, link), 0);
     assert_int_equal(put("a/b", "x", false), SR_REJECTED);
     assert_non_null(strstr(err.text, "a is a symbolic link"));
@@ -256,7 +257,7 @@ static void test_probe(void **state)
     (void)state;
     assert_int_equal(sr_target_probe(target, true, &err), SR_OK);
     assert_int_equal(count_entries(), 0);
-    /* A mount that goes: nothing is made in its place. */
+    /* If the mount disappears, the directory is not recreated. */
     snprintf(away, sizeof(away), "%s.away", dir);
     assert_int_equal(rename(dir, away), 0);
     assert_int_equal(sr_target_probe(target, false, &err), SR_NOT_FOUND);
@@ -266,7 +267,7 @@ static void test_probe(void **state)
     assert_int_equal(put("a", "x", false), SR_OK);
 }
 
-/* A file system that takes no more: what was written of it goes away. */
+/* If the file system rejects a write, the partial file is removed. */
 static void test_too_large(void **state)
 {
     struct rlimit before, small;
@@ -286,14 +287,14 @@ static void test_too_large(void **state)
 
 static void test_cancel(void **state)
 {
-    struct sr_target_put *begun = NULL;
+    struct sr_target_put *upload = NULL;
     char listed[64] = "";
     (void)state;
     assert_int_equal(put("a", "x", false), SR_OK);
-    assert_int_equal(sr_target_put_begin(target, "b", NULL, &begun, &err), SR_OK);
+    assert_int_equal(sr_target_put_begin(target, "b", NULL, &upload, &err), SR_OK);
     sr_target_cancel(target);
-    assert_int_equal(sr_target_put_write(begun, "x", 1, &err), SR_CLOSED);
-    sr_target_put_abort(begun);
+    assert_int_equal(sr_target_put_write(upload, "x", 1, &err), SR_CLOSED);
+    sr_target_put_abort(upload);
     assert_int_equal(sr_target_list(target, "", collect, listed, &err), SR_CLOSED);
     assert_int_equal(sr_target_get(target, "a", 0, 0, take, listed, &err), SR_CLOSED);
     assert_int_equal(count_entries(), 1);
@@ -321,7 +322,7 @@ static void test_names(void **state)
 
 /* ---- Opening ---- */
 
-static void assert_refused(const struct sr_target_config *config, int status, const char *part)
+static void assert_rejected(const struct sr_target_config *config, int status, const char *part)
 {
     struct sr_target *none = NULL;
     memset(&err, 0, sizeof(err));
@@ -330,51 +331,52 @@ static void assert_refused(const struct sr_target_config *config, int status, co
     assert_non_null(strstr(err.text, part));
 }
 
-#define REFUSED(status, part, ...)                                                                 \
-    assert_refused(&(const struct sr_target_config){__VA_ARGS__}, status, part)
+#define REJECTED(status, part, ...)                                                                \
+    assert_rejected(&(const struct sr_target_config){__VA_ARGS__}, status, part)
 
-static void test_refusals(void **state)
+static void test_invalid_configurations_are_rejected(void **state)
 {
     (void)state;
-    REFUSED(SR_INVALID, "s3://BUCKET/PREFIX", .url = "ftp://x/y");
-    REFUSED(SR_INVALID, "absolute", .url = "file://x/y");
-    REFUSED(SR_INVALID, "only an s3://", .url = "file:///tmp",
-            .object_lock_mode = SR_TARGET_LOCK_COMPLIANCE);
-    REFUSED(SR_INVALID, "only an s3://", .url = "file:///tmp", .endpoint = "https://x");
-    REFUSED(SR_INVALID, "bucket name", .url = "s3:///a");
-    REFUSED(SR_INVALID, "bucket name", .url = "s3://../a");
-    REFUSED(SR_INVALID, "bucket name", .url = "s3://bucket?acl/a");
-    REFUSED(SR_INVALID, "prefix", .url = "s3://bucket/a//b");
-    REFUSED(SR_INVALID, "prefix", .url = "s3://bucket/../b");
-    REFUSED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "ftp://x");
-    REFUSED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "https://");
-    REFUSED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "https://u:p@host");
-    REFUSED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "https://host/path");
-    REFUSED(SR_REJECTED, "without TLS", .url = "s3://bucket", .endpoint = "http://10.0.0.1:80");
-    REFUSED(SR_REJECTED, "without TLS", .url = "s3://bucket", .endpoint = "http://localhost.x.org");
-    REFUSED(SR_REJECTED, "without TLS", .url = "s3://bucket",
-            .endpoint = "http://127.0.0.1.backup.example");
-    REFUSED(SR_REJECTED, "without TLS", .url = "s3://bucket", .endpoint = "http://127.example:80");
-    REFUSED(SR_REJECTED, "without TLS", .url = "s3://bucket", .endpoint = "http://[::1].example");
-    REFUSED(SR_REJECTED, "through a proxy", .url = "s3://bucket", .endpoint = "http://127.0.0.1",
-            .proxy = "http://proxy.example:3128");
-    REFUSED(SR_INVALID, "with a dot", .url = "s3://a.bucket", .virtual_host = true);
-    REFUSED(SR_INVALID, "acl", .url = "s3://bucket", .acl = "public-read");
-    REFUSED(SR_INVALID, "region", .url = "s3://bucket", .region = "eu west");
-    REFUSED(SR_INVALID, "region", .url = "file:///tmp", .region = "here\nlevel=fatal");
-    REFUSED(SR_INVALID, "region", .url = "file:///tmp", .region = "");
-    REFUSED(SR_INVALID, "storage_class", .url = "s3://bucket", .storage_class = "a\r\nb: c");
-    REFUSED(SR_INVALID, "sse_kms_key", .url = "s3://bucket", .sse_kms_key = "k");
-    REFUSED(SR_INVALID, "from a file or from a command", .url = "s3://bucket",
-            .credentials_file = "x", .credentials_command = "y");
-    REFUSED(SR_INVALID, "no credentials", .url = "s3://bucket", .proxy = "http://u:p@h:1");
-    REFUSED(SR_INVALID, "part_bytes", .url = "s3://bucket", .part_bytes = 1000);
-    REFUSED(SR_INVALID, "upload_concurrency", .url = "s3://bucket", .upload_concurrency = 9);
-    REFUSED(SR_INVALID, "attempts", .url = "s3://bucket", .max_attempts = 101);
+    REJECTED(SR_INVALID, "s3://BUCKET/PREFIX", .url = "ftp://x/y");
+    REJECTED(SR_INVALID, "absolute", .url = "file://x/y");
+    REJECTED(SR_INVALID, "only an s3://", .url = "file:///tmp",
+             .object_lock_mode = SR_TARGET_LOCK_COMPLIANCE);
+    REJECTED(SR_INVALID, "only an s3://", .url = "file:///tmp", .endpoint = "https://x");
+    REJECTED(SR_INVALID, "bucket name", .url = "s3:///a");
+    REJECTED(SR_INVALID, "bucket name", .url = "s3://../a");
+    REJECTED(SR_INVALID, "bucket name", .url = "s3://bucket?acl/a");
+    REJECTED(SR_INVALID, "prefix", .url = "s3://bucket/a//b");
+    REJECTED(SR_INVALID, "prefix", .url = "s3://bucket/../b");
+    REJECTED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "ftp://x");
+    REJECTED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "https://");
+    REJECTED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "https://u:p@host");
+    REJECTED(SR_INVALID, "endpoint", .url = "s3://bucket", .endpoint = "https://host/path");
+    REJECTED(SR_REJECTED, "without TLS", .url = "s3://bucket", .endpoint = "http://10.0.0.1:80");
+    REJECTED(SR_REJECTED, "without TLS", .url = "s3://bucket",
+             .endpoint = "http://localhost.x.org");
+    REJECTED(SR_REJECTED, "without TLS", .url = "s3://bucket",
+             .endpoint = "http://127.0.0.1.backup.example");
+    REJECTED(SR_REJECTED, "without TLS", .url = "s3://bucket", .endpoint = "http://127.example:80");
+    REJECTED(SR_REJECTED, "without TLS", .url = "s3://bucket", .endpoint = "http://[::1].example");
+    REJECTED(SR_REJECTED, "through a proxy", .url = "s3://bucket", .endpoint = "http://127.0.0.1",
+             .proxy = "http://proxy.example:3128");
+    REJECTED(SR_INVALID, "with a dot", .url = "s3://a.bucket", .virtual_host = true);
+    REJECTED(SR_INVALID, "acl", .url = "s3://bucket", .acl = "public-read");
+    REJECTED(SR_INVALID, "region", .url = "s3://bucket", .region = "eu west");
+    REJECTED(SR_INVALID, "region", .url = "file:///tmp", .region = "here\nlevel=fatal");
+    REJECTED(SR_INVALID, "region", .url = "file:///tmp", .region = "");
+    REJECTED(SR_INVALID, "storage_class", .url = "s3://bucket", .storage_class = "a\r\nb: c");
+    REJECTED(SR_INVALID, "sse_kms_key", .url = "s3://bucket", .sse_kms_key = "k");
+    REJECTED(SR_INVALID, "from a file or from a command", .url = "s3://bucket",
+             .credentials_file = "x", .credentials_command = "y");
+    REJECTED(SR_INVALID, "no credentials", .url = "s3://bucket", .proxy = "http://u:p@h:1");
+    REJECTED(SR_INVALID, "part_bytes", .url = "s3://bucket", .part_bytes = 1000);
+    REJECTED(SR_INVALID, "upload_concurrency", .url = "s3://bucket", .upload_concurrency = 9);
+    REJECTED(SR_INVALID, "attempts", .url = "s3://bucket", .max_attempts = 101);
 }
 
-/* What Ceph, Swift and others have, and Amazon has not. */
-static void test_names_of_others(void **state)
+/* Ceph, Swift, and others allow names that Amazon S3 does not. */
+static void test_names_of_other_providers(void **state)
 {
     static const struct sr_target_config configs[] = {
         {.url = "s3://my_bucket/x"},
@@ -394,8 +396,8 @@ static void test_names_of_others(void **state)
     }
 }
 
-/* A node starts, and serves, also when the file server is late. */
-static void test_a_directory_that_is_missing_is_told_when_it_is_used(void **state)
+/* A node must start and serve even if the file server is not available yet. */
+static void test_a_missing_directory_is_reported_on_use(void **state)
 {
     static const struct {
         const char *url;
@@ -419,12 +421,12 @@ static void test_residency(void **state)
     static const char *const allowed[] = {"eu-west-1", "eu-central-1"};
     struct sr_target *good = NULL;
     (void)state;
-    REFUSED(SR_REJECTED, "us-east-1", .url = "s3://bucket", .region = "us-east-1",
-            .allowed_regions = allowed, .allowed_regions_count = 2);
-    REFUSED(SR_REJECTED, "has no region", .url = "s3://bucket", .allowed_regions = allowed,
-            .allowed_regions_count = 2);
-    REFUSED(SR_REJECTED, "has no region", .url = "file:///tmp", .allowed_regions = allowed,
-            .allowed_regions_count = 2);
+    REJECTED(SR_REJECTED, "us-east-1", .url = "s3://bucket", .region = "us-east-1",
+             .allowed_regions = allowed, .allowed_regions_count = 2);
+    REJECTED(SR_REJECTED, "has no region", .url = "s3://bucket", .allowed_regions = allowed,
+             .allowed_regions_count = 2);
+    REJECTED(SR_REJECTED, "has no region", .url = "file:///tmp", .allowed_regions = allowed,
+             .allowed_regions_count = 2);
     const struct sr_target_config config = {.url = "s3://bucket/a/b/",
                                             .region = "eu-central-1",
                                             .allowed_regions = allowed,
@@ -440,19 +442,19 @@ int main(void)
 #define WITH_TARGET(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
     const struct CMUnitTest tests[] = {
         WITH_TARGET(test_put_and_get),
-        WITH_TARGET(test_taken),
+        WITH_TARGET(test_existing_objects),
         WITH_TARGET(test_abort_and_clean),
         WITH_TARGET(test_ranges),
         WITH_TARGET(test_list),
         WITH_TARGET(test_remove),
-        WITH_TARGET(test_symbolic_links_lead_nowhere),
+        WITH_TARGET(test_symbolic_links_are_not_followed),
         WITH_TARGET(test_probe),
         WITH_TARGET(test_too_large),
         WITH_TARGET(test_cancel),
         WITH_TARGET(test_names),
-        cmocka_unit_test(test_refusals),
-        cmocka_unit_test(test_names_of_others),
-        cmocka_unit_test(test_a_directory_that_is_missing_is_told_when_it_is_used),
+        cmocka_unit_test(test_invalid_configurations_are_rejected),
+        cmocka_unit_test(test_names_of_other_providers),
+        cmocka_unit_test(test_a_missing_directory_is_reported_on_use),
         cmocka_unit_test(test_residency),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

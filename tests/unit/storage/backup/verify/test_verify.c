@@ -127,7 +127,7 @@ static void expect_fault(struct remote *remote, const char *message)
             reported = reported || strstr(remote->faults[i], message) != NULL;
         }
         if (remote->verified.faults == 0 || !reported) {
-            fail_msg("not told: %s, but %llu faults: %s", message,
+            fail_msg("not reported: %s, but %llu faults: %s", message,
                      (unsigned long long)remote->verified.faults, remote->faults[0]);
         }
     }

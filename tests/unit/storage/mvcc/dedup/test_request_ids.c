@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Commands with an id: once, with the first answer again, through flushes and restarts (P3).
+ * Tests deduplication by request ID: a command takes effect once and a retry gets the original
+ * result, across flushes and restarts (P3).
  */
 #include "tests/unit/storage/cluster_commands.h"
 
@@ -9,12 +10,12 @@
 #include "proto/limits.h"
 #include "storage/mvcc/dedup/request_ids.h"
 
-/* Everything that can happen to an answer between its two deliveries. */
-enum { FRESH, FROZEN, FLUSHED, REOPENED, WAYS };
+/* Where the stored result is when the retry arrives. */
+enum { FRESH, FROZEN, FLUSHED, REOPENED, STAGES };
 
-static void let_happen(struct fixture *fixture, int way)
+static void advance_to(struct fixture *fixture, int stage)
 {
-    switch (way) {
+    switch (stage) {
     case FROZEN:
         assert_true(sr_store_freeze(fixture->store, true));
         break;
@@ -33,35 +34,35 @@ static void let_happen(struct fixture *fixture, int way)
 static void a_retry_takes_effect_once(void **state)
 {
     struct fixture *fixture = *state;
-    for (int way = FRESH; way < WAYS; way++) {
-        char key[8] = {(char)('a' + way)};
-        int64_t first = applied(fixture, with_id(put_text(key, "once"), (uint64_t)way));
+    for (int stage = FRESH; stage < STAGES; stage++) {
+        char key[8] = {(char)('a' + stage)};
+        int64_t first = applied(fixture, with_id(put_text(key, "once"), (uint64_t)stage));
         applied(fixture, put_text(key, "then"));
-        let_happen(fixture, way);
+        advance_to(fixture, stage);
         int64_t now = sr_store_revision(fixture->store);
-        assert_int_equal(applied(fixture, with_id(put_text(key, "once"), (uint64_t)way)), first);
-        Strongroom__Command *different = with_id(put_text(key, "different"), (uint64_t)way);
+        assert_int_equal(applied(fixture, with_id(put_text(key, "once"), (uint64_t)stage)), first);
+        Strongroom__Command *different = with_id(put_text(key, "different"), (uint64_t)stage);
         different->request_digest++;
         apply_fails(fixture, different, SR_API_REQUEST_ID_REUSED);
         assert_int_equal(sr_store_revision(fixture->store), now);
         assert_non_null(strstr(pair_of(fixture, key), "=then"));
     }
-    assert_int_equal(sr_requests_count(fixture->store), WAYS);
+    assert_int_equal(sr_requests_count(fixture->store), STAGES);
 }
 
-static void a_retry_gets_the_first_answer(void **state)
+static void a_retry_gets_the_original_result(void **state)
 {
     struct fixture *fixture = *state;
     Etcdserverpb__PutRequest *request = put_request("k", "v");
     request->prev_kv = true;
-    for (int way = FRESH; way < WAYS; way++) {
-        uint64_t id = 100 + (uint64_t)way;
+    for (int stage = FRESH; stage < STAGES; stage++) {
+        uint64_t id = 100 + (uint64_t)stage;
         int64_t before = applied(fixture, put_text("k", "before"));
         applied(fixture, with_id(put(request), id));
         struct sr_buf first = outcomes.list[0].body;
         outcomes.list[0].body = (struct sr_buf){0};
         assert_true(first.size > 0);
-        let_happen(fixture, way);
+        advance_to(fixture, stage);
         applied(fixture, with_id(put(request), id));
         assert_int_equal(outcomes.list[0].revision, before + 1);
         assert_int_equal(outcomes.list[0].body.size, first.size);
@@ -70,17 +71,17 @@ static void a_retry_gets_the_first_answer(void **state)
     }
 }
 
-static void a_refusal_is_an_answer_too(void **state)
+static void errors_are_deduplicated_too(void **state)
 {
     struct fixture *fixture = *state;
     Etcdserverpb__PutRequest *keep = put_request("k", "");
     keep->ignore_value = true;
-    for (int way = FRESH; way < WAYS; way++) {
-        uint64_t id = 200 + (uint64_t)way;
+    for (int stage = FRESH; stage < STAGES; stage++) {
+        uint64_t id = 200 + (uint64_t)stage;
         apply_fails(fixture, with_id(put(keep), id), SR_API_KEY_NOT_FOUND);
         int64_t revision = outcomes.list[0].revision;
         applied(fixture, put_text("k", "now it is there"));
-        let_happen(fixture, way);
+        advance_to(fixture, stage);
         const struct sr_outcome *outcome = apply(fixture, with_id(put(keep), id));
         assert_int_equal(outcome->error, SR_API_KEY_NOT_FOUND);
         assert_int_equal(outcome->revision, revision);
@@ -88,7 +89,7 @@ static void a_refusal_is_an_answer_too(void **state)
     }
 }
 
-static void large_answers_are_remembered_without_content(void **state)
+static void large_results_are_stored_without_a_body(void **state)
 {
     struct fixture *fixture = *state;
     Etcdserverpb__PutRequest *request = put_request("k", "");
@@ -96,11 +97,11 @@ static void large_answers_are_remembered_without_content(void **state)
     request->value.len = SR_DEDUP_RESULT_BYTES_MAX;
     request->value.data = commands_alloc(request->value.len);
     applied(fixture, put(request));
-    for (int way = FRESH; way < WAYS; way++) {
-        uint64_t id = 300 + (uint64_t)way;
+    for (int stage = FRESH; stage < STAGES; stage++) {
+        uint64_t id = 300 + (uint64_t)stage;
         int64_t first = applied(fixture, with_id(put(request), id));
         assert_true(outcomes.list[0].body.size > SR_DEDUP_RESULT_BYTES_MAX);
-        let_happen(fixture, way);
+        advance_to(fixture, stage);
         int64_t now = sr_store_revision(fixture->store);
         const struct sr_outcome *outcome = apply(fixture, with_id(put(request), id));
         assert_int_equal(outcome->error, SR_API_RESULT_NOT_STORED);
@@ -113,7 +114,7 @@ static void large_answers_are_remembered_without_content(void **state)
 static void an_id_belongs_to_an_actor_and_a_kind(void **state)
 {
     struct fixture *fixture = *state;
-    char other[] = "somebody else";
+    char other[] = "another actor";
     assert_int_equal(applied(fixture, with_id(put_text("k", "1"), 1)), 2);
     Strongroom__Command *command = with_id(put_text("k", "2"), 1);
     command->actor = other;
@@ -139,8 +140,8 @@ static void a_retry_in_the_same_entry(void **state)
     sr_buf_close(&batch);
 }
 
-/* What a node that nobody waits on remembers is the same. */
-static void answers_are_remembered_unasked(void **state)
+/* A node stores the result even if no client waits for it there. */
+static void results_are_stored_without_a_waiting_client(void **state)
 {
     struct fixture *fixture = *state;
     Etcdserverpb__PutRequest *request = put_request("k", "v");
@@ -153,16 +154,16 @@ static void answers_are_remembered_unasked(void **state)
     assert_string_equal(pair_text(put_response()->prev_kv), "k=before 2/2/1");
 }
 
-/* Nor does what is remembered depend on who waits, however near an answer is to the bound: one
- * that is nested deeply is a little larger while it is written than in the end. */
-static void the_bound_is_the_same_for_all(void **state)
+/* Whether a result near the size limit is stored must not depend on whether a client waits. A
+ * deeply nested result is slightly larger while it is being built than when it is finished. */
+static void the_size_limit_is_the_same_on_all_nodes(void **state)
 {
-    struct fixture *asked = *state;
-    struct fixture unasked;
+    struct fixture *waited = *state;
+    struct fixture unwaited;
     size_t kept = 0;
     enum { SWEEP = 1200 };
-    fixture_init(&unasked);
-    fixture_open(&unasked);
+    fixture_init(&unwaited);
+    fixture_open(&unwaited);
     for (uint64_t id = 0; id < SWEEP; id++) {
         Etcdserverpb__PutRequest *request = put_request("k", "");
         request->value.len = SR_DEDUP_RESULT_BYTES_MAX - SWEEP + (size_t)id;
@@ -174,21 +175,21 @@ static void the_bound_is_the_same_for_all(void **state)
         Strongroom__Command *write = put(request);
         Strongroom__Command *read = with_id(txn(nested), id);
         outcomes.unwanted = true;
-        (void)apply(&unasked, write);
-        (void)apply(&unasked, read);
+        (void)apply(&unwaited, write);
+        (void)apply(&unwaited, read);
         outcomes.unwanted = false;
-        applied(asked, write);
-        applied(asked, read);
-        enum sr_api_error error = apply(asked, read)->error;
+        applied(waited, write);
+        applied(waited, read);
+        enum sr_api_error error = apply(waited, read)->error;
         size_t size = outcomes.list[0].body.size;
-        assert_int_equal(apply(&unasked, read)->error, error);
+        assert_int_equal(apply(&unwaited, read)->error, error);
         assert_int_equal(outcomes.list[0].body.size, size);
         kept += error == SR_API_NONE;
         assert_true(error == SR_API_NONE || error == SR_API_RESULT_NOT_STORED);
         sr_arena_reset(&commands_arena);
     }
     assert_true(kept > 0 && kept < SWEEP);
-    fixture_close(&unasked);
+    fixture_close(&unwaited);
 }
 
 /* Apply ids @from to @to, many to an entry. */
@@ -219,7 +220,7 @@ static size_t rows_on_disk(struct fixture *fixture)
     return stat.ms_entries;
 }
 
-static void what_is_remembered_survives_restarts(void **state)
+static void entries_survive_restarts(void **state)
 {
     struct fixture *fixture = *state;
     apply_ids(fixture, 0, 1000);
@@ -232,7 +233,7 @@ static void what_is_remembered_survives_restarts(void **state)
     assert_int_equal(applied(fixture, with_id(put_text("k", "v"), 1000)), 1002);
 }
 
-/* ---- by time ---- */
+/* ---- Expiry ---- */
 
 static uint64_t date_ms;
 
@@ -248,8 +249,8 @@ static void start_clock(struct fixture *fixture)
     applied(fixture, dated(put_text("time", "starts")));
 }
 
-/* Something is written each second. */
-static void let_pass(struct fixture *fixture, uint64_t seconds)
+/* Advances the clock by @seconds, with one write per second. */
+static void advance_clock(struct fixture *fixture, uint64_t seconds)
 {
     for (uint64_t i = 0; i < seconds; i++) {
         date_ms += 1000;
@@ -282,7 +283,7 @@ static bool takes_effect(struct fixture *fixture, uint64_t id)
     return sr_store_revision(fixture->store) > before;
 }
 
-static void an_id_is_remembered_for_ten_minutes_however_many_come(void **state)
+static void an_id_is_kept_for_ten_minutes_under_any_load(void **state)
 {
     struct fixture *fixture = *state;
     const uint64_t many = 131072;
@@ -290,14 +291,14 @@ static void an_id_is_remembered_for_ten_minutes_however_many_come(void **state)
     assert_true(takes_effect(fixture, 0));
     apply_dated_ids(fixture, 1, many);
     assert_false(takes_effect(fixture, 0));
-    let_pass(fixture, 300);
+    advance_clock(fixture, 300);
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    let_pass(fixture, 300);
+    advance_clock(fixture, 300);
     assert_int_equal(sr_requests_count(fixture->store), many);
     assert_false(takes_effect(fixture, 0));
     assert_false(takes_effect(fixture, many - 1));
-    let_pass(fixture, 200);
+    advance_clock(fixture, 200);
     assert_int_equal(sr_requests_count(fixture->store), 0);
     assert_true(takes_effect(fixture, 0));
     fixture_flush(fixture);
@@ -306,24 +307,24 @@ static void an_id_is_remembered_for_ten_minutes_however_many_come(void **state)
     assert_int_equal(rows_on_disk(fixture), 1);
 }
 
-static void a_clock_that_jumps_makes_nobody_forget(void **state)
+static void a_clock_jump_expires_no_ids(void **state)
 {
     struct fixture *fixture = *state;
     start_clock(fixture);
     assert_true(takes_effect(fixture, 1));
     date_ms += UINT64_C(86400000);
-    let_pass(fixture, 1);
+    advance_clock(fixture, 1);
     date_ms -= UINT64_C(86400000);
-    let_pass(fixture, 60);
+    advance_clock(fixture, 60);
     assert_false(takes_effect(fixture, 1));
-    /* It was a mistake, and time goes on. */
+    /* After the clock is corrected, IDs expire normally. */
     apply_dated_ids(fixture, 2, 70000);
-    let_pass(fixture, 760);
+    advance_clock(fixture, 760);
     assert_true(takes_effect(fixture, 1));
 }
 
-/* Rather than to forget one that may still be asked for again. */
-static void a_new_id_waits_until_there_is_room(void **state)
+/* A full table rejects new IDs rather than evicting one that may still be retried. */
+static void a_full_table_rejects_new_ids(void **state)
 {
     struct fixture *fixture = *state;
     sr_store_close(fixture->store);
@@ -331,49 +332,48 @@ static void a_new_id_waits_until_there_is_room(void **state)
     fixture_open(fixture);
     start_clock(fixture);
     apply_dated_ids(fixture, 0, 99);
-    let_pass(fixture, 60);
+    advance_clock(fixture, 60);
     assert_true(takes_effect(fixture, 99));
     apply_fails(fixture, dated(with_id(put_text("k", "v"), 100)), SR_API_TOO_MANY_REQUESTS);
     assert_false(takes_effect(fixture, 0));
     assert_false(takes_effect(fixture, 99));
     applied(fixture, dated(put_text("k", "without an id")));
-    let_pass(fixture, 700);
+    advance_clock(fixture, 700);
     assert_true(takes_effect(fixture, 100));
     assert_false(takes_effect(fixture, 99));
 }
 
-/* One that was started anew at any moment, or was made from an image, forgets what the others do.
- */
-static void all_nodes_forget_the_same(void **state)
+/* A node that restarts at random points expires the same IDs as one that keeps running. */
+static void all_nodes_expire_the_same_ids(void **state)
 {
     struct fixture *steady = *state;
-    struct fixture restless;
+    struct fixture restarting;
     uint64_t seed = 0xf0461;
-    fixture_init(&restless);
-    restless.options.member_id = steady->options.member_id;
-    fixture_open(&restless);
+    fixture_init(&restarting);
+    restarting.options.member_id = steady->options.member_id;
+    fixture_open(&restarting);
     start_clock(steady);
-    start_clock(&restless);
+    start_clock(&restarting);
     for (uint64_t id = 0; id < 3000; id++) {
         uint64_t again = id - fixture_random(&seed) % (id < 1000 ? id + 1 : 1000);
         date_ms += fixture_random(&seed) % 2000;
         Strongroom__Command *first = dated(with_id(put_text("k", "v"), id));
         Strongroom__Command *second = dated(with_id(put_text("k", "v"), again));
-        assert_int_equal(applied(steady, first), applied(&restless, first));
-        assert_int_equal(applied(steady, second), applied(&restless, second));
-        assert_int_equal(sr_requests_count(steady->store), sr_requests_count(restless.store));
+        assert_int_equal(applied(steady, first), applied(&restarting, first));
+        assert_int_equal(applied(steady, second), applied(&restarting, second));
+        assert_int_equal(sr_requests_count(steady->store), sr_requests_count(restarting.store));
         if (fixture_random(&seed) % 50 == 0) {
-            fixture_flush(&restless);
-            fixture_reopen(&restless);
+            fixture_flush(&restarting);
+            fixture_reopen(&restarting);
         }
         sr_arena_reset(&commands_arena);
     }
     assert_true(sr_requests_count(steady->store) < 2000);
-    fixture_close(&restless);
+    fixture_close(&restarting);
 }
 
-/* An answer that was moved to another place is not taken for the right one. */
-static void swapped_answers_are_found_out(void **state)
+/* A stored result that was copied to another row fails authentication. */
+static void swapped_results_are_detected(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_lmdb *lmdb = &fixture->store->lmdb;
@@ -419,8 +419,8 @@ static void *flusher(void *arg)
     return rc == SR_OK ? NULL : fixture;
 }
 
-/* Answers pass from the memory to the disk while they are asked for. */
-static void flushing_beside_retries(void **state)
+/* Retries arrive while results move from memory to disk. */
+static void retries_during_flushes(void **state)
 {
     struct fixture *fixture = *state;
     pthread_t thread;
@@ -445,20 +445,20 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         commands_test(a_retry_takes_effect_once),
-        commands_test(a_retry_gets_the_first_answer),
-        commands_test(a_refusal_is_an_answer_too),
-        commands_test(large_answers_are_remembered_without_content),
+        commands_test(a_retry_gets_the_original_result),
+        commands_test(errors_are_deduplicated_too),
+        commands_test(large_results_are_stored_without_a_body),
         commands_test(an_id_belongs_to_an_actor_and_a_kind),
         commands_test(a_retry_in_the_same_entry),
-        commands_test(answers_are_remembered_unasked),
-        commands_test(the_bound_is_the_same_for_all),
-        commands_test(what_is_remembered_survives_restarts),
-        commands_test(an_id_is_remembered_for_ten_minutes_however_many_come),
-        commands_test(a_clock_that_jumps_makes_nobody_forget),
-        commands_test(a_new_id_waits_until_there_is_room),
-        commands_test(all_nodes_forget_the_same),
-        commands_test(swapped_answers_are_found_out),
-        commands_test(flushing_beside_retries),
+        commands_test(results_are_stored_without_a_waiting_client),
+        commands_test(the_size_limit_is_the_same_on_all_nodes),
+        commands_test(entries_survive_restarts),
+        commands_test(an_id_is_kept_for_ten_minutes_under_any_load),
+        commands_test(a_clock_jump_expires_no_ids),
+        commands_test(a_full_table_rejects_new_ids),
+        commands_test(all_nodes_expire_the_same_ids),
+        commands_test(swapped_results_are_detected),
+        commands_test(retries_during_flushes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The ring of request ids while it grows: nothing is lost or comes back, and no step is large.
+ * Tests incremental growth of the request ID ring: no entry is lost or reappears, and no step does
+ * much work.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -27,7 +28,7 @@ static void add(struct sr_requests *requests, uint64_t of)
     sr_request_ring_add(requests, NO_BOUND, &name, NULL);
 }
 
-/* UINT64_MAX: the name is not remembered. */
+/* Returns UINT64_MAX if the name is not in the ring. */
 static uint64_t number_of(const struct sr_requests *requests, uint64_t of)
 {
     struct sr_request_name name = name_of(of);
@@ -36,7 +37,8 @@ static uint64_t number_of(const struct sr_requests *requests, uint64_t of)
     return sr_request_ring_find(requests, &name, &number, &fresh) ? number : UINT64_MAX;
 }
 
-/* A ring that has just grown for the @times th time. Each name is that of its number. */
+/* Returns a ring that has just doubled @times times. Each entry's name is derived from its
+ * number. */
 static struct sr_requests *grown(int times)
 {
     struct sr_requests *requests = sr_request_ring_new((const uint8_t *)"a seed of 16 bytes");
@@ -56,7 +58,7 @@ static void growth_moves_only_a_few_at_once(void **state)
     sr_requests_free(requests);
 }
 
-static void all_are_found_while_they_move_and_are_forgotten(void **state)
+static void lookups_are_correct_during_growth_and_eviction(void **state)
 {
     (void)state;
     struct sr_requests *requests = grown(1);
@@ -73,7 +75,7 @@ static void all_are_found_while_they_move_and_are_forgotten(void **state)
     sr_requests_free(requests);
 }
 
-static void a_name_that_the_former_ring_forgot_can_come_again(void **state)
+static void a_name_evicted_from_the_old_ring_can_be_added_again(void **state)
 {
     (void)state;
     struct sr_requests *requests = grown(1);
@@ -95,8 +97,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(growth_moves_only_a_few_at_once),
-        cmocka_unit_test(all_are_found_while_they_move_and_are_forgotten),
-        cmocka_unit_test(a_name_that_the_former_ring_forgot_can_come_again),
+        cmocka_unit_test(lookups_are_correct_during_growth_and_eviction),
+        cmocka_unit_test(a_name_evicted_from_the_old_ring_can_be_added_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The index follows the log: in slices, across restarts at every point, and before compaction.
+ * Tests the index buffer, from which the index is written in batches after the log table: its size
+ * limit, restarts at every stage, and its interaction with compaction.
  */
 #include "tests/unit/storage/store_fixture.h"
 
@@ -98,7 +99,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void gathers_over_several_flushes(void **state)
+static void accumulates_over_several_flushes(void **state)
 {
     uint64_t seed = 1;
 
@@ -185,7 +186,7 @@ static void survives_restarts(void **state)
     assert_true(half_way > 10);
 }
 
-/* Lives that all end before the index is complete: it does not fall behind for ever. */
+/* The index does not lag indefinitely if the store keeps restarting before it is complete. */
 static void catches_up_at_open(void **state)
 {
     uint64_t seed = 6;
@@ -220,7 +221,7 @@ static void compaction_waits_for_the_index(void **state)
 }
 
 /* A version that compaction has removed must not come back from the log after a restart. */
-static void compacted_versions_stay_away(void **state)
+static void compacted_versions_do_not_reappear(void **state)
 {
     uint64_t seed = 5;
 
@@ -248,14 +249,14 @@ static void compacted_versions_stay_away(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(gathers_over_several_flushes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(accumulates_over_several_flushes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(is_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_few_puts_write_a_few_headers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_few_large_values_write_many_headers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(survives_restarts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(catches_up_at_open, set_up, tear_down),
         cmocka_unit_test_setup_teardown(compaction_waits_for_the_index, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(compacted_versions_stay_away, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(compacted_versions_do_not_reappear, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

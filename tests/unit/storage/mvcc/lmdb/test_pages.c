@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Files of LMDB's form made by hand, with pages of 512 bytes: what the check says of the structures
- * that LMDB itself would not write.
+ * Tests the page checker on handcrafted LMDB files with 512-byte pages, including structures that
+ * LMDB would never write.
  */
 #include "tests/unit/storage/store_fixture.h"
 
@@ -12,7 +12,7 @@
 
 #define SIZE  512u
 #define PAGES 7u
-/* Of the pages. */
+/* Page numbers. */
 enum { FREE = 2, TABLES = 3, TABLE = 4, VALUE = 5 };
 
 static uint8_t file[PAGES * SIZE];
@@ -45,12 +45,13 @@ static void put_tree(uint8_t *at, uint64_t root, uint16_t flags, uint64_t overfl
     put64(at + 40, root);
 }
 
-/* One node in the leaf @page, whose value is said to have @size bytes; @room of them are there. */
+/* Writes one node to the leaf @page. Its value has a declared size of @size bytes, of which @stored
+ * are present. */
 static uint8_t *put_leaf(unsigned page, const void *key, uint16_t key_size, uint16_t flags,
-                         uint32_t size, size_t room)
+                         uint32_t size, size_t stored)
 {
     uint8_t *at = file + page * SIZE;
-    size_t upper = SIZE - (NODE_HEADER + key_size + room + (key_size + room) % 2);
+    size_t upper = SIZE - (NODE_HEADER + key_size + stored + (key_size + stored) % 2);
     put64(at, page);
     put16(at + 10, PAGE_LEAF);
     put16(at + 12, PAGE_HEADER + 2);
@@ -123,14 +124,14 @@ static int check(struct sr_err *err)
     return sr_pages_check(path, "idx", &empty, err);
 }
 
-static void a_file_is_good(void **state)
+static void a_valid_file_passes(void **state)
 {
     struct sr_err err = {0};
     (void)state;
     fixture_ok(check(&err), &err);
 }
 
-static void an_entry_of_the_free_list_without_a_count_is_damage(void **state)
+static void a_free_list_entry_without_a_count_is_corrupt(void **state)
 {
     struct sr_err err = {0};
     (void)state;
@@ -144,9 +145,9 @@ static void an_entry_of_the_free_list_without_a_count_is_damage(void **state)
     assert_non_null(strstr(err.text, "corrupt free list entry"));
 }
 
-/* The file may end before pages that were never written, but not before the end of a value: there
- * is no memory to be found for what is not there. */
-static void a_large_value_is_in_the_file(void **state)
+/* The file may end before pages that were never written, but not inside a value. The checker must
+ * not allocate memory for data that does not exist. */
+static void a_truncated_overflow_value_is_corrupt(void **state)
 {
     struct sr_err err = {0};
     uint32_t size = SIZE * 100000;
@@ -161,10 +162,10 @@ static void a_large_value_is_in_the_file(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_file_is_good, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_entry_of_the_free_list_without_a_count_is_damage, set_up,
+        cmocka_unit_test_setup_teardown(a_valid_file_passes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_free_list_entry_without_a_count_is_corrupt, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(a_large_value_is_in_the_file, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_truncated_overflow_value_is_corrupt, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The two forms in which versions are stored.
+ * Tests the encoding of version headers in the index and log tables, and the space that a key
+ * takes.
  */
 #include "tests/unit/storage/store_fixture.h"
 
@@ -35,7 +36,7 @@ static void check_header(struct sr_version version)
     assert_same(&got, &version);
 }
 
-static void headers_keep_their_extremes(void **state)
+static void extreme_header_values_round_trip(void **state)
 {
     static const struct sr_version versions[] = {
         {.create_revision = 2, .mod_revision = 2, .version = 1},
@@ -109,7 +110,8 @@ static void a_key_of_280_bytes_takes_less_than_530(void **state)
     assert_in_range(bytes_a_key(NULL), 280, 490);
 }
 
-/* Long names make many leaves. A slice then takes fewer headers than a memtable brings. */
+/* Long names spread the index over many leaves, so one index batch writes fewer headers than a
+ * memtable adds. */
 static void a_large_index_keeps_up_between_flushes(void **state)
 {
     struct fixture fixture;
@@ -133,7 +135,7 @@ static void a_large_index_keeps_up_between_flushes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(headers_keep_their_extremes),
+        cmocka_unit_test(extreme_header_values_round_trip),
         cmocka_unit_test(a_key_of_280_bytes_takes_less_than_530),
         cmocka_unit_test(a_large_index_keeps_up_between_flushes),
     };

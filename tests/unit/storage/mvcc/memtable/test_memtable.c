@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests memtables: ordering, lookups by revision, lock-free readers, and merging headers.
+ */
 #include "tests/unit/cmocka.h"
 
 #include <pthread.h>
@@ -46,7 +49,7 @@ static const char *from(const struct sr_memtable *memtable, const char *key, boo
     return text;
 }
 
-/* The values of the log, with blanks between. */
+/* Returns the values in log order, separated by spaces. */
 static const char *logged(const struct sr_memtable *memtable)
 {
     static char text[4096];
@@ -75,7 +78,7 @@ static const char *get(const struct sr_memtable *memtable, const char *key, int6
     return text;
 }
 
-/* The vectors of SipHash's authors for 00 01 .. 0f and inputs of 0 and 15 bytes. */
+/* The SipHash reference vectors for the key 00 01 .. 0f and inputs of 0 and 15 bytes. */
 static void hashes_as_siphash_does(void **state)
 {
     uint8_t input[15];
@@ -154,7 +157,8 @@ static int compare_names(const void *a, const void *b)
     return sr_bytes_compare(bytes_of(a), bytes_of(b));
 }
 
-/* Mostly zeros: names share long beginnings, and many are the beginning of others. */
+/* Returns a name of mostly zeros, so that names share long prefixes and many are prefixes of
+ * others. */
 static struct name random_name(unsigned *seed)
 {
     struct name name = {.size = (size_t)rand_r(seed) % (NAME_BYTES + 1)};
@@ -200,12 +204,12 @@ static void check_seek(const struct sr_memtable *memtable, const struct name *na
     }
 }
 
-static void names_that_differ_late_and_little_are_in_order(void **state)
+static void names_with_long_common_prefixes_are_ordered(void **state)
 {
     static struct name names[NAMES];
     unsigned seed = 1;
     size_t count = sorted_names(names, &seed);
-    const size_t strides[] = {1, count - 1, 7919}; /* up, down, all over */
+    const size_t strides[] = {1, count - 1, 7919}; /* ascending, descending, scattered */
 
     (void)state;
     assert_true(count > 5000 && count % 7919 != 0);
@@ -223,7 +227,7 @@ static void names_that_differ_late_and_little_are_in_order(void **state)
     }
 }
 
-static void memory_that_is_used_again_is_zeros(void **state)
+static void reused_memory_is_zeroed(void **state)
 {
     const size_t size = SR_HUGE_BYTES;
     uint8_t *first = sr_huge_map(size);
@@ -269,8 +273,9 @@ struct race {
 #define RACE_REVISIONS 30000
 #define RACE_KEYS      4999
 
-/* At every revision that is published, the newest version of each key is known by arithmetic. */
-static void *read_beside(void *arg)
+/* Reads concurrently with the writer. The expected version of each key is computed from the
+ * published revision. */
+static void *read_concurrently(void *arg)
 {
     struct race *race = arg;
     uint64_t problems = 0;
@@ -309,7 +314,7 @@ static void readers_need_no_lock(void **state)
 
     (void)state;
     for (size_t i = 0; i < 3; i++) {
-        assert_int_equal(pthread_create(&readers[i], NULL, read_beside, &race), 0);
+        assert_int_equal(pthread_create(&readers[i], NULL, read_concurrently, &race), 0);
     }
     for (int64_t revision = 1; revision <= RACE_REVISIONS; revision++) {
         char key[16];
@@ -399,8 +404,8 @@ int main(void)
         cmocka_unit_test(hashes_as_siphash_does),
         cmocka_unit_test(orders_by_key_and_newest_first),
         cmocka_unit_test(finds_the_version_of_a_revision),
-        cmocka_unit_test(names_that_differ_late_and_little_are_in_order),
-        cmocka_unit_test(memory_that_is_used_again_is_zeros),
+        cmocka_unit_test(names_with_long_common_prefixes_are_ordered),
+        cmocka_unit_test(reused_memory_is_zeroed),
         cmocka_unit_test(takes_empty_and_large_values),
         cmocka_unit_test(readers_need_no_lock),
         cmocka_unit_test(headers_are_merged_in),

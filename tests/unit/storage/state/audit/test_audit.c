@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What apply puts into the audit log, its pruning, and its way through a snapshot.
+ * Tests the audit entries that apply writes, their pruning, and their transfer in Raft snapshots.
  */
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/backup/backups.h"
@@ -130,7 +130,7 @@ static void no_key_of_a_large_lease_is_left_out(void **state)
     assert_int_equal(count, 200);
 }
 
-/* The error of a transaction tells which branch ran, and so what its compares found. */
+/* A transaction's error reveals which branch ran, and so the results of its compares. */
 static void a_failed_transaction_names_every_key_that_it_observed(void **state)
 {
     applied(*state, audit_on());
@@ -173,31 +173,33 @@ static void the_longest_range_is_named_in_full_unless_it_is_rejected(void **stat
     assert_in_range(strlen(text), 800, 1100);
 }
 
-static Strongroom__Command *pruning(struct sr_buf *mark, uint64_t member_id)
+static Strongroom__Command *pruning(struct sr_buf *prune_record, uint64_t member_id)
 {
     Strongroom__Command *command = audit_command(STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE);
     Strongroom__V1__AuditPrune *wanted = commands_alloc(sizeof(*wanted));
     strongroom__v1__audit_prune__init(wanted);
-    wanted->prune_record = (ProtobufCBinaryData){
-        mark->size, memcpy(commands_alloc(mark->size), mark->data, mark->size)};
+    wanted->prune_record =
+        (ProtobufCBinaryData){prune_record->size, memcpy(commands_alloc(prune_record->size),
+                                                         prune_record->data, prune_record->size)};
     wanted->member_id = member_id;
     command->audit->prune = wanted;
-    sr_buf_close(mark);
+    sr_buf_close(prune_record);
     return command;
 }
 
-/* A member prunes by its clock. Returns the base. */
+/* Prunes as member @member_id with the clock at @now_ms. Returns the number of the new base. */
 static uint64_t prune_at(struct fixture *fixture, uint64_t member_id, uint64_t now_ms)
 {
-    struct sr_buf mark = {0};
+    struct sr_buf prune_record = {0};
     struct sr_err err = {0};
-    fixture_ok(sr_audit_sign_prune_record(fixture->store, now_ms, 1000, UINT64_MAX, &mark, &err),
-               &err);
-    applied(fixture, pruning(&mark, member_id));
+    fixture_ok(
+        sr_audit_sign_prune_record(fixture->store, now_ms, 1000, UINT64_MAX, &prune_record, &err),
+        &err);
+    applied(fixture, pruning(&prune_record, member_id));
     return sr_store_audit_span(fixture->store).base.number;
 }
 
-/* Entry N has the time N, but for one from a fast clock. */
+/* Writes @count entries. Entry N has time N, except for one from a fast clock. */
 static void fill(struct fixture *fixture, unsigned count)
 {
     applied(fixture, init_voters(3));
@@ -211,24 +213,26 @@ static void fill(struct fixture *fixture, unsigned count)
     fixture_flush(fixture);
 }
 
-static void pruning_takes_two_clocks_and_our_key(void **state)
+static void pruning_needs_two_clocks_and_the_cluster_key(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_backup_secret *secret = NULL;
-    struct sr_buf mark = {0};
+    struct sr_buf prune_record = {0};
     fill(fixture, 300);
     int64_t bytes = sr_gauge_read(&fixture->store->metrics.audit_bytes);
     assert_int_equal(prune_at(fixture, 1, 999999), 0);
     assert_int_equal(prune_at(fixture, 1, 999999), 0);
 
     struct sr_audit_link link = sr_store_audit_span(fixture->store).head;
-    assert_int_equal(sr_audit_prune_record_sign(&link, fixture_master_key, &mark, NULL), SR_OK);
-    assert_entries(pruning(&mark, 2), "");
+    assert_int_equal(sr_audit_prune_record_sign(&link, fixture_master_key, &prune_record, NULL),
+                     SR_OK);
+    assert_entries(pruning(&prune_record, 2), "");
     link.hash[0] ^= 1;
     assert_int_equal(sr_store_backup_secret(fixture->store, &secret, NULL), SR_OK);
-    assert_int_equal(sr_audit_prune_record_sign(&link, secret->signing_seed, &mark, NULL), SR_OK);
+    assert_int_equal(sr_audit_prune_record_sign(&link, secret->signing_seed, &prune_record, NULL),
+                     SR_OK);
     sr_backup_secret_free(secret);
-    assert_entries(pruning(&mark, 2), "");
+    assert_entries(pruning(&prune_record, 2), "");
 
     assert_int_equal(prune_at(fixture, 2, 1201), 200);
     fixture_flush(fixture);
@@ -240,10 +244,10 @@ static void pruning_takes_two_clocks_and_our_key(void **state)
 /* A command that moves the entries up to @last. Make it before any are moved. */
 static Strongroom__Command *moving(struct fixture *fixture, uint64_t last)
 {
-    struct sr_buf mark = {0};
-    assert_int_equal(sr_audit_sign_prune_record(fixture->store, 999999, 1000, last, &mark, NULL),
-                     SR_OK);
-    Strongroom__Command *command = pruning(&mark, 1);
+    struct sr_buf prune_record = {0};
+    assert_int_equal(
+        sr_audit_sign_prune_record(fixture->store, 999999, 1000, last, &prune_record, NULL), SR_OK);
+    Strongroom__Command *command = pruning(&prune_record, 1);
     command->audit->change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
     command->audit->move->newest_ms = last;
     return command;
@@ -252,12 +256,13 @@ static Strongroom__Command *moving(struct fixture *fixture, uint64_t last)
 static uint64_t expired_until(struct fixture *fixture)
 {
     Strongroom__V1__AuditState *record = sr_store_audit(fixture->store);
-    struct sr_audit_prune_record mark = {0};
+    struct sr_audit_prune_record prune_record = {0};
     if (record->expiry_record.len > 0) {
-        assert_int_equal(sr_audit_prune_record_open(record->expiry_record, &mark, NULL), SR_OK);
+        assert_int_equal(sr_audit_prune_record_open(record->expiry_record, &prune_record, NULL),
+                         SR_OK);
     }
     sr_audit_state_free(record);
-    return mark.base.number;
+    return prune_record.base.number;
 }
 
 static void moved_entries_expire_in_order_and_by_two_clocks(void **state)
@@ -285,7 +290,7 @@ static void moved_entries_expire_in_order_and_by_two_clocks(void **state)
     assert_int_equal(expired_until(fixture), 289);
 }
 
-static void a_broken_snapshot_goes_on_within_the_audit_log(void **state)
+static void an_interrupted_snapshot_resumes_within_the_audit_log(void **state)
 {
     struct fixture *fixture = *state;
     struct fixture to;
@@ -338,9 +343,9 @@ int main(void)
         commands_test(no_key_of_a_large_lease_is_left_out),
         commands_test(a_failed_transaction_names_every_key_that_it_observed),
         commands_test(the_longest_range_is_named_in_full_unless_it_is_rejected),
-        commands_test(pruning_takes_two_clocks_and_our_key),
+        commands_test(pruning_needs_two_clocks_and_the_cluster_key),
         commands_test(moved_entries_expire_in_order_and_by_two_clocks),
-        commands_test(a_broken_snapshot_goes_on_within_the_audit_log),
+        commands_test(an_interrupted_snapshot_resumes_within_the_audit_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Single changes to the audit log, in a database and in an export: each is found, at its place.
- * With STRONGROOM_SOAK there are 2,000 of them in either.
+ * Tests that each single modification of the audit log, in the database or in an export, is
+ * detected at the right entry. With STRONGROOM_SOAK, it tries 2,000 modifications of each.
  */
 #include "storage/mvcc/scrub.h"
 #include "tests/unit/storage/audit_commands.h"
@@ -12,10 +12,10 @@ enum kind { FLIP, CUT, SWAP, DROP, REPLAY, FORK, KINDS };
 
 static struct sr_audit_block blocks[BLOCKS];
 static struct sr_buf packed;
-static struct sr_buf proof;
+static struct sr_buf checkpoint;
 static uint64_t seed = 19;
 
-static size_t draw(size_t bound)
+static size_t random_below(size_t bound)
 {
     return fixture_random(&seed) % bound;
 }
@@ -35,7 +35,7 @@ static int setup(void **state)
     applied(fixture, audit_on());
     for (size_t i = 1; i < BLOCKS; i++) {
         struct sr_buf batch = {0};
-        for (size_t k = 1 + draw(9); k > 0; k--) {
+        for (size_t k = 1 + random_below(9); k > 0; k--) {
             batch_add(&batch, del(delete_request(k % 2 ? "person/1" : "person/2", "z")));
         }
         fixture_ok(apply_batch(fixture, &batch, &err), &err);
@@ -47,17 +47,17 @@ static int setup(void **state)
     for (size_t i = 0; i < BLOCKS; i++) {
         assert_true(sr_audit_block_read(&reader, &blocks[i]));
     }
-    return sr_audit_sign_checkpoint(fixture->store, 1000, &proof, &err);
+    return sr_audit_sign_checkpoint(fixture->store, 1000, &checkpoint, &err);
 }
 
 static int teardown(void **state)
 {
     sr_buf_close(&packed);
-    sr_buf_close(&proof);
+    sr_buf_close(&checkpoint);
     return commands_teardown(state);
 }
 
-static void assert_says(int status, const struct sr_err *err, const char *words)
+static void assert_error(int status, const struct sr_err *err, const char *words)
 {
     if (status != SR_CORRUPT || strstr(err->text, words) == NULL) {
         fail_msg("wanted \"%s\", got %d: %s", words, status, err->text);
@@ -66,9 +66,9 @@ static void assert_says(int status, const struct sr_err *err, const char *words)
 
 static void assert_found(int status, const struct sr_err *err, uint64_t entry)
 {
-    char place[40];
-    (void)snprintf(place, sizeof(place), "at entry %llu:", (unsigned long long)entry);
-    assert_says(status, err, place);
+    char position[40];
+    (void)snprintf(position, sizeof(position), "at entry %llu:", (unsigned long long)entry);
+    assert_error(status, err, position);
 }
 
 static struct sr_bytes copy_of(const void *data, size_t size)
@@ -76,54 +76,55 @@ static struct sr_bytes copy_of(const void *data, size_t size)
     return (struct sr_bytes){memcpy(commands_alloc(size), data, size), size};
 }
 
-/* The first round of each kind takes the first block. A swap needs a later one. */
-static size_t place_of(unsigned round, enum kind kind)
+/* The first round of each kind uses the first block. A swap needs a later block to swap with. */
+static size_t block_to_change(unsigned round, enum kind kind)
 {
-    return round < KINDS ? 0 : draw(BLOCKS - (kind == SWAP));
+    return round < KINDS ? 0 : random_below(BLOCKS - (kind == SWAP));
 }
 
-/* Change @rows at @at. Empty: it is gone. The first has none before it, and gets a later one. */
-static void harm(struct sr_bytes *rows, enum kind kind, size_t at)
+/* Modifies @rows at @at. An empty row is a deleted one. A replay copies an earlier row, or a later
+ * one for the first. */
+static void tamper(struct sr_bytes *rows, enum kind kind, size_t at)
 {
     struct sr_bytes row = rows[at];
     if (kind == FLIP) {
         uint8_t *bytes = memcpy(commands_alloc(row.size), row.data, row.size);
-        bytes[draw(row.size)] ^= (uint8_t)(1u << draw(8));
+        bytes[random_below(row.size)] ^= (uint8_t)(1u << random_below(8));
         rows[at].data = bytes;
     } else if (kind == CUT) {
         memset(rows + at + 1, 0, (BLOCKS - at - 1) * sizeof(*rows));
-        rows[at].size = draw(2) * draw(row.size);
+        rows[at].size = random_below(2) * random_below(row.size);
     } else if (kind == SWAP) {
-        size_t other = at + 1 + draw(BLOCKS - at - 1);
+        size_t other = at + 1 + random_below(BLOCKS - at - 1);
         rows[at] = rows[other];
         rows[other] = row;
     } else if (kind == DROP) {
         rows[at] = (struct sr_bytes){0};
     } else {
-        rows[at] = rows[at > 0 ? draw(at) : 1 + draw(BLOCKS - 1)];
+        rows[at] = rows[at > 0 ? random_below(at) : 1 + random_below(BLOCKS - 1)];
     }
 }
 
-static void add_forged(void *draft, const struct sr_audit_entry *entry)
+static void add_forged(void *builder, const struct sr_audit_entry *entry)
 {
     struct sr_audit_entry forged = *entry;
-    forged.fields[SR_AUDIT_USER] = sr_bytes_of("somebody else");
-    (void)sr_audit_builder_add(draft, &forged);
+    forged.fields[SR_AUDIT_USER] = sr_bytes_of("a forged user");
+    (void)sr_audit_builder_add(builder, &forged);
 }
 
-/* Write the chain anew from @at on, with the right hashes. Returns its head. */
+/* Rewrites the chain from @at on, with valid hashes. Returns its head. */
 static struct sr_audit_link fork_at(struct sr_bytes *rows, size_t at)
 {
-    struct sr_audit_builder draft = {0};
+    struct sr_audit_builder builder = {0};
     struct sr_audit_link head = at > 0 ? blocks[at - 1].end : (struct sr_audit_link){0};
     for (; at < BLOCKS; at++) {
-        assert_int_equal(sr_audit_block_each(&blocks[at], add_forged, &draft, NULL), SR_OK);
+        assert_int_equal(sr_audit_block_each(&blocks[at], add_forged, &builder, NULL), SR_OK);
         struct sr_audit_block block =
-            sr_audit_builder_finish(&draft, &head, (uint8_t[SR_AUDIT_SALT_KEY_BYTES]){0});
+            sr_audit_builder_finish(&builder, &head, (uint8_t[SR_AUDIT_SALT_KEY_BYTES]){0});
         rows[at] = copy_of(block.bytes.data, block.bytes.size);
         head = block.end;
     }
-    sr_buf_close(&draft.bytes);
+    sr_buf_close(&builder.bytes);
     return head;
 }
 
@@ -139,7 +140,7 @@ static void take_rows(struct sr_bytes *rows)
 static int open_export(const struct sr_buf *document, const struct sr_bytes *rows,
                        struct sr_audit_export *ret, struct sr_err *err)
 {
-    FILE *file = fmemopen(NULL, 2 * (packed.size + proof.size), "w+");
+    FILE *file = fmemopen(NULL, 2 * (packed.size + checkpoint.size), "w+");
     fixture_ok(sr_audit_export_write(file, (struct sr_bytes){document->data, document->size}, err),
                err);
     for (size_t i = 0; i < BLOCKS; i++) {
@@ -149,20 +150,21 @@ static int open_export(const struct sr_buf *document, const struct sr_bytes *row
     return sr_audit_export_open(file, "export", ret, err);
 }
 
-enum witness { ALONE, TRUE_COPY, TRUE_HEAD };
+enum reference { ALONE, TRUE_COPY, TRUE_HEAD };
 
-static int verify(const struct sr_buf *document, const struct sr_bytes *rows, enum witness witness,
-                  struct sr_err *err)
+static int verify(const struct sr_buf *document, const struct sr_bytes *rows,
+                  enum reference reference, struct sr_err *err)
 {
     struct sr_audit_export exports[2] = {0};
     struct sr_bytes true_rows[BLOCKS];
     struct sr_audit_check check = {
         .copies = (struct sr_audit_copy *[]){&exports[0].copy, &exports[1].copy},
-        .copy_count = witness == TRUE_COPY ? 2 : 1,
+        .copy_count = reference == TRUE_COPY ? 2 : 1,
         .anchors = &(struct sr_audit_anchor){.link = blocks[BLOCKS - 1].end},
-        .anchor_count = witness == TRUE_HEAD};
+        .anchor_count = reference == TRUE_HEAD};
     take_rows(true_rows);
-    assert_true(witness != TRUE_COPY || open_export(&proof, true_rows, &exports[1], err) == SR_OK);
+    assert_true(reference != TRUE_COPY ||
+                open_export(&checkpoint, true_rows, &exports[1], err) == SR_OK);
     int status = open_export(document, rows, &exports[0], err);
     status = status == SR_OK ? sr_audit_verify(&check, err) : status;
     sr_audit_export_close(&exports[0]);
@@ -170,25 +172,25 @@ static int verify(const struct sr_buf *document, const struct sr_bytes *rows, en
     return status;
 }
 
-/* The same, with a new proof by somebody who can sign. */
+/* Like verify, but with a new checkpoint from an attacker who has a signing key. */
 static int verify_signed(struct sr_audit_span span, const struct sr_bytes *rows,
-                         enum witness witness, struct sr_err *err)
+                         enum reference reference, struct sr_err *err)
 {
-    Strongroom__V1__AuditCheckpoint said = STRONGROOM__V1__AUDIT_CHECKPOINT__INIT;
+    Strongroom__V1__AuditCheckpoint body = STRONGROOM__V1__AUDIT_CHECKPOINT__INIT;
     Strongroom__V1__AuditLink link = STRONGROOM__V1__AUDIT_LINK__INIT;
     struct sr_buf document = {0};
-    struct sr_buf mark = {0};
-    assert_true(span.base.number == 0 ||
-                sr_audit_prune_record_sign(&span.base, fixture_master_key, &mark, err) == SR_OK);
+    struct sr_buf prune_record = {0};
+    assert_true(span.base.number == 0 || sr_audit_prune_record_sign(&span.base, fixture_master_key,
+                                                                    &prune_record, err) == SR_OK);
     link.number = span.head.number;
     link.hash = (ProtobufCBinaryData){SR_AUDIT_HASH_BYTES, span.head.hash};
-    said.links = (Strongroom__V1__AuditLink *[]){&link};
-    said.n_links = 1;
-    said.prune_record = (ProtobufCBinaryData){mark.size, mark.data};
-    fixture_ok(sr_audit_checkpoint_sign(&said, fixture_master_key, &document, err), err);
-    int status = verify(&document, rows, witness, err);
+    body.links = (Strongroom__V1__AuditLink *[]){&link};
+    body.n_links = 1;
+    body.prune_record = (ProtobufCBinaryData){prune_record.size, prune_record.data};
+    fixture_ok(sr_audit_checkpoint_sign(&body, fixture_master_key, &document, err), err);
+    int status = verify(&document, rows, reference, err);
     sr_buf_close(&document);
-    sr_buf_close(&mark);
+    sr_buf_close(&prune_record);
     return status;
 }
 
@@ -198,33 +200,33 @@ static void each_change_of_an_export_is_found(void **state)
     struct sr_err err = {0};
     (void)state;
     take_rows(rows);
-    fixture_ok(verify(&proof, rows, TRUE_COPY, &err), &err);
-    fixture_ok(verify(&proof, rows, TRUE_HEAD, &err), &err);
+    fixture_ok(verify(&checkpoint, rows, TRUE_COPY, &err), &err);
+    fixture_ok(verify(&checkpoint, rows, TRUE_HEAD, &err), &err);
     for (unsigned i = 0; i < rounds(); i++) {
         enum kind kind = i % KINDS;
-        size_t at = place_of(i, kind);
+        size_t at = block_to_change(i, kind);
         take_rows(rows);
         if (kind != FORK) {
-            harm(rows, kind, at);
-            assert_found(verify(&proof, rows, ALONE, &err), &err, blocks[at].first);
+            tamper(rows, kind, at);
+            assert_found(verify(&checkpoint, rows, ALONE, &err), &err, blocks[at].first);
             continue;
         }
         struct sr_audit_span forged = {.head = fork_at(rows, at)};
-        assert_says(verify(&proof, rows, ALONE, &err), &err, "forked");
+        assert_error(verify(&checkpoint, rows, ALONE, &err), &err, "forked");
         assert_in_range(blocks[at].first, strtoull(strrchr(err.text, ' '), NULL, 10) + 1,
                         strtoull(strstr(err.text, "entry") + 5, NULL, 10));
         assert_found(verify_signed(forged, rows, TRUE_COPY, &err), &err, blocks[at].first);
-        assert_says(verify_signed(forged, rows, TRUE_HEAD, &err), &err, "forked");
+        assert_error(verify_signed(forged, rows, TRUE_HEAD, &err), &err, "forked");
     }
     for (unsigned i = 0; i < rounds() / KINDS; i++) {
-        size_t at = draw(proof.size);
-        proof.data[at] ^= 1;
-        assert_says(verify(&proof, rows, ALONE, &err), &err, "in the checkpoint");
-        proof.data[at] ^= 1;
+        size_t at = random_below(checkpoint.size);
+        checkpoint.data[at] ^= 1;
+        assert_error(verify(&checkpoint, rows, ALONE, &err), &err, "in the checkpoint");
+        checkpoint.data[at] ^= 1;
     }
 }
 
-static void a_signature_does_not_hide_a_cut(void **state)
+static void a_signature_does_not_hide_a_truncation(void **state)
 {
     struct sr_bytes rows[BLOCKS];
     struct sr_err err = {0};
@@ -237,12 +239,13 @@ static void a_signature_does_not_hide_a_cut(void **state)
     assert_found(verify_signed(span, rows, TRUE_HEAD, &err), &err, blocks[BLOCKS - 1].first);
     rows[0].size = 0;
     span.base = blocks[0].end;
-    assert_says(verify_signed(span, rows, ALONE, &err), &err, "no entry records the pruning");
+    assert_error(verify_signed(span, rows, ALONE, &err), &err, "no entry records the pruning");
 }
 
 /* ---- At rest ---- */
 
-/* Seal @rows with the node's key, harm them unless @kind is FORK, store them, and scrub. */
+/* Encrypts @rows with the node's key, tampers with them unless @kind is FORK, stores them, and
+ * scrubs. */
 static int scrub_with(struct sr_store *store, struct sr_bytes *rows, enum kind kind, size_t at,
                       struct sr_err *err)
 {
@@ -251,16 +254,16 @@ static int scrub_with(struct sr_store *store, struct sr_bytes *rows, enum kind k
     MDB_txn *writing = NULL;
     assert_int_equal(mdb_txn_begin(lmdb->env, NULL, 0, &writing), 0);
     for (size_t i = 0; i < BLOCKS; i++) {
-        struct sr_buf sealed = {0};
+        struct sr_buf encrypted = {0};
         sr_put_u64(keys[i], blocks[i].end.number);
         fixture_ok(sr_value_encrypt(lmdb, writing, SR_DOMAIN_AUDIT, (struct sr_bytes){keys[i], 8},
-                                    rows[i], &sealed, err),
+                                    rows[i], &encrypted, err),
                    err);
-        rows[i] = copy_of(sealed.data, sealed.size);
-        sr_buf_close(&sealed);
+        rows[i] = copy_of(encrypted.data, encrypted.size);
+        sr_buf_close(&encrypted);
     }
     if (kind != FORK) {
-        harm(rows, kind, at);
+        tamper(rows, kind, at);
     }
     assert_int_equal(mdb_drop(writing, lmdb->audit, 0), 0);
     for (size_t i = 0; i < BLOCKS; i++) {
@@ -272,11 +275,11 @@ static int scrub_with(struct sr_store *store, struct sr_bytes *rows, enum kind k
     sr_value_txn_end(lmdb, true);
 
     struct sr_scrub scrub = {0};
-    uint64_t slice_bytes = draw(2) == 0 ? 1 : 1000000;
+    uint64_t batch_bytes = random_below(2) == 0 ? 1 : 1000000;
     uint64_t bytes = 0;
     int status = SR_AGAIN;
     while (status == SR_AGAIN) {
-        status = sr_scrub_step(store, &scrub, slice_bytes, &bytes, err);
+        status = sr_scrub_step(store, &scrub, batch_bytes, &bytes, err);
     }
     assert_int_equal(atomic_exchange(&store->failed, false), status != SR_OK);
     store->failure.status = SR_OK;
@@ -291,7 +294,7 @@ static void each_change_at_rest_is_found(void **state)
     assert_int_equal(mdb_env_set_flags(store->lmdb.env, MDB_NOSYNC, 1), 0);
     for (unsigned i = 0; i < rounds(); i++) {
         enum kind kind = i % KINDS;
-        size_t at = place_of(i, kind);
+        size_t at = block_to_change(i, kind);
         take_rows(rows);
         if (kind != FORK) {
             assert_found(scrub_with(store, rows, kind, at, &err), &err, blocks[at].first);
@@ -300,8 +303,9 @@ static void each_change_at_rest_is_found(void **state)
         fixture_ok(scrub_with(store, rows, FORK, 0, &err), &err); /* nothing is changed yet */
         take_rows(rows);
         struct sr_audit_span forged = {.head = fork_at(rows, at)};
-        assert_says(scrub_with(store, rows, FORK, 0, &err), &err, "forked");
-        /* Whoever has the node's keys can set its head, too. Then another copy shows the place. */
+        assert_error(scrub_with(store, rows, FORK, 0, &err), &err, "forked");
+        /* An attacker with the node's keys can also set its head. Then only another copy reveals
+         * the fork. */
         store->published.audit = forged;
         struct sr_buf served = audit_blocks(store, 0);
         struct sr_reader reader = sr_reader_of(served.data, served.size);
@@ -317,7 +321,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_change_of_an_export_is_found),
-        cmocka_unit_test(a_signature_does_not_hide_a_cut),
+        cmocka_unit_test(a_signature_does_not_hide_a_truncation),
         cmocka_unit_test(each_change_at_rest_is_found),
     };
     return cmocka_run_group_tests(tests, setup, teardown);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Joined ranges against a model. Its keys are short words of three letters, of which one is 0. They
- * and the successors of the longest cut all keys there can be into cells, and each range that is
- * drawn consists of whole cells.
+ * Compares merged key ranges with a model. Keys have up to three letters from an alphabet of three,
+ * one of which is NUL. These keys and the successors of the longest ones divide the key space into
+ * cells, and each random range consists of complete cells.
  */
 #include "tests/unit/cmocka.h"
 
@@ -14,7 +14,7 @@
 #define LENGTH_MAX 3
 #define CELLS_MAX  128
 
-/* Where cells begin, in order. Each ends where the next one begins, and the last one has no end. */
+/* The start of each cell, in order. A cell ends where the next starts; the last is unbounded. */
 static struct sr_bytes cells[CELLS_MAX];
 static size_t cell_count;
 
@@ -50,7 +50,7 @@ static void make_cells(void)
     }
 }
 
-static uint32_t draw(size_t below)
+static uint32_t random_below(size_t below)
 {
     static uint64_t seed = 88172645463325252;
     seed ^= seed << 13;
@@ -59,64 +59,64 @@ static uint32_t draw(size_t below)
     return (uint32_t)((seed >> 33) % below);
 }
 
-/* A range as a client names it, and its cells: from @first up to, and without, @last. */
-struct drawn {
+/* A range as a client specifies it, and its cells [first, last). */
+struct sample {
     struct sr_bytes key;
     struct sr_bytes range_end;
     size_t first;
     size_t last;
 };
 
-static struct drawn draw_range(void)
+static struct sample random_range(void)
 {
     static const uint8_t zero[] = {0};
-    struct drawn drawn = {0};
+    struct sample sample = {0};
     do {
-        drawn.first = draw(cell_count);
-        drawn.key = cells[drawn.first];
-    } while (drawn.key.size > LENGTH_MAX);
-    uint32_t kind = draw(8);
+        sample.first = random_below(cell_count);
+        sample.key = cells[sample.first];
+    } while (sample.key.size > LENGTH_MAX);
+    uint32_t kind = random_below(8);
     if (kind == 0) {
-        drawn.range_end = (struct sr_bytes){zero, 1};
-        drawn.last = cell_count;
-    } else if (kind < 4 || drawn.first + 1 == cell_count) {
-        drawn.last = drawn.first + 1;
+        sample.range_end = (struct sr_bytes){zero, 1};
+        sample.last = cell_count;
+    } else if (kind < 4 || sample.first + 1 == cell_count) {
+        sample.last = sample.first + 1;
     } else {
-        drawn.last = drawn.first + 1 + draw(cell_count - drawn.first - 1);
-        drawn.range_end = cells[drawn.last];
+        sample.last = sample.first + 1 + random_below(cell_count - sample.first - 1);
+        sample.range_end = cells[sample.last];
     }
-    return drawn;
+    return sample;
 }
 
-static void joined_ranges_have_the_keys_of_all(void **state)
+static void merged_ranges_match_the_model(void **state)
 {
     (void)state;
-    enum { ROUNDS = 20000, RANGES = 6, QUESTIONS = 20 };
+    enum { ROUNDS = 20000, RANGES = 6, QUERIES = 20 };
     size_t contained = 0;
     make_cells();
     for (int round = 0; round < ROUNDS; round++) {
         struct sr_key_range list[RANGES];
         uint8_t successors[RANGES][LENGTH_MAX + 1];
         bool model[CELLS_MAX] = {false};
-        struct sr_key_ranges ranges = {.list = list, .count = 1 + draw(RANGES)};
+        struct sr_key_ranges ranges = {.list = list, .count = 1 + random_below(RANGES)};
         for (size_t i = 0; i < ranges.count; i++) {
-            struct drawn drawn = draw_range();
-            list[i] = sr_key_range_of(drawn.key, drawn.range_end, successors[i]);
-            memset(model + drawn.first, true, drawn.last - drawn.first);
+            struct sample sample = random_range();
+            list[i] = sr_key_range_of(sample.key, sample.range_end, successors[i]);
+            memset(model + sample.first, true, sample.last - sample.first);
         }
         sr_key_ranges_join(&ranges);
         for (size_t i = 1; i < ranges.count; i++) {
             assert_true(sr_bytes_compare(list[i - 1].end, list[i].begin) < 0);
         }
-        for (size_t i = 0; i < QUESTIONS; i++) {
-            struct drawn drawn = draw_range();
-            struct sr_key_range asked = sr_key_range_of(drawn.key, drawn.range_end, NULL);
-            bool expected = memchr(model + drawn.first, false, drawn.last - drawn.first) == NULL;
-            assert_int_equal(sr_key_ranges_contain(&ranges, &asked), expected);
+        for (size_t i = 0; i < QUERIES; i++) {
+            struct sample sample = random_range();
+            struct sr_key_range query = sr_key_range_of(sample.key, sample.range_end, NULL);
+            bool expected = memchr(model + sample.first, false, sample.last - sample.first) == NULL;
+            assert_int_equal(sr_key_ranges_contain(&ranges, &query), expected);
             contained += expected;
         }
     }
-    assert_in_range(contained, ROUNDS, (size_t)ROUNDS * QUESTIONS / 2); /* both were seen */
+    assert_in_range(contained, ROUNDS, (size_t)ROUNDS * QUERIES / 2); /* both results occurred */
 }
 
 static struct sr_key_range between(const char *begin, const char *end, uint8_t *successor)
@@ -124,7 +124,7 @@ static struct sr_key_range between(const char *begin, const char *end, uint8_t *
     return sr_key_range_of(sr_bytes_of(begin), sr_bytes_of(end), successor);
 }
 
-static void neighbours_count_as_one(void **state)
+static void adjacent_ranges_are_merged(void **state)
 {
     (void)state;
     uint8_t successor[4];
@@ -133,33 +133,33 @@ static void neighbours_count_as_one(void **state)
     struct sr_key_ranges ranges = {.list = list, .count = 4};
     sr_key_ranges_join(&ranges);
     assert_int_equal(ranges.count, 2);
-    struct sr_key_range asked = between("a", "e", NULL);
-    assert_true(sr_key_ranges_contain(&ranges, &asked));
-    asked = between("e", "", NULL);
-    assert_true(sr_key_ranges_contain(&ranges, &asked));
-    asked = between("a", "f", NULL);
-    assert_false(sr_key_ranges_contain(&ranges, &asked));
-    asked = between("d", "b", NULL); /* no keys; the first one counts */
-    assert_true(sr_key_ranges_contain(&ranges, &asked));
-    asked = between("f", "b", NULL);
-    assert_false(sr_key_ranges_contain(&ranges, &asked));
+    struct sr_key_range query = between("a", "e", NULL);
+    assert_true(sr_key_ranges_contain(&ranges, &query));
+    query = between("e", "", NULL);
+    assert_true(sr_key_ranges_contain(&ranges, &query));
+    query = between("a", "f", NULL);
+    assert_false(sr_key_ranges_contain(&ranges, &query));
+    query = between("d", "b", NULL); /* an empty range is checked by its start key */
+    assert_true(sr_key_ranges_contain(&ranges, &query));
+    query = between("f", "b", NULL);
+    assert_false(sr_key_ranges_contain(&ranges, &query));
 }
 
-static void nothing_has_nothing(void **state)
+static void an_empty_set_contains_no_key(void **state)
 {
     (void)state;
     struct sr_key_ranges ranges = {0};
-    struct sr_key_range asked = between("a", "", NULL);
+    struct sr_key_range query = between("a", "", NULL);
     sr_key_ranges_join(&ranges);
-    assert_false(sr_key_ranges_contain(&ranges, &asked));
+    assert_false(sr_key_ranges_contain(&ranges, &query));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(joined_ranges_have_the_keys_of_all),
-        cmocka_unit_test(neighbours_count_as_one),
-        cmocka_unit_test(nothing_has_nothing),
+        cmocka_unit_test(merged_ranges_match_the_model),
+        cmocka_unit_test(adjacent_ranges_are_merged),
+        cmocka_unit_test(an_empty_set_contains_no_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Users, roles and sessions in the replicated state: what each change does and refuses, whom a
- * command is refused for at its place in the log, and that all of it survives restarts, snapshots
- * and backups, but for the sessions, which stay in their cluster.
+ * Tests users, roles, and sessions in the replicated state: validation of each command,
+ * authorization at apply time, and persistence across restarts, snapshots, and backups. Backups
+ * omit sessions.
  */
 #include "tests/unit/storage/user_commands.h"
 
@@ -32,7 +32,7 @@ static int teardown(void **state)
     return commands_teardown(state);
 }
 
-/* root, and "anna" with the role "care", which may read and write "a" up to "c". Enabled. */
+/* Enables authentication with root and "anna", whose role "care" may read and write ["a", "c"). */
 static void configure(struct fixture *fixture)
 {
     applied(fixture, add_user("root", "hash"));
@@ -54,13 +54,13 @@ static void changes_are_checked_as_in_etcd(void **state)
     applied(fixture, add_user("root", "h"));
     apply_fails(fixture, add_user("root", "h"), SR_API_USER_EXISTS);
     apply_fails(fixture, enable_auth(), SR_API_ROOT_ROLE_NOT_FOUND);
-    apply_fails(fixture, grant_role("nobody", "root"), SR_API_USER_NOT_FOUND);
+    apply_fails(fixture, grant_role("unknown", "root"), SR_API_USER_NOT_FOUND);
     apply_fails(fixture, grant_role("root", "care"), SR_API_ROLE_NOT_FOUND);
     applied(fixture, grant_role("root", "root")); /* this role need not exist */
     apply_fails(fixture, revoke_role("root", "care"), SR_API_ROLE_NOT_GRANTED);
-    apply_fails(fixture, revoke_role("nobody", "care"), SR_API_USER_NOT_FOUND);
-    apply_fails(fixture, set_password("nobody", "h"), SR_API_USER_NOT_FOUND);
-    apply_fails(fixture, delete_user("nobody"), SR_API_USER_NOT_FOUND);
+    apply_fails(fixture, revoke_role("unknown", "care"), SR_API_USER_NOT_FOUND);
+    apply_fails(fixture, set_password("unknown", "h"), SR_API_USER_NOT_FOUND);
+    apply_fails(fixture, delete_user("unknown"), SR_API_USER_NOT_FOUND);
     apply_fails(fixture, add_role(""), SR_API_ROLE_EMPTY);
     applied(fixture, add_role("care"));
     apply_fails(fixture, add_role("care"), SR_API_ROLE_EXISTS);
@@ -100,10 +100,11 @@ static void the_auth_revision_counts_what_etcd_counts(void **state)
     assert_int_equal(revision_of(fixture), 3);
     applied(fixture, as("root", disable_auth()));
     assert_int_equal(revision_of(fixture), 4);
-    assert_int_equal(sr_store_revision(fixture->store), 1); /* of the keys: as it was */
+    assert_int_equal(sr_store_revision(fixture->store),
+                     1); /* the key-value revision is unchanged */
 }
 
-static void a_deleted_role_is_nobodys(void **state)
+static void deleting_a_role_revokes_it_from_users(void **state)
 {
     struct fixture *fixture = *state;
     configure(fixture);
@@ -112,7 +113,7 @@ static void a_deleted_role_is_nobodys(void **state)
     assert_int_equal(sr_access_user(access_of(fixture), "anna")->n_roles, 0);
 }
 
-static void permissions_are_replaced_and_taken_one_by_one(void **state)
+static void permissions_are_replaced_and_revoked_individually(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, add_role("r"));
@@ -130,8 +131,8 @@ static void permissions_are_replaced_and_taken_one_by_one(void **state)
     assert_int_equal(sr_access_role(access_of(fixture), "r")->n_permissions, 2);
 }
 
-/* The record fits into the first chunk of a snapshot, whatever happens. */
-static void all_users_together_are_bounded(void **state)
+/* The auth state must always fit in the first chunk of a snapshot. */
+static void the_auth_state_size_is_limited(void **state)
 {
     struct fixture *fixture = *state;
     char name[SR_USER_NAME_BYTES_MAX + 2] = {0};
@@ -151,23 +152,24 @@ static void all_users_together_are_bounded(void **state)
     applied(fixture, delete_role("r"));
 }
 
-/* ---- Who may have a command applied ---- */
+/* ---- Authorization at apply time ---- */
 
-static void commands_are_refused_where_they_are_in_the_log(void **state)
+static void commands_are_authorized_at_their_log_position(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, put_text("a", "1"));
     configure(fixture);
-    apply_fails(fixture, put_text("a", "2"), SR_API_USER_EMPTY); /* proposed before */
+    apply_fails(fixture, put_text("a", "2"),
+                SR_API_USER_EMPTY); /* proposed before auth was enabled */
     apply_fails(fixture, as("", put_text("a", "2")), SR_API_USER_EMPTY);
-    apply_fails(fixture, as("nobody", put_text("a", "2")), SR_API_INVALID_TOKEN);
+    apply_fails(fixture, as("unknown", put_text("a", "2")), SR_API_INVALID_TOKEN);
     applied(fixture, as("anna", put_text("a", "2")));
     apply_fails(fixture, as("anna", put_text("c", "2")), SR_API_PERMISSION_DENIED);
     applied(fixture, as("root", put_text("c", "2")));
     apply_fails(fixture, as("anna", compact(2)), SR_API_PERMISSION_DENIED);
     apply_fails(fixture, as("anna", add_role("mine")), SR_API_PERMISSION_DENIED);
     apply_fails(fixture, add_role("mine"), SR_API_USER_EMPTY);
-    /* In one entry: the permission counts up to the command that takes it. */
+    /* Within one entry, a permission applies up to the command that revokes it. */
     struct sr_buf batch = {0};
     struct sr_err err = {0};
     batch_add(&batch, as("anna", put_text("b", "1")));
@@ -181,8 +183,8 @@ static void commands_are_refused_where_they_are_in_the_log(void **state)
     assert_string_equal(fixture_get(fixture, "b", INT64_MAX), "1");
 }
 
-/* Its first answer may tell what the user must not read any more. */
-static void a_repeated_request_is_refused_too(void **state)
+/* The stored result may contain data that the user may no longer read. */
+static void a_retry_is_authorized_again(void **state)
 {
     struct fixture *fixture = *state;
     configure(fixture);
@@ -192,7 +194,7 @@ static void a_repeated_request_is_refused_too(void **state)
     apply_fails(fixture, as("anna", with_id(put_text("a", "1"), 7)), SR_API_PERMISSION_DENIED);
 }
 
-static void another_password_ends_what_is_on_its_way(void **state)
+static void a_password_change_rejects_commands_in_flight(void **state)
 {
     struct fixture *fixture = *state;
     configure(fixture);
@@ -225,8 +227,8 @@ static void administrators_need_no_role_for_the_cluster(void **state)
     apply_fails(fixture, command, SR_API_USER_EMPTY);
 }
 
-/* All parts of a transaction count, in whichever branch and however deep. */
-static void transactions_are_checked_whole(void **state)
+/* Every operation of a transaction is authorized, in both branches and at any depth. */
+static void every_operation_of_a_transaction_is_authorized(void **state)
 {
     struct fixture *fixture = *state;
     configure(fixture);
@@ -246,7 +248,7 @@ static void transactions_are_checked_whole(void **state)
     applied(fixture, as("anna", del(deletes)));
     deletes = delete_request("w", "");
     deletes->prev_kv = true;
-    Etcdserverpb__TxnRequest *const refused[] = {
+    Etcdserverpb__TxnRequest *const denied[] = {
         then(txn_request(), bad_write),
         otherwise(txn_request(), bad_write),
         otherwise(then(txn_request(), write), bad_read),
@@ -259,8 +261,8 @@ static void transactions_are_checked_whole(void **state)
         then(txn_request(), op_delete(deletes)),
         then(txn_request(), op_delete(delete_request("w", "x"))),
     };
-    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
-        apply_fails(fixture, as("anna", txn(refused[i])), SR_API_PERMISSION_DENIED);
+    for (size_t i = 0; i < sizeof(denied) / sizeof(denied[0]); i++) {
+        apply_fails(fixture, as("anna", txn(denied[i])), SR_API_PERMISSION_DENIED);
     }
 }
 
@@ -279,14 +281,14 @@ static void a_login_makes_a_session(void **state)
     configure(fixture);
     uint64_t since = sr_access_user(access_of(fixture), "anna")->password_revision;
     apply_fails(fixture, log_in("anna", since + 1, 1), SR_API_AUTHENTICATION_FAILED);
-    apply_fails(fixture, log_in("nobody", since, 1), SR_API_AUTHENTICATION_FAILED);
+    apply_fails(fixture, log_in("unknown", since, 1), SR_API_AUTHENTICATION_FAILED);
     applied(fixture, at(5000, log_in("anna", since, 1)));
     applied(fixture, at(6000, log_in("anna", since, 2)));
     assert_string_equal(session_of(fixture, 1)->record->user, "anna");
     assert_int_equal(session_of(fixture, 1)->used_ms, 5000);
     assert_null(session_of(fixture, 3));
     applied(fixture, use_session(1, 9000));
-    applied(fixture, use_session(1, 7000)); /* another node's, earlier */
+    applied(fixture, use_session(1, 7000)); /* an earlier use, reported by another node */
     applied(fixture, use_session(99, 9000));
     assert_int_equal(session_of(fixture, 1)->used_ms, 9000);
     assert_int_equal(session_of(fixture, 2)->used_ms, 6000);
@@ -299,7 +301,7 @@ static void a_login_makes_a_session(void **state)
     apply_fails(fixture, log_in("anna", since, 4), SR_API_AUTH_NOT_ENABLED);
 }
 
-static void the_oldest_sessions_make_room(void **state)
+static void the_oldest_sessions_are_evicted(void **state)
 {
     struct fixture *fixture = *state;
     configure(fixture);
@@ -314,8 +316,9 @@ static void the_oldest_sessions_make_room(void **state)
     assert_non_null(session_of(fixture, 1000000));
 }
 
-/* A day after its end, so that one wrong clock does not end everybody's. */
-static void sessions_that_are_long_over_are_forgotten(void **state)
+/* A session is removed a day after it expires, so that one wrong clock cannot remove all
+ * sessions. */
+static void expired_sessions_are_removed(void **state)
 {
     struct fixture *fixture = *state;
     const uint64_t day_ms = 86400000;
@@ -335,19 +338,20 @@ static void wrong_passwords_lock_a_user_out(void **state)
     struct fixture *fixture = *state;
     configure(fixture);
     applied(fixture, at(1000, fail_login("anna")));
-    assert_false(sr_access_has_failed(access_of(fixture), "anna")); /* there are no rules yet */
+    assert_false(
+        sr_access_has_failed(access_of(fixture), "anna")); /* there is no login policy yet */
     applied(fixture, set_rules(3, 10000));
-    applied(fixture, at(1000, fail_login("nobody")));
-    assert_false(sr_access_has_failed(access_of(fixture), "nobody"));
+    applied(fixture, at(1000, fail_login("unknown")));
+    assert_false(sr_access_has_failed(access_of(fixture), "unknown"));
     applied(fixture, at(1000, fail_login("anna")));
     applied(fixture, at(2000, fail_login("anna")));
     assert_false(sr_access_is_locked(access_of(fixture), "anna", 2000));
     applied(fixture, at(3000, fail_login("anna")));
     assert_true(sr_access_is_locked(access_of(fixture), "anna", 3000));
-    applied(fixture, at(9000, fail_login("anna"))); /* does not prolong it */
+    applied(fixture, at(9000, fail_login("anna"))); /* does not extend the lockout */
     assert_true(sr_access_is_locked(access_of(fixture), "anna", 13000));
     assert_false(sr_access_is_locked(access_of(fixture), "anna", 13001));
-    applied(fixture, at(14000, fail_login("anna"))); /* counts anew */
+    applied(fixture, at(14000, fail_login("anna"))); /* restarts the count */
     assert_false(sr_access_is_locked(access_of(fixture), "anna", 14000));
     applied(fixture, at(14000, fail_login("anna")));
     applied(fixture, at(14000, fail_login("anna")));
@@ -361,9 +365,9 @@ static void wrong_passwords_lock_a_user_out(void **state)
     assert_false(sr_access_has_failed(access_of(fixture), "anna"));
 }
 
-/* ---- Life ---- */
+/* ---- Persistence ---- */
 
-static void all_of_it_survives_a_restart(void **state)
+static void users_and_sessions_survive_a_restart(void **state)
 {
     struct fixture *fixture = *state;
     uint8_t before[32];
@@ -383,7 +387,7 @@ static void all_of_it_survives_a_restart(void **state)
     apply_fails(fixture, as("anna", put_text("x", "1")), SR_API_PERMISSION_DENIED);
 }
 
-/* Whether the first chunk of what @reader reads has @needle. Parts are there. */
+/* Returns whether the first chunk, which holds the system records, contains @needle. */
 static bool first_chunk_has(struct sr_snapshot_reader *reader, struct sr_bytes needle)
 {
     struct sr_snapshot_chunk chunk;
@@ -394,7 +398,8 @@ static bool first_chunk_has(struct sr_snapshot_reader *reader, struct sr_bytes n
     return found;
 }
 
-/* Another member gets both. Whoever restores a backup has the users, and they log in again. */
+/* A Raft snapshot has users and sessions. A backup has only users, who must log in again after a
+ * restore. */
 static void backups_have_users_but_no_sessions(void **state)
 {
     struct fixture *fixture = *state;
@@ -416,8 +421,8 @@ static void backups_have_users_but_no_sessions(void **state)
     assert_true(first_chunk_has(reader, sr_bytes_of("anna")));
 }
 
-/* The same commands give the same state hash on two nodes, whatever their clocks say. */
-static void two_nodes_come_to_the_same(void **state)
+/* The same commands give the same state hash on two nodes, regardless of their clocks. */
+static void two_nodes_reach_the_same_state(void **state)
 {
     struct fixture *fixture = *state;
     struct fixture other;
@@ -455,21 +460,21 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(changes_are_checked_as_in_etcd),
         TEST(the_auth_revision_counts_what_etcd_counts),
-        TEST(a_deleted_role_is_nobodys),
-        TEST(permissions_are_replaced_and_taken_one_by_one),
-        TEST(all_users_together_are_bounded),
-        TEST(commands_are_refused_where_they_are_in_the_log),
-        TEST(a_repeated_request_is_refused_too),
-        TEST(another_password_ends_what_is_on_its_way),
+        TEST(deleting_a_role_revokes_it_from_users),
+        TEST(permissions_are_replaced_and_revoked_individually),
+        TEST(the_auth_state_size_is_limited),
+        TEST(commands_are_authorized_at_their_log_position),
+        TEST(a_retry_is_authorized_again),
+        TEST(a_password_change_rejects_commands_in_flight),
         TEST(administrators_need_no_role_for_the_cluster),
-        TEST(transactions_are_checked_whole),
+        TEST(every_operation_of_a_transaction_is_authorized),
         TEST(a_login_makes_a_session),
-        TEST(the_oldest_sessions_make_room),
-        TEST(sessions_that_are_long_over_are_forgotten),
+        TEST(the_oldest_sessions_are_evicted),
+        TEST(expired_sessions_are_removed),
         TEST(wrong_passwords_lock_a_user_out),
-        TEST(all_of_it_survives_a_restart),
+        TEST(users_and_sessions_survive_a_restart),
         TEST(backups_have_users_but_no_sessions),
-        TEST(two_nodes_come_to_the_same),
+        TEST(two_nodes_reach_the_same_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

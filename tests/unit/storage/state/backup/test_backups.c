@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The off-site record: what each change does and refuses, and that all of it survives a restart, is
- * counted by the state hash, is the same on two nodes, and goes through snapshots, but not through
- * those that leave the cluster. The archive secret is shown by nothing that shows the record.
+ * Tests the backup catalog: the effect and validation of each command, persistence, the state hash,
+ * and determinism. Raft snapshots include the catalog, but backups do not. Reading the catalog
+ * never reveals the backup secret.
  */
 #include "tests/unit/storage/backup_commands.h"
 
@@ -13,9 +13,9 @@
 #include "storage/snapshot/new_cluster.h"
 #include "storage/snapshot/snapshot.h"
 
-/* ---- Founding ---- */
+/* ---- Initialization ---- */
 
-static void there_is_no_record_at_first(void **state)
+static void there_is_no_catalog_at_first(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_backup_secret *secret = NULL;
@@ -29,34 +29,34 @@ static void there_is_no_record_at_first(void **state)
     assert_catalog(fixture, "epoch 1:");
 }
 
-static void the_first_secret_counts(void **state)
+static void only_the_first_init_sets_the_secret(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_backup_secret *secret = NULL;
-    Strongroom__BackupCatalog *record = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     Strongroom__Command *bad = init_backup(9);
     struct sr_err err = {0};
     bad->backup->init->secret.len--;
     apply_fails(fixture, bad, SR_API_BACKUP_INVALID);
     applied(fixture, init_backup(3));
-    applied(fixture, init_backup(4)); /* another leader's, too late */
+    applied(fixture, init_backup(4)); /* a late proposal from another leader */
     assert_catalog(fixture, "epoch 1:");
     fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
-    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
+    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
     assert_int_equal(secret->signing_seed[0], 3);
     assert_int_equal(secret->wrapping_key[31], 3);
-    assert_memory_equal(record->public_key.data, secret->public_key, SR_SIGNING_BYTES);
-    assert_memory_equal(record->wrapping_key_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
-    strongroom__backup_catalog__free_unpacked(record, NULL);
+    assert_memory_equal(catalog->public_key.data, secret->public_key, SR_SIGNING_BYTES);
+    assert_memory_equal(catalog->wrapping_key_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     sr_backup_secret_free(secret);
 }
 
-static void after_a_removal_there_is_another_secret(void **state)
+static void the_secret_is_rotated_after_a_removal(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_backup_secret *before = NULL;
     struct sr_backup_secret *secret = NULL;
-    Strongroom__BackupCatalog *record = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     struct sr_err err = {0};
     apply_fails(fixture, rotate_secret(4, 7), SR_API_BACKUP_NO_CATALOG);
     applied(fixture, init_backup(3));
@@ -64,42 +64,43 @@ static void after_a_removal_there_is_another_secret(void **state)
     applied(fixture, complete(1, 9));
     fixture_ok(sr_store_backup_secret(fixture->store, &before, &err), &err);
     apply_fails(fixture, rotate_secret(4, 0), SR_API_BACKUP_INVALID);
-    apply_fails(fixture, rotate_secret(3, 7), SR_API_BACKUP_INVALID); /* who was removed has it */
+    apply_fails(fixture, rotate_secret(3, 7),
+                SR_API_BACKUP_INVALID); /* the removed member knows this secret */
     applied(fixture, rotate_secret(4, 7));
-    applied(fixture, rotate_secret(5, 7)); /* another leader's, too late */
+    applied(fixture, rotate_secret(5, 7)); /* a late proposal from another leader */
     apply_fails(fixture, rotate_secret(3, 8), SR_API_BACKUP_INVALID);
     fixture_flush(fixture);
     fixture_reopen(fixture);
     fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
     assert_int_equal(secret->wrapping_key[0], 4);
     assert_int_equal(secret->signing_seed[0], 4);
-    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
-    assert_memory_equal(record->public_key.data, secret->public_key, SR_SIGNING_BYTES);
-    assert_memory_equal(record->wrapping_key_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
-    assert_int_equal(record->n_retired_keys, 1);
-    assert_memory_equal(record->retired_keys[0]->public_key.data, before->public_key,
+    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    assert_memory_equal(catalog->public_key.data, secret->public_key, SR_SIGNING_BYTES);
+    assert_memory_equal(catalog->wrapping_key_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
+    assert_int_equal(catalog->n_retired_keys, 1);
+    assert_memory_equal(catalog->retired_keys[0]->public_key.data, before->public_key,
                         SR_SIGNING_BYTES);
-    assert_memory_equal(record->retired_keys[0]->wrapping_key_id.data, before->wrapping_key_id,
+    assert_memory_equal(catalog->retired_keys[0]->wrapping_key_id.data, before->wrapping_key_id,
                         SR_KEY_ID_BYTES);
-    assert_true(sr_backup_is_own_signer(record, before->public_key));
-    assert_true(sr_backup_is_own_signer(record, secret->public_key));
-    assert_false(sr_backup_is_own_signer(record, before->wrapping_key));
-    assert_false(sr_backup_can_decrypt(record, record->entry[0]));
-    strongroom__backup_catalog__free_unpacked(record, NULL);
+    assert_true(sr_backup_is_own_signer(catalog, before->public_key));
+    assert_true(sr_backup_is_own_signer(catalog, secret->public_key));
+    assert_false(sr_backup_is_own_signer(catalog, before->wrapping_key));
+    assert_false(sr_backup_can_decrypt(catalog, catalog->entry[0]));
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     applied(fixture, claim("a", FULL, 5, 78));
     applied(fixture, complete(2, 10));
-    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
-    assert_true(sr_backup_can_decrypt(record, record->entry[1]));
-    strongroom__backup_catalog__free_unpacked(record, NULL);
+    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    assert_true(sr_backup_can_decrypt(catalog, catalog->entry[1]));
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     sr_backup_secret_free(before);
     sr_backup_secret_free(secret);
 }
 
-/* As many as there may be are remembered: the newest. */
-static void only_so_many_former_secrets_are_known(void **state)
+/* Only the newest retired keys are kept. */
+static void the_number_of_retired_keys_is_limited(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__BackupCatalog *record = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
     applied(fixture, init_backup(3));
@@ -110,11 +111,11 @@ static void only_so_many_former_secrets_are_known(void **state)
     }
     fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
     applied(fixture, rotate_secret(99, SR_BACKUP_RETIRED_KEYS_MAX + 2));
-    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
-    assert_int_equal(record->n_retired_keys, SR_BACKUP_RETIRED_KEYS_MAX);
-    assert_memory_equal(record->retired_keys[SR_BACKUP_RETIRED_KEYS_MAX - 1]->public_key.data,
+    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    assert_int_equal(catalog->n_retired_keys, SR_BACKUP_RETIRED_KEYS_MAX);
+    assert_memory_equal(catalog->retired_keys[SR_BACKUP_RETIRED_KEYS_MAX - 1]->public_key.data,
                         secret->public_key, SR_SIGNING_BYTES);
-    strongroom__backup_catalog__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     sr_backup_secret_free(secret);
 }
 
@@ -144,20 +145,20 @@ static struct sr_buf file_content(const char *path)
     return content;
 }
 
-/* The secret is 64 times 0xa7: what has eight of these in a row has a part of it. */
-static void the_secret_is_in_nothing_that_is_shown_or_stored(void **state)
+/* The secret is 64 bytes of 0xa7, so a run of eight such bytes indicates a leak. */
+static void the_secret_is_not_in_the_catalog_or_in_plaintext_on_disk(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__Command *command = init_backup(0xa7);
-    Strongroom__BackupCatalog *record = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     struct sr_err err = {0};
     char path[128];
     applied(fixture, command);
-    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
+    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
     uint8_t packed[1024];
-    size_t size = strongroom__backup_catalog__pack(record, packed);
+    size_t size = strongroom__backup_catalog__pack(catalog, packed);
     assert_false(has_run(packed, size, 0xa7, 8));
-    strongroom__backup_catalog__free_unpacked(record, NULL);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     fixture_flush(fixture);
     fixture_path(fixture, "data.mdb", path);
     struct sr_buf content = file_content(path);
@@ -168,7 +169,7 @@ static void the_secret_is_in_nothing_that_is_shown_or_stored(void **state)
 
 /* ---- Claims ---- */
 
-static void one_ships_at_a_time(void **state)
+static void a_claim_is_exclusive(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_backup(3));
@@ -177,7 +178,8 @@ static void one_ships_at_a_time(void **state)
     applied(fixture, claim("a", FULL, 5, 77)); /* the same proposal once more */
     apply_fails(fixture, claim("a", FULL, 5, 78), SR_API_BACKUP_CLAIMED);
     apply_fails(fixture, claim("a", FULL, 6, 77), SR_API_BACKUP_CLAIMED);
-    applied(fixture, claim("a", INCREMENTAL, 6, 79)); /* another kind, another target: at once */
+    applied(fixture, claim("a", INCREMENTAL, 6,
+                           79)); /* other kinds and targets can be claimed concurrently */
     applied(fixture, claim("B", FULL, 6, 80));
     assert_catalog(fixture, "epoch 4: claim B/F 3 by 6 r0 s1; claim a/C 2 by 6 r0 s1;"
                             " claim a/F 1 by 5 r0 s1; chain B/F claimed 1 last 0@0;"
@@ -185,7 +187,7 @@ static void one_ships_at_a_time(void **state)
                             " chain a/F claimed 1 last 0@0;");
 }
 
-static void an_abandoned_claim_is_taken_over_as_it_was_seen(void **state)
+static void a_takeover_must_name_the_current_claim(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_backup(3));
@@ -196,13 +198,13 @@ static void an_abandoned_claim_is_taken_over_as_it_was_seen(void **state)
     applied(fixture, replacing(claim("a", FULL, 6, 1), 1, 1));
     assert_catalog(fixture, "epoch 4: claim a/F 2 by 6 r0 s2; chain a/F claimed 2 last 0@0"
                             " failed: the member running the backup stopped renewing its claim;");
-    /* The first one comes back, and is told. */
+    /* The previous holder's commands are rejected. */
     apply_fails(fixture, renew(1), SR_API_BACKUP_CLAIM_LOST);
     apply_fails(fixture, complete(1, 9), SR_API_BACKUP_CLAIM_LOST);
     apply_fails(fixture, fail_claim(1, "late"), SR_API_BACKUP_CLAIM_LOST);
     applied(fixture, complete(2, 9));
     assert_catalog(fixture, "epoch 5: chain a/F claimed 2 last 2@9; entry a 2@9;");
-    /* What is to be replaced has ended. */
+    /* The claim to be replaced no longer exists. */
     apply_fails(fixture, replacing(claim("a", FULL, 6, 2), 2, 0), SR_API_BACKUP_CLAIMED);
 }
 
@@ -238,7 +240,7 @@ static void targets_are_bounded(void **state)
     applied(fixture, claim("z", FULL, 5, 1));
 }
 
-static void a_watch_tells_an_abandoned_claim(void **state)
+static void a_watch_detects_an_abandoned_claim(void **state)
 {
     (void)state;
     struct sr_backup_watch watch = {0};
@@ -257,9 +259,9 @@ static void a_watch_tells_an_abandoned_claim(void **state)
     assert_false(sr_backup_watch_check(&watch, &seen, 1500, 100));
 }
 
-/* ---- Shipments ---- */
+/* ---- Completed backups ---- */
 
-static void changes_go_on_under_one_claim(void **state)
+static void incrementals_continue_under_one_claim(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_backup(3));
@@ -273,7 +275,7 @@ static void changes_go_on_under_one_claim(void **state)
     assert_catalog(fixture, "epoch 5: chain a/C claimed 3 last 3@30 from 1, 3 of 300 B;");
     applied(fixture, prune("a", 0, 0, 3));
     assert_catalog(fixture, "epoch 6: chain a/C claimed 3 last 3@30 from 3, 2 of 200 B;");
-    applied(fixture, prune("a", 0, 0, 2)); /* it was further already */
+    applied(fixture, prune("a", 0, 0, 2)); /* already pruned further */
     applied(fixture, prune("a", 0, 0, 4));
     assert_catalog(fixture, "epoch 7: chain a/C claimed 3 last 3@30 from 0, 0 of 0 B;");
     applied(fixture, claim("a", INCREMENTAL, 5, 2));
@@ -281,9 +283,9 @@ static void changes_go_on_under_one_claim(void **state)
     assert_catalog(fixture, "epoch 9: chain a/C claimed 4 last 4@31 from 4, 1 of 100 B;");
 }
 
-/* A member that did not hear of the first proposes it again: with go_on the claim is still there,
- * and has moved on to the sequence of what comes next. */
-static void a_completion_that_comes_twice_counts_once(void **state)
+/* A member that missed the result proposes the completion again. With keep_claim, the claim still
+ * exists and has advanced to the next sequence. */
+static void a_repeated_completion_counts_once(void **state)
 {
     struct fixture *fixture = *state;
     char before[4096];
@@ -298,7 +300,7 @@ static void a_completion_that_comes_twice_counts_once(void **state)
     assert_catalog(fixture, before);
 }
 
-static void a_shipment_is_checked(void **state)
+static void a_completion_is_validated(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__Command *bad = complete(1, 9);
@@ -323,7 +325,7 @@ static void a_shipment_is_checked(void **state)
 static void an_entry_has_the_time_of_its_newest_change(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__BackupCatalog *record = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     struct sr_err err = {0};
     applied(fixture, init_backup(3));
     for (uint64_t number = 1; number <= 2; number++) {
@@ -331,14 +333,14 @@ static void an_entry_has_the_time_of_its_newest_change(void **state)
         applied(fixture, claim("a", FULL, 5, 1));
         applied(fixture, command);
     }
-    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
-    assert_int_equal(record->n_entry, 2);
-    assert_int_equal(record->entry[0]->newest_change_ms, 1900);
-    assert_int_equal(record->entry[1]->newest_change_ms, 1900);
-    strongroom__backup_catalog__free_unpacked(record, NULL);
+    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    assert_int_equal(catalog->n_entry, 2);
+    assert_int_equal(catalog->entry[0]->newest_change_ms, 1900);
+    assert_int_equal(catalog->entry[1]->newest_change_ms, 1900);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
-static void a_failure_is_noted_until_the_next_success(void **state)
+static void a_failure_is_recorded_until_the_next_success(void **state)
 {
     struct fixture *fixture = *state;
     char reason[SR_BACKUP_REASON_BYTES_MAX + 8];
@@ -351,24 +353,25 @@ static void a_failure_is_noted_until_the_next_success(void **state)
     applied(fixture, claim("a", FULL, 5, 2));
     applied(fixture, complete(2, 9));
     assert_catalog(fixture, "epoch 5: chain a/F claimed 2 last 2@9; entry a 2@9;");
-    /* One that is too long is cut, between two characters. */
+    /* A reason that is too long is truncated at a character boundary. */
     memset(reason, 'r', sizeof(reason));
     memcpy(reason + SR_BACKUP_REASON_BYTES_MAX - 1, "\xc3\xa9zz", 5);
     applied(fixture, claim("a", FULL, 5, 3));
     applied(fixture, fail_claim(3, reason));
-    Strongroom__BackupCatalog *record = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     struct sr_err err = {0};
-    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
-    assert_int_equal(strlen(record->chain[0]->failure), SR_BACKUP_REASON_BYTES_MAX - 1);
-    assert_int_equal(record->chain[0]->failed, 2);
-    assert_int_equal(record->chain[0]->failed_ms, 3000);
-    strongroom__backup_catalog__free_unpacked(record, NULL);
+    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    assert_int_equal(strlen(catalog->chain[0]->failure), SR_BACKUP_REASON_BYTES_MAX - 1);
+    assert_int_equal(catalog->chain[0]->failed, 2);
+    assert_int_equal(catalog->chain[0]->failed_ms, 3000);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
-/* ---- The catalogue ---- */
+/* ---- Catalog entries ---- */
 
 /* Full archives 1 to @count on @target, at revisions 10, 20 and so on. */
-static void ship(struct fixture *fixture, const char *target, int count, uint64_t first_claim)
+static void add_full_backups(struct fixture *fixture, const char *target, int count,
+                             uint64_t first_claim)
 {
     for (int i = 1; i <= count; i++) {
         applied(fixture, claim(target, FULL, 5, (uint64_t)i));
@@ -376,11 +379,11 @@ static void ship(struct fixture *fixture, const char *target, int count, uint64_
     }
 }
 
-static void drills_are_noted(void **state)
+static void restore_tests_are_recorded(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_backup(3));
-    ship(fixture, "a", 2, 1);
+    add_full_backups(fixture, "a", 2, 1);
     apply_fails(fixture, restore_tested("a", 3, 1, ""), SR_API_BACKUP_NOT_FOUND);
     apply_fails(fixture, restore_tested("b", 1, 1, ""), SR_API_BACKUP_NOT_FOUND);
     apply_fails(fixture, restore_tested("a", 1, 9, ""),
@@ -389,39 +392,39 @@ static void drills_are_noted(void **state)
     applied(fixture, restore_tested("a", 2, 2, "the state hash differs"));
     assert_catalog(fixture, "epoch 7: chain a/F claimed 2 last 2@20; entry a 1@10 tested;"
                             " entry a 2@20 not: the state hash differs;");
-    applied(fixture, restore_tested("a", 2, 2, "")); /* the next restore test was good */
+    applied(fixture, restore_tested("a", 2, 2, "")); /* the next restore test passed */
     assert_catalog(fixture, "epoch 8: chain a/F claimed 2 last 2@20; entry a 1@10 tested;"
                             " entry a 2@20 tested;");
 }
 
-static void the_last_proven_one_is_not_pruned(void **state)
+static void the_last_tested_backup_is_not_pruned(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_backup(3));
-    ship(fixture, "a", 3, 1);
-    ship(fixture, "b", 1, 4);
+    add_full_backups(fixture, "a", 3, 1);
+    add_full_backups(fixture, "b", 1, 4);
     applied(fixture, restore_tested("a", 1, 1, ""));
     apply_fails(fixture, prune("a", 1, 2, 0), SR_API_BACKUP_INVALID);
     applied(fixture, restore_tested("a", 2, 2, ""));
     applied(fixture, prune("a", 1, 7, 0));
-    applied(fixture, prune("a", 1, 7, 0)); /* they are not there any more */
+    applied(fixture, prune("a", 1, 7, 0)); /* already pruned */
     assert_catalog(fixture, "epoch 12: chain a/F claimed 3 last 3@30; chain b/F claimed 1 last"
                             " 1@10; entry a 2@20 tested; entry a 3@30; entry b 1@10;");
-    Strongroom__BackupCatalog *record = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     struct sr_err err = {0};
-    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
-    assert_int_equal(sr_backup_newest(record, "a", false)->sequence, 3);
-    assert_int_equal(sr_backup_newest(record, "a", true)->sequence, 2);
-    assert_null(sr_backup_newest(record, "b", true));
-    assert_null(sr_backup_entry(record, "a", 1));
-    assert_int_equal(sr_backup_entry(record, "b", 1)->revision, 10);
-    assert_int_equal(sr_backup_chain(record, "b", FULL)->last_sequence, 1);
-    assert_null(sr_backup_chain(record, "b", INCREMENTAL));
-    assert_null(sr_backup_claim(record, "a", FULL));
-    strongroom__backup_catalog__free_unpacked(record, NULL);
+    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    assert_int_equal(sr_backup_newest(catalog, "a", false)->sequence, 3);
+    assert_int_equal(sr_backup_newest(catalog, "a", true)->sequence, 2);
+    assert_null(sr_backup_newest(catalog, "b", true));
+    assert_null(sr_backup_entry(catalog, "a", 1));
+    assert_int_equal(sr_backup_entry(catalog, "b", 1)->revision, 10);
+    assert_int_equal(sr_backup_chain(catalog, "b", FULL)->last_sequence, 1);
+    assert_null(sr_backup_chain(catalog, "b", INCREMENTAL));
+    assert_null(sr_backup_claim(catalog, "a", FULL));
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
-static Strongroom__Command *place(uint64_t number, uint64_t id, uint64_t after)
+static Strongroom__Command *set_prefix(uint64_t number, uint64_t id, uint64_t after)
 {
     Strongroom__Command *command = backup_command(STRONGROOM__BACKUP_CHANGE__CHANGE_SET_PREFIX);
     command->backup->set_prefix = commands_alloc(sizeof(*command->backup->set_prefix));
@@ -432,31 +435,31 @@ static Strongroom__Command *place(uint64_t number, uint64_t id, uint64_t after)
     return command;
 }
 
-/* Before its first shipment, and never again. */
-static void a_chain_begins_where_its_claimant_says(void **state)
+/* The prefix can be set only before the chain's first backup. */
+static void the_claimant_sets_the_prefix_of_a_new_chain(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__BackupCatalog *record = NULL;
+    Strongroom__BackupCatalog *catalog = NULL;
     struct sr_err err = {0};
     (void)applied(fixture, init_backup(1));
     (void)applied(fixture, claim("far", FULL, 1, 11));
-    apply_fails(fixture, place(1, 0, 7), SR_API_BACKUP_INVALID);
-    apply_fails(fixture, place(9, 5, 7), SR_API_BACKUP_CLAIM_LOST);
-    (void)applied(fixture, place(1, 5, 7));
-    fixture_ok(sr_store_catalog(fixture->store, &record, &err), &err);
-    assert_int_equal(sr_backup_prefix_id(record, "far", FIXTURE_CLUSTER), 5);
-    assert_int_equal(sr_backup_claim(record, "far", FULL)->sequence, 8);
-    strongroom__backup_catalog__free_unpacked(record, NULL);
+    apply_fails(fixture, set_prefix(1, 0, 7), SR_API_BACKUP_INVALID);
+    apply_fails(fixture, set_prefix(9, 5, 7), SR_API_BACKUP_CLAIM_LOST);
+    (void)applied(fixture, set_prefix(1, 5, 7));
+    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    assert_int_equal(sr_backup_prefix_id(catalog, "far", FIXTURE_CLUSTER), 5);
+    assert_int_equal(sr_backup_claim(catalog, "far", FULL)->sequence, 8);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     (void)applied(fixture, complete(1, 3));
     (void)applied(fixture, claim("far", FULL, 1, 12));
-    apply_fails(fixture, place(2, 6, 0), SR_API_BACKUP_INVALID);
+    apply_fails(fixture, set_prefix(2, 6, 0), SR_API_BACKUP_INVALID);
 }
 
-static void the_numbers_of_a_forgotten_target_never_come_back(void **state)
+static void sequences_of_a_removed_target_are_not_reused(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_backup(3));
-    ship(fixture, "a", 3, 1);
+    add_full_backups(fixture, "a", 3, 1);
     apply_fails(fixture, remove_target("b"), SR_API_BACKUP_NOT_FOUND);
     applied(fixture, claim("a", INCREMENTAL, 5, 1));
     applied(fixture, remove_target("a"));
@@ -465,7 +468,7 @@ static void the_numbers_of_a_forgotten_target_never_come_back(void **state)
     assert_catalog(fixture, "epoch 10: claim a/F 5 by 5 r0 s4; chain a/F claimed 4 last 0@0;");
 }
 
-static void the_catalogue_is_bounded(void **state)
+static void the_catalog_is_bounded(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_backup(3));
@@ -488,7 +491,7 @@ static void the_catalogue_is_bounded(void **state)
 
 /* ---- Disk, hash, other nodes ---- */
 
-static void the_record_survives(void **state)
+static void the_catalog_survives_a_restart(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_backup_secret *secret = NULL;
@@ -497,7 +500,7 @@ static void the_record_survives(void **state)
     fixture_flush(fixture);
     applied(fixture, claim("a", FULL, 5, 1));
     assert_true(sr_store_freeze(fixture->store, true));
-    applied(fixture, complete(1, 9)); /* in the next table: not to be flushed with this one */
+    applied(fixture, complete(1, 9)); /* in the next memtable, so not flushed below */
     fixture_ok(sr_store_flush(fixture->store, &err), &err);
     fixture_reopen(fixture);
     assert_catalog(fixture, "epoch 2: claim a/F 1 by 5 r0 s1; chain a/F claimed 1 last 0@0;");
@@ -522,11 +525,11 @@ static void hash_with(const Strongroom__Command *first, const Strongroom__Comman
     (void)apply(&fixture, first);
     (void)apply(&fixture, second);
     sr_store_state_hash(fixture.store, ret_hash, &revision, &index);
-    assert_int_equal(revision, 2); /* no revision is made */
+    assert_int_equal(revision, 2); /* no revision is created */
     fixture_close(&fixture);
 }
 
-static void the_state_hash_covers_record_and_secret(void **state)
+static void the_state_hash_covers_the_catalog_and_secret(void **state)
 {
     (void)state;
     uint8_t one[32];
@@ -559,8 +562,9 @@ static void check_same_state(struct fixture *a, struct fixture *b)
     assert_string_equal(text, catalog_text(b));
 }
 
-/* Puts among them; one node never flushes, the other flushes and starts again as it goes. */
-static void two_nodes_come_to_the_same(void **state)
+/* Mixes random backup and key-value commands. One node never flushes; the other flushes and
+ * restarts regularly. */
+static void two_nodes_reach_the_same_state(void **state)
 {
     struct fixture *fixture = *state;
     struct fixture other;
@@ -593,7 +597,7 @@ static void two_nodes_come_to_the_same(void **state)
     fixture_close(&other);
 }
 
-/* ---- Images ---- */
+/* ---- Raft snapshots ---- */
 
 /* Put all chunks of @reader into a store at @target. Returns the size of the first. */
 static size_t stage(struct sr_snapshot_reader *reader, struct fixture *target,
@@ -622,12 +626,13 @@ static size_t stage(struct sr_snapshot_reader *reader, struct fixture *target,
     return first;
 }
 
-static struct sr_snapshot_reader *reader_of(struct fixture *fixture, bool bare)
+static struct sr_snapshot_reader *reader_of(struct fixture *fixture, bool for_backup)
 {
     struct sr_snapshot_reader *reader = NULL;
     struct sr_err err = {0};
-    fixture_ok(bare ? sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &reader, &err)
-                    : sr_snapshot_reader_open(fixture->store, &reader, &err),
+    fixture_ok(for_backup
+                   ? sr_snapshot_reader_open_backup(fixture->store, FIXTURE_CLUSTER, &reader, &err)
+                   : sr_snapshot_reader_open(fixture->store, &reader, &err),
                &err);
     return reader;
 }
@@ -651,7 +656,7 @@ static void configure(struct fixture *fixture)
                &err);
 }
 
-static void snapshots_carry_it(void **state)
+static void raft_snapshots_include_the_catalog(void **state)
 {
     struct fixture *fixture = *state;
     struct fixture target;
@@ -660,9 +665,10 @@ static void snapshots_carry_it(void **state)
     configure(fixture);
     applied(fixture, put_text("k", "v"));
     fixture_flush(fixture);
-    assert_int_equal(features_of(reader_of(fixture, false)), 0); /* as an old node knows it */
+    assert_int_equal(features_of(reader_of(fixture, false)),
+                     0); /* no catalog, so no feature flag */
     applied(fixture, init_backup(3));
-    ship(fixture, "a", 2, 1);
+    add_full_backups(fixture, "a", 2, 1);
     fixture_flush(fixture);
     assert_int_equal(features_of(reader_of(fixture, false)), 1);
     fixture_init(&target);
@@ -671,14 +677,14 @@ static void snapshots_carry_it(void **state)
     fixture_ok(sr_store_backup_secret(target.store, &secret, &err), &err);
     assert_int_equal(secret->wrapping_key[0], 3);
     sr_backup_secret_free(secret);
-    /* And the other way on, from what was staged. */
+    /* Both stores apply further commands identically. */
     applied(fixture, claim("a", FULL, 5, 3));
     applied(&target, claim("a", FULL, 5, 3));
     check_same_state(fixture, &target);
     fixture_close(&target);
 }
 
-static void a_snapshot_with_another_secret_is_refused(void **state)
+static void a_snapshot_with_another_secret_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     struct fixture target;
@@ -697,7 +703,7 @@ static void a_snapshot_with_another_secret_is_refused(void **state)
     fixture_ok(sr_snapshot_writer_open(&options, &writer, &err), &err);
     int rc = sr_snapshot_reader_next(reader, &chunk, &err);
     assert_int_equal(rc, SR_OK);
-    /* The secret is at the end of the header; the chunk's own hash is made to fit. */
+    /* The secret is at the end of the header. The chunk's hash is recomputed to match. */
     uint8_t *forged = sr_memdup(chunk.data.data, chunk.data.size);
     forged[chunk.data.size - 1] ^= 1;
     chunk.data.data = forged;
@@ -719,7 +725,7 @@ static void a_snapshot_with_another_secret_is_refused(void **state)
     fixture_close(&target);
 }
 
-static void what_leaves_the_cluster_has_nothing_of_it(void **state)
+static void backups_and_new_clusters_omit_the_catalog(void **state)
 {
     struct fixture *fixture = *state;
     struct fixture target;
@@ -728,7 +734,7 @@ static void what_leaves_the_cluster_has_nothing_of_it(void **state)
     configure(fixture);
     applied(fixture, put_text("k", "v"));
     applied(fixture, init_backup(0xa7));
-    ship(fixture, "a", 2, 1);
+    add_full_backups(fixture, "a", 2, 1);
     fixture_flush(fixture);
     assert_int_equal(features_of(reader_of(fixture, true)), 0);
     struct sr_snapshot_reader *reader = reader_of(fixture, true);
@@ -736,12 +742,12 @@ static void what_leaves_the_cluster_has_nothing_of_it(void **state)
         assert_false(has_run(chunk.data.data, chunk.data.size, 0xa7, 8));
     }
     sr_snapshot_reader_close(reader);
-    /* A new cluster made of either has none, and can have one of its own. */
-    for (int bare = 0; bare < 2; bare++) {
+    /* A new cluster created from either stream has no catalog, and can initialize its own. */
+    for (int for_backup = 0; for_backup < 2; for_backup++) {
         struct sr_snapshot_new_cluster new_cluster = {.from_cluster_id = FIXTURE_CLUSTER,
                                                       .configuration = sr_bytes_of("one alone")};
         fixture_init(&target);
-        (void)stage(reader_of(fixture, bare == 1), &target, &new_cluster);
+        (void)stage(reader_of(fixture, for_backup == 1), &target, &new_cluster);
         assert_catalog(&target, "epoch 0:");
         assert_string_equal(pair_of(&target, "k"), "k=v 2/2/1");
         applied(&target, init_backup(5));
@@ -753,7 +759,7 @@ static void what_leaves_the_cluster_has_nothing_of_it(void **state)
 
 /* ---- Versions, alarms ---- */
 
-static void a_change_of_a_newer_version_is_not_half_understood(void **state)
+static void a_command_with_unknown_fields_fails_the_store(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__Command *command = claim("a", FULL, 5, 1);
@@ -771,7 +777,7 @@ static void a_change_of_a_newer_version_is_not_half_understood(void **state)
     sr_buf_close(&batch);
 }
 
-static void a_change_that_says_nothing_has_no_effect(void **state)
+static void an_empty_command_has_no_effect(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_buf batch = {0};
@@ -782,8 +788,8 @@ static void a_change_that_says_nothing_has_no_effect(void **state)
     sr_buf_close(&batch);
 }
 
-/* What is known of archives stays true whatever the alarm. */
-static void alarms_do_not_stop_it(void **state)
+/* Alarms do not block catalog updates, which record facts about existing backups. */
+static void alarms_do_not_block_catalog_updates(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(1));
@@ -798,35 +804,35 @@ static void alarms_do_not_stop_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(there_is_no_record_at_first),
-        TEST(the_first_secret_counts),
-        TEST(after_a_removal_there_is_another_secret),
-        TEST(only_so_many_former_secrets_are_known),
-        TEST(the_secret_is_in_nothing_that_is_shown_or_stored),
-        TEST(one_ships_at_a_time),
-        TEST(an_abandoned_claim_is_taken_over_as_it_was_seen),
+        TEST(there_is_no_catalog_at_first),
+        TEST(only_the_first_init_sets_the_secret),
+        TEST(the_secret_is_rotated_after_a_removal),
+        TEST(the_number_of_retired_keys_is_limited),
+        TEST(the_secret_is_not_in_the_catalog_or_in_plaintext_on_disk),
+        TEST(a_claim_is_exclusive),
+        TEST(a_takeover_must_name_the_current_claim),
         TEST(claims_are_checked),
         TEST(targets_are_bounded),
-        cmocka_unit_test(a_watch_tells_an_abandoned_claim),
-        TEST(changes_go_on_under_one_claim),
-        TEST(a_completion_that_comes_twice_counts_once),
-        TEST(a_shipment_is_checked),
+        cmocka_unit_test(a_watch_detects_an_abandoned_claim),
+        TEST(incrementals_continue_under_one_claim),
+        TEST(a_repeated_completion_counts_once),
+        TEST(a_completion_is_validated),
         TEST(an_entry_has_the_time_of_its_newest_change),
-        TEST(a_failure_is_noted_until_the_next_success),
-        TEST(drills_are_noted),
-        TEST(the_last_proven_one_is_not_pruned),
-        TEST(a_chain_begins_where_its_claimant_says),
-        TEST(the_numbers_of_a_forgotten_target_never_come_back),
-        TEST(the_catalogue_is_bounded),
-        TEST(the_record_survives),
-        TEST(the_state_hash_covers_record_and_secret),
-        TEST(two_nodes_come_to_the_same),
-        TEST(snapshots_carry_it),
-        TEST(a_snapshot_with_another_secret_is_refused),
-        TEST(what_leaves_the_cluster_has_nothing_of_it),
-        TEST(a_change_of_a_newer_version_is_not_half_understood),
-        TEST(a_change_that_says_nothing_has_no_effect),
-        TEST(alarms_do_not_stop_it),
+        TEST(a_failure_is_recorded_until_the_next_success),
+        TEST(restore_tests_are_recorded),
+        TEST(the_last_tested_backup_is_not_pruned),
+        TEST(the_claimant_sets_the_prefix_of_a_new_chain),
+        TEST(sequences_of_a_removed_target_are_not_reused),
+        TEST(the_catalog_is_bounded),
+        TEST(the_catalog_survives_a_restart),
+        TEST(the_state_hash_covers_the_catalog_and_secret),
+        TEST(two_nodes_reach_the_same_state),
+        TEST(raft_snapshots_include_the_catalog),
+        TEST(a_snapshot_with_another_secret_is_rejected),
+        TEST(backups_and_new_clusters_omit_the_catalog),
+        TEST(a_command_with_unknown_fields_fails_the_store),
+        TEST(an_empty_command_has_no_effect),
+        TEST(alarms_do_not_block_catalog_updates),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The cluster record: what each change does and refuses, alarms, replica checks, and that all of
- * it survives a restart, is counted by the state hash and is the same on two nodes.
+ * Tests the replicated membership: the effect and validation of each command, alarms, consistency
+ * checks, persistence, and the state hash.
  */
 #include "tests/unit/storage/cluster_commands.h"
 
@@ -9,7 +9,7 @@
 
 enum { NO_SPACE = 1, CORRUPT = 2 };
 
-static void there_is_no_record_at_first(void **state)
+static void there_is_no_membership_at_first(void **state)
 {
     struct fixture *fixture = *state;
     assert_membership(fixture, "epoch 0:");
@@ -28,13 +28,13 @@ static void only_the_first_init_counts(void **state)
     assert_membership(fixture, "epoch 1: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2");
 }
 
-static void an_init_is_checked_whole(void **state)
+static void every_member_of_an_init_is_validated(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__MemberInfo *two[2] = {member(2, "a", true, 2), member(1, "b", true, 2)};
-    apply_fails(fixture, init_members(2, two), SR_API_MEMBER_INVALID); /* not by id */
+    apply_fails(fixture, init_members(2, two), SR_API_MEMBER_INVALID); /* not sorted by ID */
     two[0] = member(1, "a", true, 2);
-    apply_fails(fixture, init_members(2, two), SR_API_MEMBER_INVALID); /* an id twice */
+    apply_fails(fixture, init_members(2, two), SR_API_MEMBER_INVALID); /* a duplicate ID */
     two[1] = member(2, "b", true, 2);
     two[1]->name = two[0]->name;
     apply_fails(fixture, init_members(2, two), SR_API_MEMBER_INVALID);
@@ -44,7 +44,7 @@ static void an_init_is_checked_whole(void **state)
     two[1] = member(2, "Not a zone", true, 2);
     apply_fails(fixture, init_members(2, two), SR_API_MEMBER_INVALID);
     Strongroom__MemberInfo *learner[1] = {member(1, "a", false, 2)};
-    apply_fails(fixture, init_members(1, learner), SR_API_MEMBER_INVALID); /* nobody votes */
+    apply_fails(fixture, init_members(1, learner), SR_API_MEMBER_INVALID); /* no voter */
     apply_fails(fixture, init_members(0, NULL), SR_API_MEMBER_INVALID);
     apply_fails(fixture, init_voters(SR_MEMBERS_MAX + 1), SR_API_MEMBER_INVALID);
     applied(fixture, init_voters(SR_MEMBERS_MAX));
@@ -60,7 +60,7 @@ static void a_change_at_another_epoch_has_no_effect(void **state)
     assert_membership(fixture, "epoch 2: 1 n1/a V2, 2 n2/b V2; removed 3");
 }
 
-static void a_member_is_added_in_its_place(void **state)
+static void members_are_kept_sorted_by_id(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__MemberInfo *ends[2] = {member(1, "a", true, 2), member(9, "b", true, 2)};
@@ -78,14 +78,14 @@ static void a_member_is_added_in_its_place(void **state)
     assert_membership(fixture, "epoch 2: 1 n1/a V2, 5 ?/? V0, 9 n9/b V2");
 }
 
-static void a_prepared_place_has_no_name_for_clients_until_it_is_taken(void **state)
+static void a_member_slot_has_no_name_until_it_is_claimed(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__MemberInfo *place = member(4, "d", true, 0);
+    Strongroom__MemberInfo *slot = member(4, "d", true, 0);
     uint8_t hash[SR_TOKEN_HASH_BYTES] = {1};
-    place->token_hash = (ProtobufCBinaryData){sizeof(hash), hash};
+    slot->token_hash = (ProtobufCBinaryData){sizeof(hash), hash};
     applied(fixture, init_voters(3));
-    applied(fixture, add_member(place));
+    applied(fixture, add_member(slot));
     Etcdserverpb__MemberAddResponse *response =
         unpack_response(&outcomes.list[0].body, &etcdserverpb__member_add_response__descriptor);
     assert_string_equal(response->member->name, "");
@@ -96,26 +96,27 @@ static void a_prepared_place_has_no_name_for_clients_until_it_is_taken(void **st
     apply_fails(fixture, claim_member(member(4, "d", true, 2)), SR_API_MEMBER_CLAIMED);
 }
 
-static void a_place_is_claimed_once_and_only_in_its_name(void **state)
+static void a_member_slot_is_claimed_once_with_a_unique_name(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(2));
     applied(fixture, add_member(unjoined_member(4, false)));
     apply_fails(fixture, claim_member(member(5, "d", true, 2)), SR_API_MEMBER_NOT_FOUND);
     apply_fails(fixture, claim_member(member(4, "d", true, 0)), SR_API_MEMBER_INVALID);
-    Strongroom__MemberInfo *thief = member(4, "d", true, 2);
-    thief->name = text_of("n1");
-    apply_fails(fixture, claim_member(thief), SR_API_MEMBER_NAME_EXISTS);
-    Strongroom__MemberInfo *taker = member(4, "d", true, 2);
-    taker->peer_address = text_of("elsewhere.example:1");
-    applied(fixture, claim_member(taker));
-    /* It votes only when somebody says so, and stands where it was told. */
+    Strongroom__MemberInfo *duplicate = member(4, "d", true, 2);
+    duplicate->name = text_of("n1");
+    apply_fails(fixture, claim_member(duplicate), SR_API_MEMBER_NAME_EXISTS);
+    Strongroom__MemberInfo *claimant = member(4, "d", true, 2);
+    claimant->peer_address = text_of("elsewhere.example:1");
+    applied(fixture, claim_member(claimant));
+    /* A claim changes neither the member's voter status nor its peer address. */
     assert_membership(fixture, "epoch 3: 1 n1/a V2, 2 n2/b V2, 4 n4/d L2");
     apply_fails(fixture, update_member(1, "n4.example:2380"), SR_API_PEER_URL_EXISTS);
 }
 
-/* The answer may be lost: until it has published, whoever has taken a place may say so again. */
-static void a_claim_can_be_repeated_by_whoever_made_it(void **state)
+/* The response may be lost, so a node may repeat its claim until it has published its
+ * attributes. */
+static void a_claim_can_be_repeated_with_the_same_token(void **state)
 {
     struct fixture *fixture = *state;
     uint8_t hashes[2][SR_TOKEN_HASH_BYTES] = {{1}, {2}};
@@ -136,7 +137,7 @@ static void a_claim_can_be_repeated_by_whoever_made_it(void **state)
     apply_fails(fixture, claim_member(mine), SR_API_MEMBER_CLAIMED);
 }
 
-static void an_addition_is_refused(void **state)
+static void invalid_additions_are_rejected(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__MemberInfo *bad = unjoined_member(4, true);
@@ -173,7 +174,7 @@ static void the_counts_are_bounded(void **state)
     applied(fixture, add_member(unjoined_member(40, true)));
 }
 
-static void the_last_voter_stays(void **state)
+static void the_last_voter_cannot_be_removed(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(2));
@@ -218,17 +219,17 @@ static void an_address_is_changed(void **state)
     assert_string_equal(response->members[0]->peerurls[0], "https://[fd00::1]:2380");
     assert_true(sr_store_membership_epoch(fixture->store) == 2);
     applied(fixture, update_member(1, "[fd00::1]:2380"));
-    assert_true(sr_store_membership_epoch(fixture->store) == 2); /* it was there already */
+    assert_true(sr_store_membership_epoch(fixture->store) == 2); /* the address is unchanged */
 }
 
-static void a_member_publishes_what_it_is(void **state)
+static void a_member_publishes_its_attributes(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(2));
     applied(fixture, publish_member(member(1, "a", true, 2)));
     assert_true(sr_store_membership_epoch(fixture->store) == 1); /* nothing new */
     applied(fixture, publish_member(member(1, "z", false, 3)));
-    /* Whether it votes is not its own to say. */
+    /* A member cannot change its own voter status. */
     assert_membership(fixture, "epoch 2: 1 n1/z V3, 2 n2/b V2");
     Strongroom__MemberInfo *renamed = member(1, "z", true, 3);
     renamed->name = text_of("other");
@@ -243,13 +244,13 @@ static void a_member_publishes_what_it_is(void **state)
 
 static uint64_t recorded_incarnation(struct fixture *fixture, uint64_t id)
 {
-    Strongroom__Membership *record = NULL;
+    Strongroom__Membership *membership = NULL;
     uint64_t found = 0;
-    assert_int_equal(sr_store_membership(fixture->store, &record, NULL), SR_OK);
-    for (size_t i = 0; i < record->n_members; i++) {
-        found = record->members[i]->id == id ? record->members[i]->incarnation : found;
+    assert_int_equal(sr_store_membership(fixture->store, &membership, NULL), SR_OK);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        found = membership->members[i]->id == id ? membership->members[i]->incarnation : found;
     }
-    strongroom__membership__free_unpacked(record, NULL);
+    strongroom__membership__free_unpacked(membership, NULL);
     return found;
 }
 
@@ -259,14 +260,14 @@ static Strongroom__MemberInfo *with_incarnation(Strongroom__MemberInfo *of, uint
     return of;
 }
 
-static void a_member_has_one_data_directory_for_ever(void **state)
+static void the_incarnation_of_a_member_never_changes(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
     applied(fixture, publish_member(with_incarnation(member(2, "b", true, 4), 7)));
     apply_fails(fixture, publish_member(with_incarnation(member(2, "b", true, 4), 8)),
                 SR_API_MEMBER_CLAIMED);
-    applied(fixture, publish_member(member(2, "d", true, 4))); /* one that does not say */
+    applied(fixture, publish_member(member(2, "d", true, 4))); /* without an incarnation */
     assert_int_equal(recorded_incarnation(fixture, 2), 7);
     apply_fails(fixture, add_member(with_incarnation(member(4, "a", true, 0), 9)),
                 SR_API_MEMBER_INVALID);
@@ -275,36 +276,36 @@ static void a_member_has_one_data_directory_for_ever(void **state)
                 SR_API_MEMBER_INVALID);
 }
 
-static Strongroom__Membership *record_of(struct fixture *fixture)
+static Strongroom__Membership *membership_of(struct fixture *fixture)
 {
-    Strongroom__Membership *record = NULL;
+    Strongroom__Membership *membership = NULL;
     struct sr_err err = {0};
-    fixture_ok(sr_store_membership(fixture->store, &record, &err), &err);
-    return record;
+    fixture_ok(sr_store_membership(fixture->store, &membership, &err), &err);
+    return membership;
 }
 
-static void who_leaves_can_still_be_found(void **state)
+static void a_removed_member_is_listed_as_leaving(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
     applied(fixture, add_member(unjoined_member(4, true)));
-    applied(fixture, remove_member(4)); /* it has never had a vote */
+    applied(fixture, remove_member(4)); /* it never joined, so it is not listed as leaving */
     applied(fixture, remove_member(3));
     Etcdserverpb__MemberRemoveResponse *response =
         unpack_response(&outcomes.list[0].body, &etcdserverpb__member_remove_response__descriptor);
     assert_int_equal(response->n_members, 2);
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    Strongroom__Membership *record = record_of(fixture);
-    assert_int_equal(record->n_members, 2);
-    assert_int_equal(record->n_leaving, 1);
-    assert_int_equal(record->leaving[0]->id, 3);
-    assert_string_equal(record->leaving[0]->name, "n3");
-    assert_true(record->leaving[0]->peer_address[0] != 0);
-    strongroom__membership__free_unpacked(record, NULL);
+    Strongroom__Membership *membership = membership_of(fixture);
+    assert_int_equal(membership->n_members, 2);
+    assert_int_equal(membership->n_leaving, 1);
+    assert_int_equal(membership->leaving[0]->id, 3);
+    assert_string_equal(membership->leaving[0]->name, "n3");
+    assert_true(membership->leaving[0]->peer_address[0] != 0);
+    strongroom__membership__free_unpacked(membership, NULL);
 }
 
-static void only_the_last_who_left_are_kept(void **state)
+static void the_list_of_leaving_members_is_bounded(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(1));
@@ -313,14 +314,14 @@ static void only_the_last_who_left_are_kept(void **state)
         applied(fixture, publish_member(member(id, "b", true, 4)));
         applied(fixture, remove_member(id));
     }
-    Strongroom__Membership *record = record_of(fixture);
-    assert_int_equal(record->n_leaving, SR_MEMBERS_MAX);
-    assert_int_equal(record->leaving[0]->id, 101);
-    assert_int_equal(record->leaving[SR_MEMBERS_MAX - 1]->id, 100 + SR_MEMBERS_MAX);
-    strongroom__membership__free_unpacked(record, NULL);
+    Strongroom__Membership *membership = membership_of(fixture);
+    assert_int_equal(membership->n_leaving, SR_MEMBERS_MAX);
+    assert_int_equal(membership->leaving[0]->id, 101);
+    assert_int_equal(membership->leaving[SR_MEMBERS_MAX - 1]->id, 100 + SR_MEMBERS_MAX);
+    strongroom__membership__free_unpacked(membership, NULL);
 }
 
-static void old_removed_ids_make_room(void **state)
+static void the_oldest_removed_ids_are_evicted(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(1));
@@ -328,11 +329,11 @@ static void old_removed_ids_make_room(void **state)
         applied(fixture, add_member(unjoined_member(id, true)));
         applied(fixture, remove_member(id));
     }
-    Strongroom__Membership *record = record_of(fixture);
-    assert_int_equal(record->n_removed, SR_REMOVED_MAX);
-    assert_int_equal(record->removed[0], 102);
-    assert_int_equal(record->removed[SR_REMOVED_MAX - 1], 100 + SR_REMOVED_MAX + 1);
-    strongroom__membership__free_unpacked(record, NULL);
+    Strongroom__Membership *membership = membership_of(fixture);
+    assert_int_equal(membership->n_removed, SR_REMOVED_MAX);
+    assert_int_equal(membership->removed[0], 102);
+    assert_int_equal(membership->removed[SR_REMOVED_MAX - 1], 100 + SR_REMOVED_MAX + 1);
+    strongroom__membership__free_unpacked(membership, NULL);
     fixture_flush(fixture);
     fixture_reopen(fixture);
     apply_fails(fixture, add_member(unjoined_member(102, true)), SR_API_MEMBER_REMOVED);
@@ -340,7 +341,7 @@ static void old_removed_ids_make_room(void **state)
 
 /* ---- Alarms ---- */
 
-static const Etcdserverpb__AlarmResponse *alarms_answered(void)
+static const Etcdserverpb__AlarmResponse *alarm_response(void)
 {
     return unpack_response(&outcomes.list[0].body, &etcdserverpb__alarm_response__descriptor);
 }
@@ -350,18 +351,18 @@ static void alarms_are_raised_and_cleared(void **state)
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
     applied(fixture, raise_alarm(2, CORRUPT));
-    assert_int_equal(alarms_answered()->n_alarms, 1);
-    assert_int_equal(alarms_answered()->alarms[0]->memberid, 2);
+    assert_int_equal(alarm_response()->n_alarms, 1);
+    assert_int_equal(alarm_response()->alarms[0]->memberid, 2);
     applied(fixture, raise_alarm(2, CORRUPT));
-    assert_int_equal(alarms_answered()->n_alarms, 1);
+    assert_int_equal(alarm_response()->n_alarms, 1);
     applied(fixture, raise_alarm(1, NO_SPACE));
     applied(fixture, raise_alarm(2, NO_SPACE));
     assert_membership(fixture,
                       "epoch 4: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2; alarms 1:1@4 2:1@5 2:2@2");
     applied(fixture, clear_alarm(2, CORRUPT));
-    assert_int_equal(alarms_answered()->n_alarms, 1);
+    assert_int_equal(alarm_response()->n_alarms, 1);
     applied(fixture, clear_alarm(2, CORRUPT));
-    assert_null(alarms_answered()->alarms);
+    assert_null(alarm_response()->alarms);
     apply_fails(fixture, raise_alarm(1, 3), SR_API_ALARM_INVALID);
     apply_fails(fixture, raise_alarm(1, 0), SR_API_ALARM_INVALID);
     apply_fails(fixture, clear_alarm(1, 9), SR_API_ALARM_INVALID);
@@ -392,7 +393,7 @@ static void corruption_stops_all_changes(void **state)
     apply_fails(fixture, txn(txn_request()), SR_API_CORRUPT);
     apply_fails(fixture, compact(1), SR_API_CORRUPT);
     assert_string_equal(pair_of(fixture, "k"), "k=v 2/2/1");
-    applied(fixture, remove_member(2)); /* which is how it ends well */
+    applied(fixture, remove_member(2)); /* removing the corrupt member clears the alarm */
     assert_int_equal(sr_store_alarms(fixture->store), 0);
     applied(fixture, put_text("k", "w"));
 }
@@ -403,7 +404,7 @@ static void no_space_of_a_majority_stops_puts(void **state)
     applied(fixture, init_voters(3));
     applied(fixture, put_text("k", "v"));
     applied(fixture, raise_alarm(3, NO_SPACE));
-    applied(fixture, put_text("k", "w")); /* the others have room */
+    applied(fixture, put_text("k", "w")); /* a majority still has space */
     applied(fixture, raise_alarm(1, NO_SPACE));
     assert_int_equal(sr_store_alarms(fixture->store), SR_ALARM_NO_SPACE | SR_ALARM_NO_PUTS);
     apply_fails(fixture, put_text("k", "w"), SR_API_NO_SPACE);
@@ -416,21 +417,22 @@ static void no_space_of_a_majority_stops_puts(void **state)
     applied(fixture, put_text("k", "w"));
 }
 
-/* Refused while there is an alarm, not for ever. */
-static void an_alarm_is_not_remembered_as_an_answer(void **state)
+/* A rejection caused by an alarm is not deduplicated, so a retry can succeed later. */
+static void an_alarm_error_is_not_deduplicated(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(1));
     int64_t first = applied(fixture, with_id(put_text("a", "1"), 1));
     applied(fixture, raise_alarm(1, CORRUPT));
     apply_fails(fixture, with_id(put_text("b", "1"), 2), SR_API_CORRUPT);
-    assert_int_equal(applied(fixture, with_id(put_text("a", "1"), 1)), first); /* it happened */
+    assert_int_equal(applied(fixture, with_id(put_text("a", "1"), 1)),
+                     first); /* applied before the alarm */
     applied(fixture, clear_alarm(1, CORRUPT));
     applied(fixture, with_id(put_text("b", "1"), 2));
     assert_string_equal(pair_of(fixture, "b"), "b=1 3/3/1");
 }
 
-static void the_accused_member_knows(void **state)
+static void a_member_detects_its_own_corrupt_alarm(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__MemberInfo *two[2] = {member(FIXTURE_MEMBER, "a", true, 2),
@@ -443,9 +445,9 @@ static void the_accused_member_knows(void **state)
     assert_int_equal(sr_store_alarms(fixture->store), SR_ALARM_CORRUPT | SR_ALARM_CORRUPT_HERE);
 }
 
-/* ---- Replica check ---- */
+/* ---- Consistency check ---- */
 
-static void a_check_notes_the_hash_of_what_is_before_it(void **state)
+static void a_check_records_the_hash_at_its_log_position(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_store_check check;
@@ -480,8 +482,8 @@ static void a_check_covers_the_system_records(void **state)
     struct sr_store_check checks[3];
     applied(fixture, init_voters(3));
     for (size_t i = 0; i < 3; i++) {
-        struct sr_system_record **record = &fixture->store->system_records[SR_SYSTEM_USERS];
-        *record =
+        struct sr_system_record **membership = &fixture->store->system_records[SR_SYSTEM_USERS];
+        *membership =
             i == 2 ? sr_system_record_new(sr_bytes_of(""), NULL) : NULL; /* not through a command */
         applied(fixture, consistency_check());
         sr_store_last_check(fixture->store, &checks[i]);
@@ -490,14 +492,14 @@ static void a_check_covers_the_system_records(void **state)
     assert_memory_not_equal(checks[2].hash, checks[0].hash, sizeof(checks[0].hash));
 }
 
-static void the_record_survives(void **state)
+static void the_membership_survives_a_restart(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
     fixture_flush(fixture);
     applied(fixture, add_member(unjoined_member(4, true)));
     assert_true(sr_store_freeze(fixture->store, true));
-    applied(fixture, remove_member(1)); /* in the next table: not to be flushed with this one */
+    applied(fixture, remove_member(1)); /* in the next memtable, so not flushed below */
     struct sr_err err = {0};
     fixture_ok(sr_store_flush(fixture->store, &err), &err);
     fixture_reopen(fixture);
@@ -520,11 +522,11 @@ static void hash_with(const Strongroom__Command *command, uint8_t ret_hash[32])
     (void)apply(&fixture, put_text("k", "v"));
     (void)apply(&fixture, command);
     sr_store_state_hash(fixture.store, ret_hash, &revision, &index);
-    assert_int_equal(revision, 2); /* no revision is made */
+    assert_int_equal(revision, 2); /* no revision is created */
     fixture_close(&fixture);
 }
 
-static void the_state_hash_covers_the_record(void **state)
+static void the_state_hash_covers_the_membership(void **state)
 {
     (void)state;
     uint8_t removed[32];
@@ -543,7 +545,7 @@ static void the_state_hash_covers_the_record(void **state)
 
 /* ---- Versions ---- */
 
-static void a_lower_level_refuses_rather_than_skips(void **state)
+static void an_unsupported_feature_level_fails_the_store(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_buf batch = {0};
@@ -563,7 +565,7 @@ static void a_lower_level_refuses_rather_than_skips(void **state)
     sr_buf_close(&batch);
 }
 
-static void a_change_of_a_newer_version_is_not_half_understood(void **state)
+static void a_command_with_unknown_fields_fails_the_store(void **state)
 {
     struct fixture *fixture = *state;
     Strongroom__Command *command = remove_member(3);
@@ -581,7 +583,7 @@ static void a_change_of_a_newer_version_is_not_half_understood(void **state)
     sr_buf_close(&batch);
 }
 
-static void a_change_that_says_nothing_has_no_effect(void **state)
+static void an_empty_command_has_no_effect(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_buf batch = {0};
@@ -595,37 +597,37 @@ static void a_change_that_says_nothing_has_no_effect(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        commands_test(there_is_no_record_at_first),
+        commands_test(there_is_no_membership_at_first),
         commands_test(only_the_first_init_counts),
-        commands_test(an_init_is_checked_whole),
+        commands_test(every_member_of_an_init_is_validated),
         commands_test(a_change_at_another_epoch_has_no_effect),
-        commands_test(a_member_is_added_in_its_place),
-        commands_test(a_prepared_place_has_no_name_for_clients_until_it_is_taken),
-        commands_test(a_place_is_claimed_once_and_only_in_its_name),
-        commands_test(a_claim_can_be_repeated_by_whoever_made_it),
-        commands_test(an_addition_is_refused),
+        commands_test(members_are_kept_sorted_by_id),
+        commands_test(a_member_slot_has_no_name_until_it_is_claimed),
+        commands_test(a_member_slot_is_claimed_once_with_a_unique_name),
+        commands_test(a_claim_can_be_repeated_with_the_same_token),
+        commands_test(invalid_additions_are_rejected),
         commands_test(the_counts_are_bounded),
-        commands_test(the_last_voter_stays),
+        commands_test(the_last_voter_cannot_be_removed),
         commands_test(promotion_is_for_learners),
         commands_test(an_address_is_changed),
-        commands_test(a_member_publishes_what_it_is),
-        commands_test(a_member_has_one_data_directory_for_ever),
-        commands_test(who_leaves_can_still_be_found),
-        commands_test(only_the_last_who_left_are_kept),
-        commands_test(old_removed_ids_make_room),
+        commands_test(a_member_publishes_its_attributes),
+        commands_test(the_incarnation_of_a_member_never_changes),
+        commands_test(a_removed_member_is_listed_as_leaving),
+        commands_test(the_list_of_leaving_members_is_bounded),
+        commands_test(the_oldest_removed_ids_are_evicted),
         commands_test(alarms_are_raised_and_cleared),
         commands_test(an_index_in_an_alarm_is_kept),
         commands_test(corruption_stops_all_changes),
         commands_test(no_space_of_a_majority_stops_puts),
-        commands_test(an_alarm_is_not_remembered_as_an_answer),
-        commands_test(the_accused_member_knows),
-        commands_test(a_check_notes_the_hash_of_what_is_before_it),
+        commands_test(an_alarm_error_is_not_deduplicated),
+        commands_test(a_member_detects_its_own_corrupt_alarm),
+        commands_test(a_check_records_the_hash_at_its_log_position),
         commands_test(a_check_covers_the_system_records),
-        commands_test(the_record_survives),
-        cmocka_unit_test(the_state_hash_covers_the_record),
-        commands_test(a_lower_level_refuses_rather_than_skips),
-        commands_test(a_change_of_a_newer_version_is_not_half_understood),
-        commands_test(a_change_that_says_nothing_has_no_effect),
+        commands_test(the_membership_survives_a_restart),
+        cmocka_unit_test(the_state_hash_covers_the_membership),
+        commands_test(an_unsupported_feature_level_fails_the_store),
+        commands_test(a_command_with_unknown_fields_fails_the_store),
+        commands_test(an_empty_command_has_no_effect),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

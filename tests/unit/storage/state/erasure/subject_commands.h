@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Commands for tests of subjects, and a fixture whose pattern covers the subjects below p/.
+ * Test helpers that build erasure commands, and a fixture with one subject for each prefix that
+ * matches p/NAME/.
  */
 #ifndef SR_TESTS_UNIT_STORAGE_STATE_ERASURE_SUBJECT_COMMANDS_H
 #define SR_TESTS_UNIT_STORAGE_STATE_ERASURE_SUBJECT_COMMANDS_H
@@ -43,20 +44,20 @@ static inline Strongroom__Command *erase(const char *subject)
     return command;
 }
 
-/* @command as a node would propose it now. */
-static inline const Strongroom__Command *sealed(struct fixture *fixture,
-                                                Strongroom__Command *command)
+/* Returns @command with its values encrypted, as a node would propose it now. */
+static inline const Strongroom__Command *encrypted(struct fixture *fixture,
+                                                   Strongroom__Command *command)
 {
-    struct sr_subject_encryptor *sealer = sr_subject_encryptor_new(fixture->store);
+    struct sr_subject_encryptor *encryptor = sr_subject_encryptor_new(fixture->store);
     struct sr_buf packed = {0};
     struct sr_err err = {0};
-    assert_int_equal(sr_subject_command_encrypt(sealer, command, NULL, 0), SR_API_NONE);
+    assert_int_equal(sr_subject_command_encrypt(encryptor, command, NULL, 0), SR_API_NONE);
     assert_int_equal(sr_command_pack(command, &packed), SR_API_NONE);
     uint8_t *kept = memcpy(commands_alloc(packed.size), packed.data, packed.size);
     const Strongroom__Command *copy =
         sr_command_unpack(&commands_arena, (struct sr_bytes){kept, packed.size}, &err);
     sr_buf_close(&packed);
-    sr_subject_encryptor_free(sealer);
+    sr_subject_encryptor_free(encryptor);
     return copy;
 }
 
@@ -66,7 +67,7 @@ static inline Strongroom__Command *swap(const char *key, const char *expected, c
                     op_put(put_request(other, "swapped"))));
 }
 
-/* One revision with the subjects from @first on. */
+/* Puts one key for each of @count subjects from @first on, in one revision. */
 static inline void put_subjects(struct fixture *fixture, unsigned first, unsigned count)
 {
     Etcdserverpb__TxnRequest *request = txn_request();
@@ -75,7 +76,7 @@ static inline void put_subjects(struct fixture *fixture, unsigned first, unsigne
         (void)snprintf(key, sizeof(key), "p/%u/", i);
         then(request, op_put(put_request(key, "v")));
     }
-    applied(fixture, sealed(fixture, txn(request)));
+    applied(fixture, encrypted(fixture, txn(request)));
 }
 
 static inline int setup(void **state)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Subjects in the grace period of their erasure, and values that are older than their pattern.
+ * Tests subjects that are hidden during the grace period of an erasure, and legacy values written
+ * before their pattern was configured.
  */
 #include "storage/state/lease/lease_read.h"
 #include "storage/state/watch/events.h"
@@ -39,13 +40,13 @@ static const char *events(struct fixture *fixture)
     size_t work = SIZE_MAX;
     size_t size = 0;
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
-    struct sr_event_iter *feed = sr_event_iter_open(view, (struct sr_event_position){1, 0}, NULL);
-    while (sr_event_iter_next(feed, &work, &event, &err) == SR_OK) {
+    struct sr_event_iter *iter = sr_event_iter_open(view, (struct sr_event_position){1, 0}, NULL);
+    while (sr_event_iter_next(iter, &work, &event, &err) == SR_OK) {
         size += (size_t)snprintf(text + size, sizeof(text) - size, "%c%.*s@%d ",
                                  event.is_delete ? '-' : '+', (int)event.key.size, event.key.data,
                                  (int)event.revision);
     }
-    sr_event_iter_close(feed);
+    sr_event_iter_close(iter);
     sr_view_close(view);
     return text;
 }
@@ -54,7 +55,7 @@ static void test_a_hidden_subject_is_absent_until_it_is_canceled(void **state)
 {
     struct fixture *fixture = *state;
     put_subjects(fixture, 1, 3);
-    applied(fixture, sealed(fixture, put_text("p/10/", "v")));
+    applied(fixture, encrypted(fixture, put_text("p/10/", "v")));
     assert_int_equal(applied(fixture, hide("p/3/")), 4);
     assert_int_equal(applied(fixture, hide("p/1/")), 5);
     assert_int_equal(applied(fixture, hide("p/1/")), 5);
@@ -62,9 +63,9 @@ static void test_a_hidden_subject_is_absent_until_it_is_canceled(void **state)
         assert_int_equal(count_at(fixture, 0), 2);
         assert_int_equal(count_at(fixture, 2), 1);
         assert_string_equal(events(fixture), "+p/2/@2 +p/10/@3 -p/3/@4 -p/1/@5 ");
-        applied(fixture, sealed(fixture, swap("p/1/", "v", "x")));
+        applied(fixture, encrypted(fixture, swap("p/1/", "v", "x")));
         assert_false(txn_response()->succeeded);
-        apply_fails(fixture, sealed(fixture, put_text("p/1/new", "v")), SR_API_SUBJECT_HIDDEN);
+        apply_fails(fixture, encrypted(fixture, put_text("p/1/new", "v")), SR_API_SUBJECT_HIDDEN);
         fixture_flush(fixture);
         fixture_reopen(fixture);
     }
@@ -81,7 +82,7 @@ static void test_a_hidden_subject_is_absent_until_it_is_canceled(void **state)
     assert_string_equal(pair_of(fixture, "p/3/"), "p/3/=v 2/8/3");
 }
 
-static size_t lease_answer_size(struct fixture *fixture, int64_t id)
+static size_t lease_response_size(struct fixture *fixture, int64_t id)
 {
     struct sr_lease_read *read = sr_lease_read_new(id, true, 0);
     struct sr_view *view = NULL;
@@ -101,12 +102,12 @@ static void test_a_lease_does_not_list_hidden_records_but_deletes_them(void **st
 {
     struct fixture *fixture = *state;
     applied(fixture, grant(1, 60));
-    size_t without_keys = lease_answer_size(fixture, 1);
-    applied(fixture, sealed(fixture, under_lease(put_text("p/1/leased", "v"), 1)));
-    assert_true(lease_answer_size(fixture, 1) > without_keys);
+    size_t without_keys = lease_response_size(fixture, 1);
+    applied(fixture, encrypted(fixture, under_lease(put_text("p/1/leased", "v"), 1)));
+    assert_true(lease_response_size(fixture, 1) > without_keys);
     put_subjects(fixture, 1, 1);
     applied(fixture, hide("p/1/"));
-    assert_int_equal(lease_answer_size(fixture, 1), without_keys);
+    assert_int_equal(lease_response_size(fixture, 1), without_keys);
     applied(fixture, revoke_lease(1));
     applied(fixture, cancel("p/1/"));
     assert_int_equal(count_at(fixture, 0), 1);
@@ -124,7 +125,7 @@ static void test_a_key_is_not_destroyed_before_it_is_due(void **state)
     assert_int_equal(count_at(fixture, 0) + count_at(fixture, 2) + count_at(fixture, 3), 0);
 }
 
-static void test_a_sorted_read_survives_a_request_between_its_slices(void **state)
+static void test_a_sorted_read_survives_an_erasure_between_batches(void **state)
 {
     struct fixture *fixture = *state;
     put_subjects(fixture, 1, 2);
@@ -137,12 +138,12 @@ static void test_a_sorted_read_survives_a_request_between_its_slices(void **stat
         request->sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
         struct sr_range *range = sr_range_new(request);
         int status = SR_AGAIN;
-        for (int slice = 0; status == SR_AGAIN; slice++) {
+        for (int batch = 0; status == SR_AGAIN; batch++) {
             struct sr_view *view = NULL;
             fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
             status = sr_range_step(range, view, 1, &error, &err);
             sr_view_close(view);
-            if (slice == 0) {
+            if (batch == 0) {
                 applied(fixture, hide("p/1/"));
             }
         }
@@ -165,7 +166,7 @@ static void test_only_a_subject_with_legacy_values_compacts_the_history(void **s
     applied(fixture, del(delete_request("q/deleted/", "")));
     applied(fixture, put_text("q/live/", "v"));
     applied(fixture, configure("q/*/"));
-    applied(fixture, sealed(fixture, put_text("q/new/", "v")));
+    applied(fixture, encrypted(fixture, put_text("q/new/", "v")));
     applied(fixture, erase("q/new/"));
     assert_int_equal(sr_store_compact_revision(fixture->store), -1);
     Strongroom__ErasureState *record = sr_store_erasure(fixture->store);
@@ -189,7 +190,7 @@ static void test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values(voi
     struct fixture *fixture = *state;
     applied(fixture, put_text("q/1/", "legacy"));
     applied(fixture, configure("q/*/"));
-    int64_t revision = applied(fixture, sealed(fixture, put_text("q/1/", "v")));
+    int64_t revision = applied(fixture, encrypted(fixture, put_text("q/1/", "v")));
     applied(fixture, compact(revision));
     applied(fixture, erase("q/1/"));
     assert_int_equal(sr_store_compact_revision(fixture->store), revision);
@@ -208,7 +209,7 @@ static void test_requests_beyond_the_limits_change_nothing(void **state)
     char *value = memset(sr_zalloc(VALUE_BYTES + 1), 'v', VALUE_BYTES);
     for (size_t i = 0; i < SR_HIDDEN_SUBJECT_BYTES_MAX / VALUE_BYTES; i++) {
         (void)snprintf(key, sizeof(key), "p/large/%zu", i);
-        applied(fixture, sealed(fixture, put_text(key, value)));
+        applied(fixture, encrypted(fixture, put_text(key, value)));
         commands_reset();
     }
     sr_free(value);
@@ -234,7 +235,7 @@ int main(void)
         subjects_test(test_a_hidden_subject_is_absent_until_it_is_canceled),
         subjects_test(test_a_lease_does_not_list_hidden_records_but_deletes_them),
         subjects_test(test_a_key_is_not_destroyed_before_it_is_due),
-        subjects_test(test_a_sorted_read_survives_a_request_between_its_slices),
+        subjects_test(test_a_sorted_read_survives_an_erasure_between_batches),
         subjects_test(test_only_a_subject_with_legacy_values_compacts_the_history),
         subjects_test(test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values),
         subjects_test(test_requests_beyond_the_limits_change_nothing),

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Subjects' keys where a cluster cannot be steered: writes that are overtaken, crashes between the
- * file and LMDB, snapshots in several pieces, and members that lie.
+ * Tests subject keys in situations that a cluster test cannot produce reliably: writes that race
+ * with an erasure, crashes between the key file and LMDB, snapshots of several chunks, and
+ * malicious members.
  */
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -9,16 +10,16 @@
 #include "storage/snapshot/snapshot.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
-static void test_only_writes_whose_keys_have_changed_are_refused(void **state)
+static void test_only_writes_whose_keys_have_changed_are_rejected(void **state)
 {
     struct fixture *fixture = *state;
     put_subjects(fixture, 1, 2);
-    const Strongroom__Command *stays = sealed(fixture, put_text("p/2/", "w"));
-    const Strongroom__Command *late[] = {sealed(fixture, put_text("p/1/", "erased")),
-                                         sealed(fixture, with_id(put_text("p/3/", "new"), 1)),
-                                         sealed(fixture, swap("p/1/", "v", "x")),
-                                         sealed(fixture, swap("p/2/", "v", "q/1/")),
-                                         put_text("p/2/", "not sealed")};
+    const Strongroom__Command *stays = encrypted(fixture, put_text("p/2/", "w"));
+    const Strongroom__Command *late[] = {encrypted(fixture, put_text("p/1/", "erased")),
+                                         encrypted(fixture, with_id(put_text("p/3/", "new"), 1)),
+                                         encrypted(fixture, swap("p/1/", "v", "x")),
+                                         encrypted(fixture, swap("p/2/", "v", "q/1/")),
+                                         put_text("p/2/", "unencrypted")};
     applied(fixture, erase("p/1/"));
     applied(fixture, configure("q/*/"));
     put_subjects(fixture, 1, 1);
@@ -26,7 +27,7 @@ static void test_only_writes_whose_keys_have_changed_are_refused(void **state)
         apply_fails(fixture, late[i], SR_API_SUBJECT_KEY_CHANGED);
     }
     applied(fixture, stays);
-    applied(fixture, sealed(fixture, with_id(put_text("p/3/", "new"), 1)));
+    applied(fixture, encrypted(fixture, with_id(put_text("p/3/", "new"), 1)));
     assert_string_equal(pair_of(fixture, "p/2/"), "p/2/=w 2/5/2");
     assert_string_equal(pair_of(fixture, "p/3/"), "p/3/=new 6/6/1");
     apply_fails(fixture, configure("*/1/"), SR_API_SUBJECT_PATTERN);
@@ -39,11 +40,13 @@ static void test_a_crash_before_the_commit_replays_with_the_old_keys(void **stat
     struct sr_err err = {0};
     MDB_txn *aborted = NULL;
     put_subjects(fixture, 1, 2);
-    const Strongroom__Command *log[] = {sealed(fixture, swap("p/1/", "v", "p/3/")), erase("p/1/")};
+    const Strongroom__Command *log[] = {encrypted(fixture, swap("p/1/", "v", "p/3/")),
+                                        erase("p/1/")};
     assert_true(sr_store_freeze(fixture->store, true));
     applied(fixture, log[0]);
     applied(fixture, log[1]);
-    fixture_ok(sr_store_flush(fixture->store, &err), &err); /* of the point before both */
+    fixture_ok(sr_store_flush(fixture->store, &err),
+               &err); /* flushes the state before both commands */
     assert_int_equal(mdb_txn_begin(fixture->store->lmdb.env, NULL, 0, &aborted), 0);
     struct sr_state before = fixture->store->apply;
     fixture_ok(sr_subject_file_write(fixture->store, aborted, before.subjects, &file, &err), &err);
@@ -60,7 +63,7 @@ static void test_a_crash_before_the_commit_replays_with_the_old_keys(void **stat
     assert_string_equal(pair_of(fixture, "p/3/"), "p/3/=swapped 3/3/1");
 }
 
-static void test_the_file_stays_small_and_its_damage_is_found(void **state)
+static void test_the_file_stays_small_and_corruption_is_detected(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_store *store = NULL;
@@ -114,7 +117,7 @@ static void test_a_snapshot_has_the_keys_of_its_point(void **state)
     fixture_ok(sr_snapshot_writer_finish(writer, &err), &err);
     sr_snapshot_writer_close(writer);
 
-    fixture_flush(fixture); /* destroys a key of that point */
+    fixture_flush(fixture); /* destroys a key that the snapshot needs */
     fixture_ok(sr_snapshot_reader_seek(reader, &(struct sr_snapshot_position){0}, &err), &err);
     fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
     assert_int_equal(sr_snapshot_reader_next(reader, &chunk, &err), SR_REJECTED);
@@ -125,25 +128,25 @@ static void test_a_snapshot_has_the_keys_of_its_point(void **state)
                      SR_SUBJECT_CHUNK_ROWS + 127);
 }
 
-static void test_a_value_that_does_not_open_stops_no_node(void **state)
+static void test_an_undecryptable_value_does_not_fail_the_store(void **state)
 {
     struct fixture *fixture = *state;
     Etcdserverpb__RangeRequest *request = range_request("p/1/", "");
     enum sr_api_error error = SR_API_NONE;
     struct sr_view *view = NULL;
     struct sr_err err = {0};
-    const Strongroom__Command *lie = sealed(fixture, put_text("p/1/", "v"));
-    lie->put->value.data[0] ^= 1;
-    applied(fixture, lie);
-    applied(fixture, sealed(fixture, swap("p/1/", "w", "x")));
+    const Strongroom__Command *forged = encrypted(fixture, put_text("p/1/", "v"));
+    forged->put->value.data[0] ^= 1;
+    applied(fixture, forged);
+    applied(fixture, encrypted(fixture, swap("p/1/", "w", "x")));
     assert_false(txn_response()->succeeded);
     struct sr_range *range = sr_range_new(request);
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
     assert_int_equal(sr_range_step(range, view, 10, &error, &err), SR_KEY);
     sr_view_close(view);
     sr_range_free(range);
-    lie->put->value.len = 3;
-    apply_fails(fixture, lie, SR_API_ERASURE_INVALID);
+    forged->put->value.len = 3;
+    apply_fails(fixture, forged, SR_API_ERASURE_INVALID);
 }
 
 static void test_a_read_sees_all_of_a_subject_or_nothing(void **state)
@@ -154,7 +157,7 @@ static void test_a_read_sees_all_of_a_subject_or_nothing(void **state)
     enum sr_api_error error = SR_API_NONE;
     struct sr_err err = {0};
     put_subjects(fixture, 1, 2);
-    applied(fixture, sealed(fixture, put_text("p/1/b", "v")));
+    applied(fixture, encrypted(fixture, put_text("p/1/b", "v")));
     fixture_ok(sr_view_open(fixture->store, &views[0], &err), &err);
     for (size_t i = 0; i < 2; i++) {
         ranges[i] = sr_range_new(range_request("p", "q"));
@@ -177,7 +180,7 @@ static void test_a_read_sees_all_of_a_subject_or_nothing(void **state)
     }
 }
 
-static void test_a_lost_file_is_written_anew(void **state)
+static void test_a_lost_file_is_rewritten(void **state)
 {
     struct fixture *fixture = *state;
     char path[128];
@@ -194,13 +197,13 @@ static void test_a_lost_file_is_written_anew(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        subjects_test(test_only_writes_whose_keys_have_changed_are_refused),
+        subjects_test(test_only_writes_whose_keys_have_changed_are_rejected),
         subjects_test(test_a_crash_before_the_commit_replays_with_the_old_keys),
-        subjects_test(test_the_file_stays_small_and_its_damage_is_found),
+        subjects_test(test_the_file_stays_small_and_corruption_is_detected),
         subjects_test(test_a_snapshot_has_the_keys_of_its_point),
         subjects_test(test_a_read_sees_all_of_a_subject_or_nothing),
-        subjects_test(test_a_lost_file_is_written_anew),
-        subjects_test(test_a_value_that_does_not_open_stops_no_node),
+        subjects_test(test_a_lost_file_is_rewritten),
+        subjects_test(test_an_undecryptable_value_does_not_fail_the_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Ranges: etcd's pipeline, rule by rule, then against a naive model in slices of every size.
+ * Tests range requests against etcd's rules one by one, and then against a simple model with every
+ * batch size.
  */
 #include "tests/unit/storage/commands.h"
 
@@ -13,7 +14,7 @@
 #define MOD     ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__MOD
 #define VALUE   ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE
 
-/* The keys of an answer, with "+" when there is more and the count: "a b + /3". */
+/* Returns the keys of a response, then "+" if `more` is set, then the count: "a b +/3". */
 static const char *keys_text(const Etcdserverpb__RangeResponse *response)
 {
     static char text[1024];
@@ -73,7 +74,7 @@ static void intervals(void **state)
     assert_string_equal(keys_of(fixture, request), "a b c d /4");
 }
 
-static void pairs_are_whole(void **state)
+static void pairs_have_all_fields(void **state)
 {
     struct fixture *fixture = *state;
     some_keys(fixture);
@@ -102,7 +103,7 @@ static void revisions_are_readable_between_compaction_and_now(void **state)
     request->revision = -7; /* the latest */
     assert_string_equal(keys_of(fixture, request), "a b c d /4");
     applied(fixture, compact(7));
-    for (int settled = 0; settled < 2; settled++) {
+    for (int compacted = 0; compacted < 2; compacted++) {
         request->revision = 6;
         assert_int_equal(error_of(fixture, request), SR_API_COMPACTED);
         request->revision = 7;
@@ -113,7 +114,7 @@ static void revisions_are_readable_between_compaction_and_now(void **state)
     }
 }
 
-static void the_count_ignores_everything(void **state)
+static void the_count_ignores_limits_and_filters(void **state)
 {
     struct fixture *fixture = *state;
     some_keys(fixture);
@@ -131,7 +132,7 @@ static void the_count_ignores_everything(void **state)
     request->limit = 0;
     request->min_mod_revision = 9;
     assert_string_equal(keys_of(fixture, request), "a c /4");
-    request->limit = 1; /* more is that of the filtered list */
+    request->limit = 1; /* `more` refers to the filtered list */
     assert_string_equal(keys_of(fixture, request), "a +/4");
     request->min_mod_revision = 10;
     assert_string_equal(keys_of(fixture, request), "a /4");
@@ -151,7 +152,7 @@ static void filters_are_inclusive(void **state)
     assert_string_equal(keys_of(fixture, request), "a b /4");
     request->max_mod_revision = 6;
     assert_string_equal(keys_of(fixture, request), "b /4");
-    request->revision = 4; /* on the metadata as of then */
+    request->revision = 4; /* filters use the metadata at that revision */
     assert_string_equal(keys_of(fixture, request), "a /2");
     request = range_request("b", "");
     request->min_mod_revision = 7;
@@ -216,12 +217,12 @@ static void keys_only_leaves_out_values(void **state)
     assert_string_equal(pair_text(response->kvs[0]), "a= 3/10/3");
     request->sort_target = VALUE;
     request->sort_order = DESCEND;
-    response = read_range(fixture, request); /* sorted all the same */
+    response = read_range(fixture, request); /* still sorted by value */
     assert_string_equal(keys_text(response), "c d a b /4");
     assert_int_equal(response->kvs[0]->value.len, 0);
 }
 
-static void large_values_come_back_whole(void **state)
+static void large_values_are_returned_intact(void **state)
 {
     struct fixture *fixture = *state;
     static uint8_t value[1000000];
@@ -239,8 +240,8 @@ static void large_values_come_back_whole(void **state)
     }
 }
 
-/* 200 keys of 1.4 MB are more than one answer may carry. */
-static void answers_have_their_limit(void **state)
+/* 200 values of 1.4 MB exceed the response size limit. */
+static void the_response_size_is_limited(void **state)
 {
     struct fixture *fixture = *state;
     enum { VALUE_BYTES = 1400 * 1000, KEYS = 200 };
@@ -262,7 +263,7 @@ static void answers_have_their_limit(void **state)
     request->sort_target = VALUE;
     request->sort_order = DESCEND;
     assert_int_equal(error_of(fixture, request), SR_API_RESPONSE_TOO_LARGE);
-    request->limit = 3; /* sorting may not hold them all either, but need not */
+    request->limit = 3; /* with a limit, sorting need not hold all values */
     request->sort_target = MOD;
     assert_string_equal(keys_of(fixture, request), "k199 k198 k197 +/200");
     request->limit = 0;
@@ -270,7 +271,7 @@ static void answers_have_their_limit(void **state)
     assert_int_equal(read_range(fixture, request)->n_kvs, KEYS);
 }
 
-/* ---- slices ---- */
+/* ---- batches ---- */
 
 static int step(struct fixture *fixture, struct sr_range *range, enum sr_api_error *ret_error)
 {
@@ -297,7 +298,7 @@ static const char *finish(struct fixture *fixture, struct sr_range *range)
     return text;
 }
 
-static void slices_read_one_revision(void **state)
+static void all_batches_read_one_revision(void **state)
 {
     struct fixture *fixture = *state;
     some_keys(fixture);
@@ -313,7 +314,8 @@ static void slices_read_one_revision(void **state)
     sr_range_free(range);
 }
 
-/* More than is sorted at once: by value, which goes up and down, and by key within it. */
+/* Sorts more candidates than one step does, by a value that is not monotonic, and by key for equal
+ * values. */
 static void many_candidates_are_sorted(void **state)
 {
     enum { COUNT = 20000, VALUES = 100 };
@@ -347,8 +349,8 @@ static void many_candidates_are_sorted(void **state)
     }
 }
 
-/* Most of what is there came later: those names are passed over, but not all at once. */
-static void slices_of_the_past(void **state)
+/* Most keys are newer than the requested revision. Skipping them takes several batches. */
+static void skipping_newer_keys_is_batched(void **state)
 {
     struct fixture *fixture = *state;
     char key[16];
@@ -366,11 +368,11 @@ static void slices_of_the_past(void **state)
     Etcdserverpb__RangeRequest *before = range_request("a", "z");
     before->revision = 10;
     struct sr_range *range = sr_range_new(before);
-    int slices = 1;
+    int batches = 1;
     while (step(fixture, range, &error) == SR_AGAIN) {
-        slices++;
+        batches++;
     }
-    assert_true(slices > 6);
+    assert_true(batches > 6);
     struct sr_buf body = {0};
     sr_range_pack(range, &body);
     const Etcdserverpb__RangeResponse *response =
@@ -395,7 +397,7 @@ static void a_range_overtaken_by_compaction(void **state)
     struct sr_range *sorting = sr_range_new(backwards);
     assert_int_equal(step(fixture, old, &error), SR_AGAIN);
     assert_int_equal(step(fixture, latest, &error), SR_AGAIN);
-    for (int i = 0; i < 3; i++) { /* four candidates, and into the packing */
+    for (int i = 0; i < 3; i++) { /* collects four candidates and starts packing */
         assert_int_equal(step(fixture, sorting, &error), SR_AGAIN);
     }
     applied(fixture, del(delete_request("b", "d")));
@@ -403,7 +405,7 @@ static void a_range_overtaken_by_compaction(void **state)
     fixture_finish_compaction(fixture);
     assert_int_equal(step(fixture, old, &error), SR_INVALID);
     assert_int_equal(error, SR_API_COMPACTED);
-    assert_string_equal(finish(fixture, latest), "a d /2"); /* begun again */
+    assert_string_equal(finish(fixture, latest), "a d /2"); /* restarted */
     assert_int_equal(sr_range_header_revision(latest), 11);
     assert_string_equal(finish(fixture, sorting), "d a /2");
     sr_range_free(old);
@@ -411,7 +413,7 @@ static void a_range_overtaken_by_compaction(void **state)
     sr_range_free(sorting);
 }
 
-static void a_range_overtaken_for_ever_gives_up(void **state)
+static void a_range_overtaken_repeatedly_fails(void **state)
 {
     struct fixture *fixture = *state;
     some_keys(fixture);
@@ -457,9 +459,9 @@ static int model_order(const void *left, const void *right)
     return order != 0 ? order : strcmp(a->key, b->key);
 }
 
-/* The pipeline, word for word. */
-static const char *model_answer(const struct model_pair *live, size_t count,
-                                const Etcdserverpb__RangeRequest *request)
+/* A literal implementation of etcd's range algorithm. */
+static const char *model_response(const struct model_pair *live, size_t count,
+                                  const Etcdserverpb__RangeRequest *request)
 {
     static char text[1024];
     struct model_pair list[MODEL_KEYS];
@@ -489,7 +491,7 @@ static const char *model_answer(const struct model_pair *live, size_t count,
     return text;
 }
 
-static void any_request_is_answered_as_the_model_says(void **state)
+static void random_requests_match_the_model(void **state)
 {
     struct fixture *fixture = *state;
     static struct model_pair pairs[MODEL_KEYS];
@@ -531,9 +533,10 @@ static void any_request_is_answered_as_the_model_says(void **state)
             fixture_random(&seed) % 3 == 0 ? (int64_t)(fixture_random(&seed) % 400) : 0;
         Etcdserverpb__RangeResponse *response = NULL;
         int64_t revision = 0;
-        size_t slice = 1 + fixture_random(&seed) % 70;
-        assert_int_equal(read_batched(fixture, request, slice, &response, &revision), SR_API_NONE);
-        assert_string_equal(keys_text(response), model_answer(live, count, request));
+        size_t batch_size = 1 + fixture_random(&seed) % 70;
+        assert_int_equal(read_batched(fixture, request, batch_size, &response, &revision),
+                         SR_API_NONE);
+        assert_string_equal(keys_text(response), model_response(live, count, request));
     }
 }
 
@@ -541,21 +544,21 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         commands_test(intervals),
-        commands_test(pairs_are_whole),
+        commands_test(pairs_have_all_fields),
         commands_test(revisions_are_readable_between_compaction_and_now),
-        commands_test(the_count_ignores_everything),
+        commands_test(the_count_ignores_limits_and_filters),
         commands_test(filters_are_inclusive),
         commands_test(sorting),
         commands_test(the_quirk_of_unordered_targets),
         commands_test(keys_only_leaves_out_values),
-        commands_test(large_values_come_back_whole),
-        commands_test(answers_have_their_limit),
-        commands_test(slices_read_one_revision),
+        commands_test(large_values_are_returned_intact),
+        commands_test(the_response_size_is_limited),
+        commands_test(all_batches_read_one_revision),
         commands_test(many_candidates_are_sorted),
-        commands_test(slices_of_the_past),
+        commands_test(skipping_newer_keys_is_batched),
         commands_test(a_range_overtaken_by_compaction),
-        commands_test(a_range_overtaken_for_ever_gives_up),
-        commands_test(any_request_is_answered_as_the_model_says),
+        commands_test(a_range_overtaken_repeatedly_fails),
+        commands_test(random_requests_match_the_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The revision-to-time index: lookups, samples that are ignored, thinning, and restarts.
+ * Tests the revision-to-time index: lookups, ignored samples, thinning, and restarts.
  */
 #include "tests/unit/storage/commands.h"
 
@@ -68,15 +68,15 @@ static void a_full_index_stays_accurate_relative_to_age(void **state)
         int64_t found = sr_revision_at_time(fixture->store, (uint64_t)revision * MINUTE_MS);
         assert_in_range(revision - found, 0, (last - revision) / 50);
     }
-    struct sr_system_record *part =
+    struct sr_system_record *record =
         sr_system_record_published(fixture->store, SR_SYSTEM_REVISION_TIMES);
     struct sr_system_record *copy =
-        sr_system_record_new((struct sr_bytes){part->packed, part->size}, NULL);
+        sr_system_record_new((struct sr_bytes){record->packed, record->size}, NULL);
     assert_int_equal(sr_revision_times_check(fixture->store, copy, NULL), SR_OK);
     copy->packed[copy->size - 2] = 0; /* the last revision no longer ascends */
     assert_int_equal(sr_revision_times_check(fixture->store, copy, NULL), SR_CORRUPT);
     sr_system_record_unref(copy);
-    sr_system_record_unref(part);
+    sr_system_record_unref(record);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, commands_setup, commands_teardown)

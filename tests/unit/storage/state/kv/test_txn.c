@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Transactions: etcd's rules, case by case.
+ * Tests transactions against etcd's rules, case by case.
  */
 #include "tests/unit/storage/commands.h"
 
@@ -14,17 +14,18 @@
 #define VALUE     ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE
 #define LEASE     ETCDSERVERPB__COMPARE__COMPARE_TARGET__LEASE
 
-/* Whether the guard holds, by way of the log and by way of a view, which must agree. */
+/* Returns whether @compare holds. Evaluates it both through apply and as a read, which must
+ * agree. */
 static bool holds(struct fixture *fixture, Etcdserverpb__Compare *compare)
 {
     const Etcdserverpb__TxnRequest *request = when(txn_request(), compare);
     int64_t revision = sr_store_revision(fixture->store);
     assert_int_equal(applied(fixture, txn(when(txn_request(), compare))), revision);
     bool by_log = txn_response()->succeeded;
-    for (size_t slice = 1; slice < 1000; slice *= 10) {
+    for (size_t batch_size = 1; batch_size < 1000; batch_size *= 10) {
         Etcdserverpb__TxnResponse *response = NULL;
         int64_t read_revision = 0;
-        assert_int_equal(read_txn_batched(fixture, request, slice, &response, &read_revision),
+        assert_int_equal(read_txn_batched(fixture, request, batch_size, &response, &read_revision),
                          SR_API_NONE);
         assert_int_equal(response->succeeded, by_log);
         assert_int_equal(read_revision, revision);
@@ -64,7 +65,7 @@ static void compares_of_values(void **state)
     applied(fixture, put_text("k", "bb"));
     static const struct {
         const char *value;
-        int order; /* of "bb" to it */
+        int order; /* how "bb" compares with the value */
     } cases[] = {{"bb", 0}, {"b", 1}, {"bbb", -1}, {"a", 1}, {"c", -1}, {"", 1}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         const char *value = cases[i].value;
@@ -76,7 +77,7 @@ static void compares_of_values(void **state)
     }
 }
 
-static void compares_with_nothing(void **state)
+static void compares_of_missing_keys(void **state)
 {
     struct fixture *fixture = *state;
     static char too_long[SR_KEY_BYTES_MAX + 2];
@@ -127,11 +128,11 @@ static void compares_of_intervals_hold_for_every_key(void **state)
     assert_false(holds(fixture, compare));
 }
 
-static void odd_compares(void **state)
+static void malformed_compares(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, put_text("k", "v"));
-    /* No union, or that of another target: 0 and empty. */
+    /* If the operand is missing or is for another target, it is 0 or empty. */
     assert_true(holds(fixture, compare_new("k", "", VERSION, GREATER)));
     assert_false(holds(fixture, compare_new("k", "", VERSION, EQUAL)));
     assert_true(holds(fixture, compare_new("k", "", VALUE, GREATER)));
@@ -171,8 +172,8 @@ static int64_t range_revision(const Etcdserverpb__ResponseOp *op)
     return op->response_range->header->revision;
 }
 
-/* Each operation sees those before it; headers inside say the revision up to there and nothing
- * else; that of a nested transaction is empty. */
+/* Each operation sees the effects of earlier ones. Inner headers contain only the revision at that
+ * point, and the header of a nested transaction is empty. */
 static void operations_run_in_order(void **state)
 {
     struct fixture *fixture = *state;
@@ -182,7 +183,8 @@ static void operations_run_in_order(void **state)
     Etcdserverpb__TxnRequest *inner = then(txn_request(), op_range(range_request("a", "z")));
     Etcdserverpb__TxnRequest *request = txn_request();
     then(request, op_range(range_request("b", "")));
-    then(request, op_delete(delete_request("zz", ""))); /* nothing yet */
+    then(request,
+         op_delete(delete_request("zz", ""))); /* deletes nothing, so the revision is unchanged */
     then(request, op_put(put_b));
     then(request, op_range(range_request("b", "")));
     then(request, op_put(put_request("c", "too")));
@@ -254,7 +256,7 @@ static void nested_compares_use_the_state_before(void **state)
     assert_string_equal(pair_of(fixture, "saw"), "saw=the put 2/3/2");
 }
 
-static void a_failing_operation_undoes_nothing_because_nothing_was_done(void **state)
+static void a_failing_operation_leaves_no_changes(void **state)
 {
     struct fixture *fixture = *state;
     Etcdserverpb__PutRequest *keep = put_request("missing", "");
@@ -262,26 +264,26 @@ static void a_failing_operation_undoes_nothing_because_nothing_was_done(void **s
     Etcdserverpb__PutRequest *leased = put_request("l", "v");
     leased->lease = 4;
     Etcdserverpb__RangeRequest *future = range_request("k", "");
-    future->revision = 2; /* what the transaction itself will make */
+    future->revision = 2; /* the revision that this transaction would create */
     Etcdserverpb__RequestOp *put_k = op_put(put_request("k", "v"));
     apply_fails(fixture, txn(then(then(txn_request(), put_k), op_put(keep))), SR_API_KEY_NOT_FOUND);
     apply_fails(fixture, txn(then(then(txn_request(), put_k), op_put(leased))),
                 SR_API_LEASE_NOT_FOUND);
     apply_fails(fixture, txn(then(then(txn_request(), put_k), op_range(future))),
                 SR_API_FUTURE_REVISION);
-    /* Puts are checked before ranges, wherever they stand. */
+    /* Puts are checked before ranges, regardless of their order. */
     apply_fails(fixture, txn(then(then(txn_request(), op_range(future)), op_put(keep))),
                 SR_API_KEY_NOT_FOUND);
-    /* In a put, the key before the lease (a plain put does it the other way round). */
+    /* The key is checked before the lease. A put outside a transaction does the reverse. */
     keep->lease = 4;
     apply_fails(fixture, txn(then(txn_request(), op_put(keep))), SR_API_KEY_NOT_FOUND);
-    /* Deep down as well, but not in a branch that is not taken. */
+    /* Nested transactions are checked too, but only in the branch that is taken. */
     Etcdserverpb__TxnRequest *inner = then(txn_request(), op_put(keep));
     apply_fails(fixture, txn(then(then(txn_request(), put_k), op_txn(inner))),
                 SR_API_KEY_NOT_FOUND);
     when(inner, compare_number("k", VERSION, GREATER, 0));
     assert_int_equal(applied(fixture, txn(then(then(txn_request(), put_k), op_txn(inner)))), 2);
-    /* What is wrong in itself is refused here too. */
+    /* Apply also rejects requests that fail validation. */
     apply_fails(fixture, txn(then(then(txn_request(), put_k), put_k)), SR_API_DUPLICATE_KEY);
     apply_fails(fixture, txn(otherwise(txn_request(), op_new())), SR_API_KEY_NOT_FOUND);
 }
@@ -331,7 +333,7 @@ static void reading_transactions_need_no_log(void **state)
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
     assert_int_equal(sr_txn_read_step(read, view, 1, &error, &err), SR_AGAIN);
     sr_view_close(view);
-    applied(fixture, put_text("k", "later")); /* it stays where it began */
+    applied(fixture, put_text("k", "later")); /* the read stays at its starting revision */
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
     fixture_ok(sr_txn_read_step(read, view, 1000, &error, &err), &err);
     assert_int_equal(sr_txn_read_header_revision(read), 2);
@@ -353,7 +355,7 @@ static void reading_transactions_need_no_log(void **state)
                      SR_API_FUTURE_REVISION);
 }
 
-/* A compaction takes away what a transaction reads: it begins again at a newer revision. */
+/* If compaction removes the revision being read, the transaction restarts at a newer one. */
 static void a_reading_transaction_is_overtaken_by_compaction(void **state)
 {
     struct fixture *fixture = *state;
@@ -388,8 +390,8 @@ static void a_reading_transaction_is_overtaken_by_compaction(void **state)
     sr_buf_close(&body);
 }
 
-/* Lengths of one, two, three and more bytes around every message. */
-static void answers_of_any_size_and_depth_are_well_formed(void **state)
+/* Covers length prefixes of one, two, three, and more bytes at every nesting level. */
+static void responses_of_any_size_and_depth_are_well_formed(void **state)
 {
     struct fixture *fixture = *state;
     static const size_t sizes[] = {0, 1, 100, 127, 128, 16000, 16384, 70000, 1000000};
@@ -413,9 +415,9 @@ static void answers_of_any_size_and_depth_are_well_formed(void **state)
     }
 }
 
-/* More than an answer may carry. What only reads is refused; what writes has taken effect all the
- * same, on every node, so its answer says that, here and when it is retried. */
-static void answers_have_their_limit(void **state)
+/* A read-only transaction whose response is too large is rejected. One that writes still takes
+ * effect on every node, and its result reports that, also on a retry. */
+static void the_response_size_is_limited(void **state)
 {
     struct fixture *fixture = *state;
     char key[4] = "k?";
@@ -458,7 +460,7 @@ static const struct sr_outcome *apply_within(struct fixture *fixture,
     return apply(fixture, command);
 }
 
-/* A transaction that makes @passes passes over the keys "k..." costs exactly @work. */
+/* Asserts that a transaction that scans the keys "k..." @passes times costs exactly @work. */
 static void expect_work(struct fixture *fixture, size_t passes, uint64_t work)
 {
     Etcdserverpb__TxnRequest *request = txn_request();
@@ -475,9 +477,9 @@ static void expect_work(struct fixture *fixture, size_t passes, uint64_t work)
     assert_int_equal(sr_store_revision(fixture->store), revision + 1);
 }
 
-/* Ten keys, five of them deleted, wherever they are stored. Each pass over them counts five, or ten
- * in a transaction with too many passes. */
-static void what_a_transaction_looks_at_is_the_same_on_all_nodes(void **state)
+/* There are ten keys, five of them deleted. Wherever they are stored, each scan costs five, or ten
+ * in a transaction with too many scans. */
+static void the_cost_of_a_transaction_is_the_same_on_all_nodes(void **state)
 {
     struct fixture *fixture = *state;
     char key[4] = "k?";
@@ -498,8 +500,8 @@ static void what_a_transaction_looks_at_is_the_same_on_all_nodes(void **state)
     }
 }
 
-/* A key is deleted once, whatever the number of deletes: a tenant with all it has may go at once.
- */
+/* A single delete of a range is not charged per key, so all keys of a tenant can be deleted at
+ * once. Overlapping deletes are charged. */
 static void deletes_count_where_they_overlap(void **state)
 {
     struct fixture *fixture = *state;
@@ -523,20 +525,20 @@ int main(void)
     const struct CMUnitTest tests[] = {
         commands_test(compares_of_numbers),
         commands_test(compares_of_values),
-        commands_test(compares_with_nothing),
+        commands_test(compares_of_missing_keys),
         commands_test(compares_of_intervals_hold_for_every_key),
-        commands_test(odd_compares),
+        commands_test(malformed_compares),
         commands_test(all_compares_must_hold),
         commands_test(operations_run_in_order),
         commands_test(deletes_inside),
         commands_test(nested_compares_use_the_state_before),
-        commands_test(a_failing_operation_undoes_nothing_because_nothing_was_done),
+        commands_test(a_failing_operation_leaves_no_changes),
         commands_test(revisions_of_ranges_inside),
         commands_test(reading_transactions_need_no_log),
         commands_test(a_reading_transaction_is_overtaken_by_compaction),
-        commands_test(answers_of_any_size_and_depth_are_well_formed),
-        commands_test(answers_have_their_limit),
-        commands_test(what_a_transaction_looks_at_is_the_same_on_all_nodes),
+        commands_test(responses_of_any_size_and_depth_are_well_formed),
+        commands_test(the_response_size_is_limited),
+        commands_test(the_cost_of_a_transaction_is_the_same_on_all_nodes),
         commands_test(deletes_count_where_they_overlap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

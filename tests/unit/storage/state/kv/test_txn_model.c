@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Random commands against a state machine of arrays and linear search, written from the rules
- * alone. Every answer is compared as text, every error by its name.
+ * Compares random commands with a model that uses arrays and linear search, written from etcd's
+ * rules alone. Responses are compared as text, and errors by code.
  */
 #include "tests/unit/storage/random_commands.h"
 
@@ -26,7 +26,7 @@ static struct {
     int64_t revision;
     int64_t compacted;
     struct keys *keys;
-    struct keys now; /* of the command in the making */
+    struct keys now; /* includes the command being applied */
     bool changed;
 } model;
 
@@ -38,60 +38,60 @@ struct writer {
 static struct writer expected;
 static struct writer actual;
 
-static void said(struct writer *writer, int count)
+static void advance(struct writer *writer, int count)
 {
     writer->size += (size_t)count;
     assert_true(writer->size < sizeof(writer->text));
 }
 
-#define say(writer, ...)                                                                           \
-    said((writer), snprintf((writer)->text + (writer)->size,                                       \
-                            sizeof((writer)->text) - (writer)->size, __VA_ARGS__))
+#define emit(writer, ...)                                                                          \
+    advance((writer), snprintf((writer)->text + (writer)->size,                                    \
+                               sizeof((writer)->text) - (writer)->size, __VA_ARGS__))
 
-/* ---- what the store answers, as text ---- */
+/* ---- the store's responses, as text ---- */
 
-static void say_pair(struct writer *writer, const Mvccpb__KeyValue *kv)
+static void emit_pair(struct writer *writer, const Mvccpb__KeyValue *kv)
 {
-    say(writer, "(%s)", pair_text(kv));
+    emit(writer, "(%s)", pair_text(kv));
 }
 
-static void say_txn(struct writer *writer, const Etcdserverpb__TxnResponse *response)
+static void emit_txn(struct writer *writer, const Etcdserverpb__TxnResponse *response)
 {
-    say(writer, "T%d[", response->succeeded);
+    emit(writer, "T%d[", response->succeeded);
     for (size_t i = 0; i < response->n_responses; i++) {
         const Etcdserverpb__ResponseOp *op = response->responses[i];
         switch (op->response_case) {
         case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_PUT:
-            say(writer, "P@%d", (int)op->response_put->header->revision);
+            emit(writer, "P@%d", (int)op->response_put->header->revision);
             if (op->response_put->prev_kv != NULL) {
-                say_pair(writer, op->response_put->prev_kv);
+                emit_pair(writer, op->response_put->prev_kv);
             }
             break;
         case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE:
-            say(writer, "D@%d %d", (int)op->response_delete_range->header->revision,
-                (int)op->response_delete_range->deleted);
+            emit(writer, "D@%d %d", (int)op->response_delete_range->header->revision,
+                 (int)op->response_delete_range->deleted);
             for (size_t j = 0; j < op->response_delete_range->n_prev_kvs; j++) {
-                say_pair(writer, op->response_delete_range->prev_kvs[j]);
+                emit_pair(writer, op->response_delete_range->prev_kvs[j]);
             }
             break;
         case ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE:
-            say(writer, "R@%d %d", (int)op->response_range->header->revision,
-                (int)op->response_range->count);
+            emit(writer, "R@%d %d", (int)op->response_range->header->revision,
+                 (int)op->response_range->count);
             for (size_t j = 0; j < op->response_range->n_kvs; j++) {
-                say_pair(writer, op->response_range->kvs[j]);
+                emit_pair(writer, op->response_range->kvs[j]);
             }
-            say(writer, "%s", op->response_range->more ? "+" : "");
+            emit(writer, "%s", op->response_range->more ? "+" : "");
             break;
         default:
-            say_txn(writer, op->response_txn);
+            emit_txn(writer, op->response_txn);
             break;
         }
-        say(writer, ";");
+        emit(writer, ";");
     }
-    say(writer, "]");
+    emit(writer, "]");
 }
 
-/* ---- what the model answers ---- */
+/* ---- the model's responses ---- */
 
 static int index_of(ProtobufCBinaryData key)
 {
@@ -109,8 +109,8 @@ static bool covers(ProtobufCBinaryData key, ProtobufCBinaryData end, int index)
 
 static void model_pair(int index, const struct item *item, bool with_value)
 {
-    say(&expected, "(k%c=%s %d/%d/%d)", 'a' + index, with_value ? item->value : "",
-        (int)item->create, (int)item->mod, (int)item->version);
+    emit(&expected, "(k%c=%s %d/%d/%d)", 'a' + index, with_value ? item->value : "",
+         (int)item->create, (int)item->mod, (int)item->version);
 }
 
 static int64_t revision_so_far(void)
@@ -123,7 +123,7 @@ static void model_put(const Etcdserverpb__PutRequest *request)
     int index = index_of(request->key);
     struct item *item = &model.now.items[index];
     model.changed = true;
-    say(&expected, "P@%d", (int)revision_so_far());
+    emit(&expected, "P@%d", (int)revision_so_far());
     if (item->lives && request->prev_kv) {
         model_pair(index, item, true);
     }
@@ -149,7 +149,7 @@ static void model_delete(const Etcdserverpb__DeleteRangeRequest *request)
             deleted++;
         }
     }
-    say(&expected, "D@%d %d", (int)revision_so_far(), deleted);
+    emit(&expected, "D@%d %d", (int)revision_so_far(), deleted);
     for (int i = 0; i < RANDOM_KEYS && request->prev_kv; i++) {
         if (before.items[i].lives && !model.now.items[i].lives) {
             model_pair(i, &before.items[i], true);
@@ -164,14 +164,14 @@ static void model_range(const Etcdserverpb__RangeRequest *request)
     for (int i = 0; i < RANDOM_KEYS; i++) {
         count += keys->items[i].lives && covers(request->key, request->range_end, i);
     }
-    say(&expected, "R@%d %d", (int)revision_so_far(), count);
+    emit(&expected, "R@%d %d", (int)revision_so_far(), count);
     int left = request->limit > 0 ? (int)request->limit : RANDOM_KEYS;
     for (int i = 0; i < RANDOM_KEYS && !request->count_only; i++) {
         if (keys->items[i].lives && covers(request->key, request->range_end, i) && left-- > 0) {
             model_pair(i, &keys->items[i], !request->keys_only);
         }
     }
-    say(&expected, "%s", left < 0 && !request->count_only ? "+" : "");
+    emit(&expected, "%s", left < 0 && !request->count_only ? "+" : "");
 }
 
 static bool result_is(int result, int order)
@@ -268,7 +268,7 @@ static void model_txn(const Etcdserverpb__TxnRequest *request)
     bool succeeded = model_holds(request);
     size_t count = succeeded ? request->n_success : request->n_failure;
     Etcdserverpb__RequestOp **ops = succeeded ? request->success : request->failure;
-    say(&expected, "T%d[", succeeded);
+    emit(&expected, "T%d[", succeeded);
     for (size_t i = 0; i < count; i++) {
         switch (ops[i]->request_case) {
         case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
@@ -284,9 +284,9 @@ static void model_txn(const Etcdserverpb__TxnRequest *request)
             model_txn(ops[i]->request_txn);
             break;
         }
-        say(&expected, ";");
+        emit(&expected, ";");
     }
-    say(&expected, "]");
+    emit(&expected, "]");
 }
 
 static enum sr_api_error model_compact(int64_t revision)
@@ -339,7 +339,7 @@ static enum sr_api_error model_apply(const Strongroom__Command *command)
     return error;
 }
 
-/* ---- side by side ---- */
+/* ---- comparison ---- */
 
 static size_t errors_seen[SR_API_ERROR_COUNT];
 
@@ -356,12 +356,12 @@ static void check_command(struct fixture *fixture, const Strongroom__Command *co
     errors_seen[error]++;
     if (error == SR_API_NONE && command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {
         actual.size = 0;
-        say_txn(&actual, txn_response());
+        emit_txn(&actual, txn_response());
         assert_string_equal(actual.text, expected.text);
     }
 }
 
-/* The whole state at a revision that is still there. */
+/* Compares all keys at @revision, which must not be compacted. */
 static void check_state(struct fixture *fixture, int64_t revision)
 {
     Etcdserverpb__RangeRequest *request = range_request("k", "l");
@@ -369,15 +369,15 @@ static void check_state(struct fixture *fixture, int64_t revision)
     const Etcdserverpb__RangeResponse *response = read_range(fixture, request);
     expected.size = actual.size = 0;
     for (size_t i = 0; i < response->n_kvs; i++) {
-        say_pair(&actual, response->kvs[i]);
+        emit_pair(&actual, response->kvs[i]);
     }
     for (int i = 0; i < RANDOM_KEYS; i++) {
         if (model.keys[revision].items[i].lives) {
             model_pair(i, &model.keys[revision].items[i], true);
         }
     }
-    say(&actual, ".");
-    say(&expected, ".");
+    emit(&actual, ".");
+    emit(&expected, ".");
     assert_string_equal(actual.text, expected.text);
 }
 
@@ -407,7 +407,7 @@ static void random_commands_do_what_the_model_does(void **state)
             fixture_reopen(fixture);
         }
     }
-    /* The commands were of all kinds. */
+    /* Check that the random commands covered each kind of result. */
     static const enum sr_api_error kinds[] = {
         SR_API_NONE,           SR_API_KEY_NOT_FOUND,   SR_API_DUPLICATE_KEY, SR_API_LEASE_NOT_FOUND,
         SR_API_LEASE_PROVIDED, SR_API_FUTURE_REVISION, SR_API_COMPACTED};

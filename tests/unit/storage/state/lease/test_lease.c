@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Leases and their keys, as commands change them: against a model, and in each case that matters.
+ * Tests lease commands, lease expiry, and the keys attached to leases, case by case and against a
+ * model.
  */
 #include "tests/unit/storage/commands.h"
 
@@ -8,7 +9,8 @@
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/mvcc/lease/leases.h"
 
-/* The keys of @lease with a blank behind each, in order; found in slices of @max names. */
+/* Returns the keys of @lease in order, each followed by a space. Searches in batches of @max
+ * names. */
 static const char *keys_of(struct fixture *fixture, int64_t lease, size_t max)
 {
     static char text[4096];
@@ -35,11 +37,11 @@ static const char *keys_of(struct fixture *fixture, int64_t lease, size_t max)
     return text;
 }
 
-static void a_lease_takes_its_keys_along(void **state)
+static void revoking_a_lease_deletes_its_keys(void **state)
 {
     struct fixture *fixture = *state;
     apply_fails(fixture, under_lease(put_text("a", "1"), 7), SR_API_LEASE_NOT_FOUND);
-    assert_int_equal(applied(fixture, grant(7, 60)), 1); /* makes no revision */
+    assert_int_equal(applied(fixture, grant(7, 60)), 1); /* creates no revision */
     const Etcdserverpb__LeaseGrantResponse *granted =
         unpack_response(&outcomes.list[0].body, &etcdserverpb__lease_grant_response__descriptor);
     assert_int_equal(granted->id, 7);
@@ -56,7 +58,7 @@ static void a_lease_takes_its_keys_along(void **state)
     assert_string_equal(pair_of(fixture, "c"), "none");
     assert_string_equal(pair_of(fixture, "d"), "d=1 5/5/1");
     apply_fails(fixture, revoke_lease(7), SR_API_LEASE_NOT_FOUND);
-    /* In the order of their names, whatever that of the puts was. */
+    /* Keys are deleted in name order, regardless of the order of the puts. */
     static const char *const deleted[] = {"a", "b", "c"};
     for (uint32_t sub = 0; sub < 3; sub++) {
         const struct sr_memtable_entry *entry =
@@ -88,7 +90,7 @@ static void a_key_has_the_lease_of_its_last_put(void **state)
     applied(fixture, txn(then(txn_request(), op_put(under_lease(put_text("k", "4"), 1)->put))));
     assert_string_equal(keys_of(fixture, 1, 1), "k l ");
     fixture_flush(fixture);
-    applied(fixture, put_text("k", "5")); /* under none */
+    applied(fixture, put_text("k", "5")); /* without a lease */
     fixture_flush(fixture);
     applied(fixture, revoke_lease(1));
     applied(fixture, revoke_lease(2));
@@ -96,8 +98,8 @@ static void a_key_has_the_lease_of_its_last_put(void **state)
     assert_string_equal(pair_of(fixture, "l"), "none");
 }
 
-/* A later leader may have renewed it, and its id may have been given again. */
-static void a_lease_ends_only_in_the_term_in_which_it_ran_out(void **state)
+/* A later leader may have renewed the lease, or its ID may have been granted again. */
+static void an_expiry_applies_only_in_its_own_term(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, grant(9, 60));
@@ -113,7 +115,7 @@ static void a_lease_ends_only_in_the_term_in_which_it_ran_out(void **state)
     struct sr_lease lease = {0};
     assert_true(sr_lease_find(fixture->store, 9, &lease));
     assert_int_equal(lease.number, 2);
-    /* The count outlives the leases. */
+    /* The grant counter persists even when there are no leases. */
     applied(fixture, revoke_lease(9));
     fixture_flush(fixture);
     fixture_reopen(fixture);
@@ -134,9 +136,9 @@ static void a_ttl_has_bounds(void **state)
     apply_fails(fixture, grant(0, 5), SR_API_LEASE_EXISTS);
 }
 
-/* ---- When they end ---- */
+/* ---- Expiry ---- */
 
-static void leases_run_out_by_the_clock_of_the_leader(void **state)
+static void leases_expire_by_the_leaders_clock(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_store *store = fixture->store;
@@ -145,14 +147,14 @@ static void leases_run_out_by_the_clock_of_the_leader(void **state)
     applied(fixture, grant(2, 20));
     assert_int_equal(sr_lease_remaining_ms(store, 3, 1000), SR_LEASE_UNKNOWN);
     sr_leases_promote(store, 5000);
-    applied(fixture, grant(3, 10)); /* begins when it is seen first, but not before 5000 */
+    applied(fixture, grant(3, 10)); /* its TTL starts when it is first seen, but not before 5000 */
     assert_int_equal(sr_leases_find_expired(store, 4000, 100, found, 4), 0);
     assert_int_equal(sr_lease_remaining_ms(store, 1, 5000), 10000);
     assert_int_equal(sr_lease_renew(store, 1, 14999), 10000);
     assert_int_equal(sr_leases_find_expired(store, 14999, 100, found, 4), 0);
     assert_int_equal(sr_leases_find_expired(store, 15000, 100, found, 4), 1);
     assert_int_equal(found[0].id, 3);
-    /* It is being ended: too late, and it is found again if that fails. */
+    /* An expiring lease cannot be renewed, and is reported again if its expiry is not applied. */
     assert_int_equal(sr_lease_renew(store, 3, 15000), 0);
     assert_int_equal(sr_leases_find_expired(store, 15099, 100, found, 4), 0);
     assert_int_equal(sr_leases_find_expired(store, 15100, 100, found, 4), 1);
@@ -168,41 +170,41 @@ static void leases_run_out_by_the_clock_of_the_leader(void **state)
     sr_free(ids);
 }
 
-/* Grants and ends in any order, far more than the heap has room for at first. */
+/* Grants, renews, and revokes at random, with far more leases than the heap's initial capacity. */
 static void no_lease_is_lost_among_many(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_store *store = fixture->store;
     enum { IDS = 600 };
-    uint64_t ends_ms[IDS + 1] = {0}; /* 0: it is not there */
+    uint64_t expiry_ms[IDS + 1] = {0}; /* 0: it is not there */
     uint64_t seed = 77;
     sr_leases_promote(store, 1);
     for (uint64_t now_ms = 1; now_ms < 2000000; now_ms += 100 + fixture_random(&seed) % 900) {
         int64_t id = 1 + (int64_t)(fixture_random(&seed) % IDS);
-        if (ends_ms[id] == 0) {
+        if (expiry_ms[id] == 0) {
             int64_t ttl = 2 + (int64_t)(fixture_random(&seed) % 500);
             applied(fixture, grant(id, ttl));
             assert_int_equal(sr_lease_remaining_ms(store, id, now_ms), (uint64_t)ttl * 1000);
-            ends_ms[id] = now_ms + (uint64_t)ttl * 1000;
+            expiry_ms[id] = now_ms + (uint64_t)ttl * 1000;
         } else if (fixture_random(&seed) % 2 == 0) {
-            ends_ms[id] = now_ms + sr_lease_renew(store, id, now_ms);
+            expiry_ms[id] = now_ms + sr_lease_renew(store, id, now_ms);
         } else {
             applied(fixture, revoke_lease(id));
-            ends_ms[id] = 0;
+            expiry_ms[id] = 0;
         }
         struct sr_lease found[8];
         size_t count = 0;
         do {
             count = sr_leases_find_expired(store, now_ms, 1000000000, found, 8);
             for (size_t i = 0; i < count; i++) {
-                assert_true(ends_ms[found[i].id] != 0 && ends_ms[found[i].id] <= now_ms);
-                ends_ms[found[i].id] = 0;
+                assert_true(expiry_ms[found[i].id] != 0 && expiry_ms[found[i].id] <= now_ms);
+                expiry_ms[found[i].id] = 0;
                 applied(fixture, expire(found[i].id, found[i].number, COMMANDS_TERM));
             }
         } while (count > 0);
         commands_reset();
         for (int64_t one = 1; one <= IDS; one++) {
-            assert_true(ends_ms[one] == 0 || ends_ms[one] > now_ms);
+            assert_true(expiry_ms[one] == 0 || expiry_ms[one] > now_ms);
         }
     }
 }
@@ -250,7 +252,7 @@ static Strongroom__Command *expire_one(int64_t number)
     return expire(number * 7919, (uint64_t)number, COMMANDS_TERM);
 }
 
-static void a_hundred_thousand_leases_are_no_burden(void **state)
+static void handles_a_hundred_thousand_leases(void **state)
 {
     struct fixture *fixture = *state;
     enum { COUNT = 100000 };
@@ -277,13 +279,13 @@ static void a_hundred_thousand_leases_are_no_burden(void **state)
     double found_s = seconds_since(start_ns);
     start_ns = sr_clock_monotonic_ns();
     apply_many(fixture, COUNT, expire_one);
-    double ended_s = seconds_since(start_ns);
+    double expired_s = seconds_since(start_ns);
     assert_int_equal(sr_lease_count(fixture->store), 0);
     assert_string_equal(pair_of(fixture, "key of 1"), "none");
-    print_message(
-        "100,000 leases: granted in %.2f s, opened in %.2f s, renewed in %.3f s, found to "
-        "have run out in %.3f s, ended with a key each in %.2f s\n",
-        granted_s, opened_s, renewed_s, found_s, ended_s);
+    print_message("100,000 leases: granted in %.2f s, opened in %.2f s, renewed in %.3f s, found "
+                  "expired in %.3f s, "
+                  "expired with a key each in %.2f s\n",
+                  granted_s, opened_s, renewed_s, found_s, expired_s);
 }
 
 /* ---- Against a model ---- */
@@ -386,13 +388,13 @@ static void leases_and_keys_are_as_in_a_model(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        commands_test(a_lease_takes_its_keys_along),
+        commands_test(revoking_a_lease_deletes_its_keys),
         commands_test(a_key_has_the_lease_of_its_last_put),
-        commands_test(a_lease_ends_only_in_the_term_in_which_it_ran_out),
+        commands_test(an_expiry_applies_only_in_its_own_term),
         commands_test(a_ttl_has_bounds),
-        commands_test(leases_run_out_by_the_clock_of_the_leader),
+        commands_test(leases_expire_by_the_leaders_clock),
         commands_test(no_lease_is_lost_among_many),
-        commands_test(a_hundred_thousand_leases_are_no_burden),
+        commands_test(handles_a_hundred_thousand_leases),
         cmocka_unit_test(leases_and_keys_are_as_in_a_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
