@@ -1,17 +1,26 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
-    audit/audit.c audit/audit_actions.c audit/audit_log.c audit/audit_search.c
-    auth/auth.c encryption/certificate.c maintenance/check.c completion.c maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c
-    maintenance/dev.c maintenance/dev_node.c backup/restore_test.c erasure/erase.c erasure/erase_print.c kv/export.c help.c cluster/import_etcd.c kv/import_records.c
-    audit/report.c audit/report_access.c audit/report_section.c audit/report_audit.c audit/report_encryption.c audit/report_print.c
-    audit/report_resilience.c
-    maintenance/check_disk.c cluster/init.c cluster/init_files.c cluster/record_policy.c maintenance/dev_users.c
-    input.c command.c lock/child.c lock/supervisor.c encryption/keygen.c kv/kv.c lease/lease.c cluster/drain.c cluster/live_etcd.c kv/loader.c lock/lock.c manual.c
-    cluster/member.c rpc/members.c newfile.c rpc/node_settings.c options.c output.c encryption/cert.c profile.c progress.c maintenance/rebuild.c kv/records.c
-    cluster/recover.c rpc/remote.c rpc/remote_call.c backup/restore.c backup/restore_options.c backup/restore_print.c auth/role.c encryption/rotation.c settings.c
-    rpc/broadcast.c cluster/reload.c encryption/revocation.c cluster/seal.c maintenance/unseal.c
-    backup/backup.c backup/print.c backup/source.c cluster/status.c main.c text.c kv/txn.c auth/user.c backup/verify.c cluster/wait.c
-    watch/watch.c proxy/proxy.c proxy/listener.c proxy/server.c maintenance/dev_proxy.c)
+    commands.c completion.c help.c main.c manual.c parse.c profile.c renamed.c
+    audit/audit.c audit/audit_log.c audit/audit_search.c audit/report.c audit/report_access.c audit/report_audit.c
+    audit/report_encryption.c audit/report_print.c audit/report_resilience.c audit/report_section.c
+    auth/auth.c auth/role.c auth/user.c
+    backup/backup.c backup/print.c backup/restore.c backup/restore_print.c backup/restore_test.c backup/source.c
+    backup/verify.c
+    cluster/drain.c cluster/import_etcd.c cluster/init.c cluster/init_files.c cluster/live_etcd.c cluster/member.c
+    cluster/record_policy.c cluster/recover.c cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
+    core/command.c
+    encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
+    erasure/erase.c erasure/erase_print.c
+    kv/export.c kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/txn.c
+    lease/lease.c
+    lock/child.c lock/lock.c lock/supervisor.c
+    maintenance/check.c maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
+    maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c maintenance/rebuild.c
+    maintenance/unseal.c
+    proxy/listener.c proxy/proxy.c proxy/server.c
+    rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c
+    util/input.c util/newfile.c util/output.c util/progress.c util/settings.c util/text.c
+    watch/watch.c)
 target_link_libraries(strongroom PRIVATE
     strongroom_static sr_proto sr_cluster
     sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl

@@ -1,85 +1,63 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The subcommands of `strongroom`. Each gets its own argv, whose first word is its name, and
- * returns the exit code of the process.
+ * The table of all commands, the parser that reads a command line against it, and the help.
  */
 #ifndef SR_CLIENT_CLI_COMMANDS_H
 #define SR_CLIENT_CLI_COMMANDS_H
 
-#include <sys/types.h>
+#include "client/cli/core/command.h"
 
-/* Scripts depend on these numbers. `strongroom --help` says what each means. */
-enum {
-    EXIT_DONE = 0,
-    EXIT_FAILED = 1,
-    EXIT_USAGE = 2,
-    EXIT_NOT_FOUND = 3,
-    EXIT_CONFLICT = 4,
-    EXIT_UNKNOWN = 5,
-    EXIT_LOST = 6,
-    EXIT_NO_RESPONSE = 7,
-};
+#define WORD_BYTES 64
 
-/* All commands, and then one without a name. */
-extern const struct command {
-    const char *name;
-    int (*run)(int argc, char **argv);
-    const char *summary;
-} commands[];
+/* ---- commands.c ---- */
 
-/* NULL: no command has this @name. */
-const struct command *command_find(const char *name);
+/* `strongroom` itself: the group that contains all commands. */
+extern const struct command root_command;
+/* Returns the command or group at @index, or NULL after the last. @ret_section, which may be NULL,
+ * receives its heading in the top-level help. */
+const struct command *command_at(size_t index, const char **ret_section);
+/* Returns the last word of the name of @command if it is directly in @group, or else NULL. */
+const char *command_name_in(const struct command *group, const struct command *command);
+/* Returns the option at @index, or NULL after the last. Options that another hides are skipped. */
+const struct command_option *command_option_at(const struct command *command, size_t index);
+/* Returns the option @name of @command, or for a group, of any command in it; or NULL. */
+const struct command_option *command_find_option(const struct command *command, const char *name);
+/* Writes the name of @option, such as "--limit", to @out and returns it. */
+const char *option_name(const struct command_option *option, char out[WORD_BYTES]);
+/* Returns the syntax of its value, such as "N", or NULL if it takes none. */
+const char *option_value(const struct command_option *option);
+/* Writes the syntax of the argument at @index to @out. Returns false if @command takes fewer. */
+bool command_arg_syntax(const struct command *command, int index, char out[WORD_BYTES]);
 
-/* What the process began with. Its own files are for their owner alone. */
-extern mode_t callers_umask;
+/* ---- parse.c ---- */
 
-int command_help(int argc, char **argv);
-int command_get(int argc, char **argv);
-int command_put(int argc, char **argv);
-int command_del(int argc, char **argv);
-int command_range(int argc, char **argv);
-int command_txn(int argc, char **argv);
-int command_watch(int argc, char **argv);
-int command_audit(int argc, char **argv);
-int command_lease(int argc, char **argv);
-int command_lock(int argc, char **argv);
-int command_erase(int argc, char **argv);
-int command_report(int argc, char **argv);
-int command_export(int argc, char **argv);
-int command_role(int argc, char **argv);
-int command_auth(int argc, char **argv);
-int command_profile(int argc, char **argv);
-int command_completion(int argc, char **argv);
-int command_manual(int argc, char **argv);
-/* `strongroom import FILE`, which shares its help with the import of an etcd. */
-int command_import_records(int argc, char **argv, void (*print_help)(void));
-int command_proxy(int argc, char **argv);
-int command_dev(int argc, char **argv);
-int command_init(int argc, char **argv);
-int command_key(int argc, char **argv);
-int command_keygen(int argc, char **argv);
-int command_cert(int argc, char **argv);
-int command_member(int argc, char **argv);
-int command_status(int argc, char **argv);
-/* `strongroom member wait`: argv[0] is "wait". */
-int command_member_wait(int argc, char **argv);
-int command_rebuild(int argc, char **argv);
-int command_recover(int argc, char **argv);
-int command_check(int argc, char **argv);
-int command_debug(int argc, char **argv);
-int command_reload(int argc, char **argv);
-int command_seal(int argc, char **argv);
-int command_unseal(int argc, char **argv);
-int command_drain(int argc, char **argv);
-int command_move_leader(int argc, char **argv);
-int command_restore(int argc, char **argv);
-int command_backup(int argc, char **argv);
-int command_restore_test(int argc, char **argv);
-int command_verify(int argc, char **argv);
-int command_import(int argc, char **argv);
-int command_user(int argc, char **argv);
+/* Finds the command that @words name, and sorts the other words into options and arguments. Reuses
+ * @words, which must have @count + 1 elements, for the arguments. */
+void parse_words(struct command_context *ctx, char **words, int count);
+/* Validates what parse_words found. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE.
+ * @renamed is the result of renamed_command. */
+int parse_validate(struct command_context *ctx, const char *renamed);
 
-/* Measure the disk of @dir, and print the result. Returns the exit code. */
-int check_disk(const char *dir);
+/* ---- renamed.c ---- */
+
+/* Returns the replacement if @words, terminated by NULL, use a former command; or else NULL. */
+const char *renamed_command(char *const *words);
+/* Returns the replacement for the former option @name, or NULL. */
+const char *renamed_option(const char *name);
+
+/* ---- help.c ---- */
+
+enum help_item { HELP_USAGE, HELP_HEADING, HELP_PARAGRAPH, HELP_EXAMPLE, HELP_ENTRY };
+/* Renders one item. Only HELP_ENTRY has a @term. */
+typedef void help_writer(FILE *out, enum help_item item, const char *term, const char *text);
+/* Passes the help of @command to @write, item by item. */
+void help_write(FILE *out, const struct command *command, help_writer *write);
+/* Prints the help of @command as plain text. */
+void help_print(FILE *out, const struct command *command);
+
+/* ---- completion.c ---- */
+
+/* Prints the candidates for the last of @count @words. */
+int completion_print(char **words, int count);
 
 #endif

@@ -7,284 +7,139 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "client/cli/command.h"
-#include "client/cli/help.h"
-#include "client/cli/options.h"
-
-#define WORD_BYTES 128
-
-static void print_help(void)
-{
-    fputs("usage: strongroom completion bash|zsh|fish\n"
-          "\n"
-          "Prints a script that lets a shell complete commands, options, files and profiles. An\n"
-          "installation has these scripts already. Otherwise, add a line to the shell's profile:\n"
-          "\n"
-          "  bash  source <(strongroom completion bash)\n"
-          "  zsh   source <(strongroom completion zsh), after compinit\n"
-          "  fish  strongroom completion fish | source\n",
-          stdout);
-}
+#include "client/cli/commands.h"
 
 /* ---- Scripts ---- */
 
-static int print_bash(struct command_context *ctx)
+static const char bash_script[] =
+    "_strongroom() {\n"
+    "    local word=$2 before\n"
+    "    # Unlike COMP_WORDS, this does not split a word at a colon.\n"
+    "    local line=${COMP_LINE:0:COMP_POINT-${#word}}\n"
+    "    read -ra before <<<\"${line%=}\"\n"
+    "    mapfile -t COMPREPLY < <(\"${1/#\\~/$HOME}\" completion --words \\\n"
+    "        \"${before[@]:1}\" \"$word\" 2>/dev/null)\n"
+    "    COMPREPLY=(\"${COMPREPLY[@]%%$'\\t'*}\")\n"
+    "    if [[ ${COMPREPLY[0]-} == :files ]]; then\n"
+    "        COMPREPLY=()\n"
+    "        compopt -o default\n"
+    "    fi\n"
+    "}\n"
+    "complete -F _strongroom strongroom\n";
+
+static const char zsh_script[] =
+    "#compdef strongroom\n"
+    "_strongroom() {\n"
+    "    local -a found before=(\"${(@)words[2,CURRENT-1]}\")\n"
+    "    compset -P 1 '--*=' && before+=(${IPREFIX%=})\n"
+    "    found=(${(f)\"$(${~words[1]} completion --words $before \"$PREFIX\" 2>/dev/null)\"})\n"
+    "    if [[ $found[1] == :files ]]; then\n"
+    "        _files\n"
+    "    else\n"
+    "        found=(${found/$'\\t'/:})\n"
+    "        _describe strongroom found\n"
+    "    fi\n"
+    "}\n"
+    "if [[ $funcstack[1] == _strongroom ]]; then\n"
+    "    _strongroom\n"
+    "else\n"
+    "    compdef _strongroom strongroom\n"
+    "fi\n";
+
+static const char fish_script[] =
+    "function __strongroom_complete\n"
+    "    set -l words (commandline -opc)\n"
+    "    set -l word (commandline -ct)\n"
+    "    set -l option (string match -r -- '^--[^=]*=' \"$word\")\n"
+    "    set word (string replace -r -- '^--[^=]*=' '' \"$word\")\n"
+    "    set -a words (string trim -r -c = -- $option)\n"
+    "    set -l found ($words[1] completion --words $words[2..] \"$word\" 2>/dev/null)\n"
+    "    if test \"$found[1]\" = :files\n"
+    "        set found (__fish_complete_path \"$word\")\n"
+    "    end\n"
+    "    string join \\n -- \"$option\"$found\n"
+    "end\n"
+    "complete -c strongroom -f -a '(__strongroom_complete)'\n";
+
+static int print_script(struct command_context *ctx)
 {
-    (void)ctx;
-    fputs("_strongroom() {\n"
-          "    local word=$2 before\n"
-          "    # Unlike COMP_WORDS, this does not split a word at a colon.\n"
-          "    local line=${COMP_LINE:0:COMP_POINT-${#word}}\n"
-          "    read -ra before <<<\"${line%=}\"\n"
-          "    mapfile -t COMPREPLY < <(\"${1/#\\~/$HOME}\" completion --words \\\n"
-          "        \"${before[@]:1}\" \"$word\" 2>/dev/null)\n"
-          "    COMPREPLY=(\"${COMPREPLY[@]%%$'\\t'*}\")\n"
-          "    if [[ ${COMPREPLY[0]-} == :files ]]; then\n"
-          "        COMPREPLY=()\n"
-          "        compopt -o default\n"
-          "    fi\n"
-          "}\n"
-          "complete -F _strongroom strongroom\n",
-          stdout);
+    char shell = *ctx->args[0];
+    fputs(shell == 'b' ? bash_script : shell == 'z' ? zsh_script : fish_script, stdout);
     return EXIT_DONE;
 }
 
-static int print_zsh(struct command_context *ctx)
-{
-    (void)ctx;
-    fputs(
-        "#compdef strongroom\n"
-        "_strongroom() {\n"
-        "    local -a found before=(\"${(@)words[2,CURRENT-1]}\")\n"
-        "    compset -P 1 '--*=' && before+=(${IPREFIX%=})\n"
-        "    found=(${(f)\"$(${~words[1]} completion --words $before \"$PREFIX\" 2>/dev/null)\"})\n"
-        "    if [[ $found[1] == :files ]]; then\n"
-        "        _files\n"
-        "    else\n"
-        "        found=(${found/$'\\t'/:})\n"
-        "        _describe strongroom found\n"
-        "    fi\n"
-        "}\n"
-        "if [[ $funcstack[1] == _strongroom ]]; then\n"
-        "    _strongroom\n"
-        "else\n"
-        "    compdef _strongroom strongroom\n"
-        "fi\n",
-        stdout);
-    return EXIT_DONE;
-}
-
-static int print_fish(struct command_context *ctx)
-{
-    (void)ctx;
-    fputs("function __strongroom_complete\n"
-          "    set -l words (commandline -opc)\n"
-          "    set -l word (commandline -ct)\n"
-          "    set -l option (string match -r -- '^--[^=]*=' \"$word\")\n"
-          "    set word (string replace -r -- '^--[^=]*=' '' \"$word\")\n"
-          "    set -a words (string trim -r -c = -- $option)\n"
-          "    set -l found ($words[1] completion --words $words[2..] \"$word\" 2>/dev/null)\n"
-          "    if test \"$found[1]\" = :files\n"
-          "        set found (__fish_complete_path \"$word\")\n"
-          "    end\n"
-          "    string join \\n -- \"$option\"$found\n"
-          "end\n"
-          "complete -c strongroom -f -a '(__strongroom_complete)'\n",
-          stdout);
-    return EXIT_DONE;
-}
+const struct command completion_commands[] = {
+    COMMAND("completion", "bash|zsh|fish", print_script, "print a shell completion script",
+            "Prints a script that completes commands, options, files, and profiles. The packages "
+            "install these scripts. Otherwise, add a line to the shell's startup file:\n"
+            "bash\tsource <(strongroom completion bash)\n"
+            "zsh\tsource <(strongroom completion zsh), after compinit\n"
+            "fish\tstrongroom completion fish | source",
+            NULL),
+    {0}};
 
 /* ---- Candidates ---- */
 
-struct line {
-    const struct help *help;
-    const char *prefix; /* the word to complete */
-    const char *action; /* the first argument before it; NULL: there is none */
-    int position;       /* how many arguments are before it */
-    json_t *offered;    /* as a set */
-};
-
-/* Take the next word of a usage or term from @text, without brackets. False: there is none. */
-static bool next_word(const char **text, char word[WORD_BYTES])
+/* A candidate without a @description is hidden. */
+static void offer(const char *prefix, const char *word, const char *description)
 {
-    *text += strspn(*text, " [],.|");
-    int size = (int)strcspn(*text, " [],");
-    snprintf(word, WORD_BYTES, "%.*s", size, *text);
-    *text += size;
-    return size > 0;
-}
-
-/* Whether the name of a value follows the option that @rest is behind. */
-static bool has_value(const char *rest)
-{
-    return rest[0] == ' ' && isalpha((unsigned char)rest[1]);
-}
-
-/* Find what @option takes, such as "FILE". False: nothing. */
-static bool find_value(const struct help *help, const char *option, char value[WORD_BYTES])
-{
-    for (size_t i = 0; i < help->count; i++) {
-        const char *text =
-            help->sections[i].kind == HELP_USAGE ? help->sections[i].text : help->sections[i].term;
-        while (next_word(&text, value)) {
-            if (strcmp(value, option) != 0) {
-                continue;
-            }
-            if (option[1] != '-' && *text == ',') { /* "-o, --output FORMAT" */
-                next_word(&text, value);
-            }
-            return has_value(text) && next_word(&text, value);
-        }
+    if (description != NULL && strncmp(word, prefix, strlen(prefix)) == 0) {
+        printf("%s\t%s\n", word, description);
     }
-    return false;
 }
 
-/* Find the argument @position of @usage. False: it has fewer. */
-static bool find_argument(const char *usage, int position, char word[WORD_BYTES])
+/* Offers the values for a @syntax such as "FILE", "PROFILE", or "text|json". */
+static void offer_values(const char *prefix, char *syntax)
 {
-    for (int at = -2; next_word(&usage, word);) {
-        if (*word != '-' && at++ == position) {
-            return usage[-(ptrdiff_t)strlen(word) - 1] != '[' || !islower((unsigned char)*word);
-        }
-        if (*word == '-' && word[2] != 0 && has_value(usage)) {
-            next_word(&usage, word);
-        }
-    }
-    return false;
-}
-
-/* Whether @section is a usage, and not that of another action. */
-static bool is_our_usage(const struct line *line, const struct help_section *section)
-{
-    char first[WORD_BYTES];
-    return section->kind == HELP_USAGE &&
-           (line->action == NULL || !find_argument(section->text, 0, first) ||
-            !islower((unsigned char)*first) || options_has_word(first, line->action));
-}
-
-static void offer(struct line *line, const char *word)
-{
-    const char *description = "";
-    if (strncmp(word, line->prefix, strlen(line->prefix)) != 0 ||
-        json_object_get(line->offered, word) != NULL) {
-        return;
-    }
-    json_object_set_new(line->offered, word, json_true());
-    for (size_t i = 0; i < line->help->count && *description == 0; i++) {
-        const struct help_section *section = &line->help->sections[i];
-        if (*word == '-' ? options_has_word(section->term, word)
-                         : strcmp(section->term, word) == 0) {
-            description = section->text;
-        }
-    }
-    const char *stop = strstr(description, ". ");
-    printf("%s\t%.*s\n", word,
-           (int)(stop != NULL ? (size_t)(stop - description) : strlen(description)), description);
-}
-
-/* Offer what may stand for @name: "FILE", "PROFILE", "text|json". */
-static void offer_values(struct line *line, char *name)
-{
-    if (strcmp(name, "PROFILE") == 0) {
+    if (strcmp(syntax, "PROFILE") == 0) {
         const char *profile = NULL;
         json_t *unused = NULL;
         json_t *profiles = json_object_get(settings_file(&(struct sr_err){0}), "profiles");
         json_object_foreach (profiles, profile, unused) {
-            offer(line, profile);
+            offer(prefix, profile, "");
         }
-    } else if (strstr(name, "FILE") != NULL || strstr(name, "DIR") != NULL) {
+    } else if (strstr(syntax, "FILE") != NULL || strstr(syntax, "DIR") != NULL) {
         puts(":files");
-    } else if (islower((unsigned char)*name)) {
-        while (name != NULL) {
-            offer(line, strsep(&name, "|"));
+    } else if (islower((unsigned char)*syntax)) {
+        while (syntax != NULL) {
+            offer(prefix, strsep(&syntax, "|"), "");
         }
     }
 }
 
-static bool is_in_a_usage(const struct help *help, const char *option)
-{
-    for (size_t i = 0; i < help->count; i++) {
-        if (help->sections[i].kind == HELP_USAGE &&
-            options_has_word(help->sections[i].text, option)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* An option that a usage names belongs to that action. The others belong to all. */
-static void offer_options(struct line *line)
+static void offer_all(const struct command_context *ctx, const char *prefix)
 {
     char word[WORD_BYTES];
-    for (size_t i = 0; i < line->help->count; i++) {
-        const struct help_section *section = &line->help->sections[i];
-        bool is_ours = is_our_usage(line, section);
-        for (const char *text = is_ours ? section->text : section->term; next_word(&text, word);) {
-            if (strncmp(word, "--", 2) == 0 && word[2] != 0 &&
-                (is_ours || !is_in_a_usage(line->help, word))) {
-                offer(line, word);
-            }
+    const struct command *command = ctx->definition;
+    const struct given_option *last = &ctx->given[ctx->given_count - (ctx->given_count > 0)];
+    const struct command_option *option =
+        last->name != NULL && last->value == NULL ? command_find_option(command, last->name) : NULL;
+    if (ctx->has_separator) {
+        puts(":files");
+    } else if (option != NULL && option_value(option) != NULL) {
+        snprintf(word, sizeof(word), "%s", option_value(option));
+        offer_values(prefix, word);
+    } else if (*prefix == '-') {
+        for (size_t i = 0; (option = command_option_at(command, i)) != NULL; i++) {
+            offer(prefix, option_name(option, word), option->help);
         }
-    }
-    offer(line, "--help");
-}
-
-/* @count @words stand between the command and the word to complete. */
-static void offer_after(struct line *line, char **words, int count)
-{
-    char name[WORD_BYTES];
-    for (int i = 0; i < count; i++) {
-        if (strcmp(words[i], "--") == 0) {
-            puts(":files");
-            return;
-        }
-        if (*words[i] != '-') {
-            line->action = line->position++ == 0 ? words[i] : line->action;
-        } else if (find_value(line->help, words[i], name) && ++i == count) {
-            offer_values(line, name);
-            return;
-        }
-    }
-    if (*line->prefix == '-') {
-        offer_options(line);
-        return;
-    }
-    for (size_t i = 0; i < line->help->count; i++) {
-        const struct help_section *section = &line->help->sections[i];
-        if (is_our_usage(line, section) && find_argument(section->text, line->position, name)) {
-            offer_values(line, name);
+    } else if (command_arg_syntax(command, ctx->arg_count, word)) {
+        offer_values(prefix, word);
+    } else {
+        for (size_t i = 0; ctx->arg_count == 0 && (command = command_at(i, NULL)) != NULL; i++) {
+            const char *name = command_name_in(ctx->definition, command);
+            offer(prefix, name, name != NULL ? command->summary : NULL);
         }
     }
 }
 
-static int complete_words(char **words, int count)
+int completion_print(char **words, int count)
 {
-    const struct command *command = count > 1 ? command_find(words[0]) : NULL;
-    struct help *help = help_read(command);
-    if (help == NULL) {
-        return EXIT_FAILED;
-    }
-    struct line line = {.help = help, .prefix = words[count - 1], .offered = json_object()};
-    if (command != NULL) {
-        offer_after(&line, words + 1, count - 2);
-    } else if (count == 1 || (count == 2 && strcmp(words[0], "help") == 0)) {
-        for (command = commands; command->name != NULL; command++) {
-            offer(&line, command->name);
-        }
-    }
-    json_decref(line.offered);
-    sr_free(help);
+    struct command_context ctx;
+    const char *prefix = words[count - 1];
+    bool is_help = count > 1 && strcmp(words[0], "help") == 0;
+    parse_words(&ctx, words + is_help, count - 1 - is_help);
+    offer_all(&ctx, prefix);
+    command_close(&ctx);
     return EXIT_DONE;
-}
-
-int command_completion(int argc, char **argv)
-{
-    static const struct action actions[] = {{"bash", 0, 0, "", print_bash},
-                                            {"zsh", 0, 0, "", print_zsh},
-                                            {"fish", 0, 0, "", print_fish},
-                                            {0}};
-    if (argc > 2 && strcmp(argv[1], "--words") == 0) {
-        return complete_words(argv + 2, argc - 2);
-    }
-    return command_run(argc, argv, print_help, actions);
 }

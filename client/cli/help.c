@@ -1,87 +1,132 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A command may end the process when it has printed its help. So it runs in a child.
+ * Generates the help of a command from its definition, and renders it as plain text.
  */
-#include "client/cli/help.h"
-
-#include <getopt.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "base/alloc.h"
-#include "base/check.h"
-#include "client/cli/input.h"
+#include "client/cli/commands.h"
 
-#define HELP_BYTES_MAX 65536
+#define LINE_COLUMNS 90
+#define TERM_COLUMNS 26
 
-static bool capture_help(const struct command *command, struct sr_buf *out)
+static const char exit_codes[] =
+    "0\tsuccess\n"
+    "1\tthe command failed or was rejected\n"
+    "2\tinvalid command line, setting, or input\n"
+    "3\trecord, lease, or profile not found\n"
+    "4\ta condition was not met, or the lock is held\n"
+    "5\toutcome unknown: the change may have been applied, or may still be\n"
+    "6\tthe lock or lease was lost\n"
+    "7\tthe request was executed, but its response was lost or could not be printed";
+
+static void write_usage(FILE *out, const struct command *command, help_writer *write)
 {
-    int ends[2];
-    if (fflush(NULL) != 0 || pipe(ends) != 0) {
-        return false;
+    char required[160] = "";
+    char usage[320];
+    const struct command_option *option = NULL;
+    for (size_t i = 0; (option = command_option_at(command, i)) != NULL; i++) {
+        size_t used = strlen(required);
+        if (option->is_required) {
+            snprintf(required + used, sizeof(required) - used, " %s%s", option->syntax,
+                     option->max_count > 0 ? "..." : "");
+        }
     }
-    pid_t pid = fork();
-    if (pid == 0) {
-        char *argv[] = {(char[]){"strongroom"}, (char[]){"--help"}, NULL};
-        dup2(ends[1], STDOUT_FILENO);
-        optind = 0;
-        int code = command != NULL ? command->run(2, argv) : command_help(1, argv);
-        _exit(fflush(stdout) == 0 ? code : EXIT_FAILED);
-    }
-    close(ends[1]);
-    bool is_read = input_read_fd(ends[0], HELP_BYTES_MAX, out, NULL) == SR_OK;
-    close(ends[0]);
-    sr_buf_append_u8(out, 0);
-    int status = 0;
-    return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0 && is_read;
+    snprintf(usage, sizeof(usage), "strongroom%s%s%s [OPTION]... %s",
+             *command->name != 0 ? " " : "", command->name,
+             command->run == NULL ? " COMMAND" : required, command->args);
+    write(out, HELP_USAGE, NULL, usage);
 }
 
-static struct help_section *add_section(struct help *help, enum help_kind kind)
+static void write_lines(FILE *out, const char *text, help_writer *write)
 {
-    sr_check(help->count < HELP_SECTIONS_MAX);
-    help->sections[help->count].kind = kind;
-    return &help->sections[help->count++];
+    char *copy = sr_strdup(text);
+    for (char *rest = copy; rest != NULL && *rest != 0;) {
+        char *line = strsep(&rest, "\n");
+        const char *term = strsep(&line, "\t");
+        if (line != NULL) {
+            write(out, HELP_ENTRY, term, line);
+        } else {
+            write(out, *term == ' ' ? HELP_EXAMPLE : HELP_PARAGRAPH, NULL,
+                  term + strspn(term, " "));
+        }
+    }
+    sr_free(copy);
 }
 
-/* @section is that of the line before, or NULL after an empty one. Returns that of @line. */
-static struct help_section *parse_line(struct help *help, struct help_section *section,
-                                       const char *line)
+static void write_commands(FILE *out, const struct command *group, help_writer *write)
 {
-    size_t indent = strspn(line, " ");
-    line += indent;
-    if (strncmp(line, "usage: ", 7) == 0) {
-        section = add_section(help, HELP_USAGE);
-        line += 7;
-    } else if (section != NULL && section->kind == HELP_USAGE) {
-        section = strncmp(line, "strongroom ", 11) == 0 ? add_section(help, HELP_USAGE) : section;
-    } else if (indent == 2) {
-        const char *gap = strstr(line, "  ");
-        size_t size = gap != NULL ? (size_t)(gap - line) : strlen(line);
-        section = add_section(help, HELP_ENTRY);
-        sr_check(size < sizeof(section->term));
-        memcpy(section->term, line, size);
-        line += size + strspn(line + size, " ");
-    } else if (section == NULL || section->kind != (indent == 0 ? HELP_TEXT : HELP_ENTRY)) {
-        section = add_section(help, indent == 0 ? HELP_TEXT : HELP_EXAMPLE);
+    const struct command *command = NULL;
+    const char *heading = "";
+    const char *section = NULL;
+    for (size_t i = 0; (command = command_at(i, &section)) != NULL; i++) {
+        const char *name = command_name_in(group, command);
+        section = group == &root_command ? section : "Commands";
+        if (name != NULL && command->summary != NULL) {
+            if (strcmp(heading, section) != 0) {
+                write(out, HELP_HEADING, NULL, heading = section);
+            }
+            write(out, HELP_ENTRY, name, command->summary);
+        }
     }
-    size_t used = strlen(section->text);
-    size_t capacity = sizeof(section->text) - used;
-    int size = snprintf(section->text + used, capacity, "%s%s", used > 0 ? " " : "", line);
-    sr_check((size_t)size < capacity);
-    return section;
 }
 
-struct help *help_read(const struct command *command)
+void help_write(FILE *out, const struct command *command, help_writer *write)
 {
-    struct sr_buf text = {0};
-    struct help *help = capture_help(command, &text) ? sr_zalloc(sizeof(*help)) : NULL;
-    struct help_section *section = NULL;
-    for (char *rest = (char *)text.data; help != NULL && rest != NULL;) {
-        const char *line = strsep(&rest, "\n");
-        section = *line == 0 ? NULL : parse_line(help, section, line);
+    write_usage(out, command, write);
+    if (*command->description == 0) {
+        char sentence[128];
+        snprintf(sentence, sizeof(sentence), "%c%s.", *command->summary - 'a' + 'A',
+                 command->summary + 1);
+        write(out, HELP_PARAGRAPH, NULL, sentence);
     }
-    sr_buf_close(&text);
-    return help;
+    write_lines(out, command->description, write);
+    write_commands(out, command, write);
+    if (command == &root_command) {
+        write(out, HELP_HEADING, NULL, "Exit status");
+        write_lines(out, exit_codes, write);
+    } else if (command->run != NULL) {
+        write(out, HELP_HEADING, NULL, "Options");
+        const struct command_option *option = NULL;
+        for (size_t i = 0; (option = command_option_at(command, i)) != NULL; i++) {
+            if (option->help != NULL) {
+                write(out, HELP_ENTRY, option->syntax, option->help);
+            }
+        }
+    }
+}
+
+/* Prints @text from @column on. Its words are wrapped, and start at @indent or later. */
+static void print_wrapped(FILE *out, int column, int indent, const char *text)
+{
+    for (int size = 0; *text != 0; text += size + (text[size] == ' ')) {
+        size = (int)strcspn(text, " ");
+        if (column > indent && column + 1 + size > LINE_COLUMNS) {
+            fputc('\n', out);
+            column = 0;
+        }
+        column += fprintf(out, "%*s%.*s", column <= indent ? indent - column : 1, "", size, text);
+    }
+    fputc('\n', out);
+}
+
+static void write_text(FILE *out, enum help_item item, const char *term, const char *text)
+{
+    if (item == HELP_USAGE) {
+        print_wrapped(out, fprintf(out, "usage:"), 7, text);
+    } else if (item == HELP_ENTRY) {
+        int indent = *term >= '0' && *term <= '9' ? 5 : TERM_COLUMNS;
+        int column = fprintf(out, "  %s", term);
+        print_wrapped(out, column + 2 > indent ? fprintf(out, "\n") - 1 : column, indent, text);
+    } else if (item == HELP_PARAGRAPH) {
+        fputc('\n', out);
+        print_wrapped(out, 0, 0, text);
+    } else {
+        fprintf(out, item == HELP_HEADING ? "\n%s:\n" : "\n    %s\n", text);
+    }
+}
+
+void help_print(FILE *out, const struct command *command)
+{
+    help_write(out, command, write_text);
 }

@@ -13,34 +13,11 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "client/cli/command.h"
+#include "client/cli/core/command.h"
 #include "client/cli/rpc/node_settings.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define FILE_HINT       "mend the file, or name another one in STRONGROOM_PROFILES"
-
-static void print_help(void)
-{
-    fputs("usage: strongroom profile set PROFILE [OPTION]...\n"
-          "       strongroom profile use|delete PROFILE\n"
-          "       strongroom profile list|show [OPTION]...\n"
-          "\n"
-          "A profile keeps the options that name a cluster, and who we are. The environment goes\n"
-          "before the current profile. Options go before both, and so does a profile that is\n"
-          "named by --profile. An empty value stands for none.\n"
-          "\n"
-          "All profiles are in ~/.config/strongroom/profiles.json, or below XDG_CONFIG_HOME, or\n"
-          "in the file that STRONGROOM_PROFILES names. It holds paths, and no secret.\n"
-          "\n"
-          "  set     make a profile of the options that are given, or change these in it.\n"
-          "          If it is the only profile, it becomes the current one\n"
-          "  use     make it the current one\n"
-          "  delete  delete it\n"
-          "  list    print all profiles\n"
-          "  show    print the settings that a command would use now\n"
-          "\n" REMOTE_HELP,
-          stdout);
-}
 
 /* ---- Changes ---- */
 
@@ -112,12 +89,10 @@ static int edit_settings(struct command_context *ctx, json_t *file)
     const char *name = ctx->args[0];
     json_t *profiles = json_object_get(file, "profiles");
     if (*name == 0 || name[strspn(name, NAME_CHARACTERS)] != 0) {
-        return output_failure(ctx->command, EXIT_USAGE, NULL,
-                              "a name has letters, digits, dots, dashes and underscores");
+        return command_usage(ctx, "a name has letters, digits, dots, dashes and underscores");
     }
     if (ctx->remote.node_config != NULL) {
-        return output_failure(ctx->command, EXIT_USAGE, NULL,
-                              "a profile cannot keep --node-config");
+        return command_usage(ctx, "a profile cannot keep --node-config");
     }
     json_object_update_missing_new(profiles, json_pack("{s{}}", name));
     json_t *profile = json_object_get(profiles, name);
@@ -128,7 +103,7 @@ static int edit_settings(struct command_context *ctx, json_t *file)
             json_object_del(profile, option);
         } else if (value != NULL &&
                    json_object_set_new(profile, option, setting_json(i, value)) != 0) {
-            return output_failure(ctx->command, EXIT_USAGE, NULL, "--%s: not UTF-8", option);
+            return command_usage(ctx, "--%s: not UTF-8", option);
         }
     }
     if (json_object_size(profiles) == 1) {
@@ -226,7 +201,7 @@ static int show_settings(struct command_context *ctx)
     const char **values = ctx->remote.settings;
     if (node_settings_load(&ctx->remote, &err) != SR_OK ||
         settings_complete(values, ctx->remote.profile, &err) != SR_OK) {
-        return output_failure(ctx->command, EXIT_USAGE, NULL, "%s", err.text);
+        return command_usage(ctx, "%s", err.text);
     }
     json_t *object = json_object();
     for (size_t i = 0; i < SETTING_COUNT; i++) {
@@ -240,11 +215,19 @@ static int show_settings(struct command_context *ctx)
     return EXIT_DONE;
 }
 
-int command_profile(int argc, char **argv)
-{
-    static const struct action actions[] = {
-        {"set", 1, 1, "", set_profile},       {"use", 1, 1, "", use_profile},
-        {"delete", 1, 1, "", delete_profile}, {"list", 0, 0, "", list_profiles},
-        {"show", 0, 0, "", show_settings},    {0}};
-    return command_run(argc, argv, print_help, actions);
-}
+const struct command profile_commands[] = {
+    GROUP("profile", "manage named connection settings",
+          "A profile stores the endpoints of a cluster and the client's identity. Each setting "
+          "comes from the first of these that has it: its option, the profile that --profile "
+          "names, the environment, and the current profile. An empty value unsets it.\n"
+          "Profiles are stored in ~/.config/strongroom/profiles.json, under XDG_CONFIG_HOME, or in "
+          "the file that STRONGROOM_PROFILES names. The file contains paths, not secrets."),
+    COMMAND("profile set", "PROFILE", set_profile, "create or update a profile",
+            "Stores the given connection options in a profile. If it is the only profile, it "
+            "becomes the current one.",
+            REMOTE_OPTIONS),
+    COMMAND("profile use", "PROFILE", use_profile, "set the current profile", "", NULL),
+    COMMAND("profile delete", "PROFILE", delete_profile, "delete a profile", "", NULL),
+    COMMAND("profile list", "", list_profiles, "list all profiles", "", NULL),
+    COMMAND("profile show", "", show_settings, "print the effective settings", "", REMOTE_OPTIONS),
+    {0}};

@@ -1,224 +1,446 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom audit: its command line.
+ * The actions of `strongroom audit`.
  */
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/rfc3339.h"
-#include "client/cli/audit/audit_actions.h"
-#include "client/cli/commands.h"
-#include "client/cli/output.h"
+#include "client/cli/audit/audit_log.h"
+#include "client/cli/backup/source.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/output.h"
 
-static void print_help(void)
+struct audit {
+    struct command_context *ctx;
+    const char *command;
+    char **files;
+    int file_count;
+    struct sr_remote *remote;
+    struct audit_query query;
+    const char *signed_by;
+    bool with_nodes;
+    struct source source; /* settings of the targets with moved entries */
+    struct audit_log log;
+    struct sr_err err;
+};
+
+/* ---- Results ---- */
+
+static int audit_fail(const struct audit *audit)
 {
-    fputs("usage: strongroom audit search [FILE] [--user NAME] [--key KEY | --prefix PREFIX]\n"
-          "                               [--since TIME] [--until TIME] [--operation NAME]\n"
-          "                               [--refused] [OPTION]...\n"
-          "       strongroom audit export FILE [OPTION]...\n"
-          "       strongroom audit verify [FILE]... [--signed-by FINGERPRINT] [--nodes]\n"
-          "                               [--manifests PATH]... [--anchor HEAD]... [OPTION]...\n"
-          "       strongroom audit status|adopt [OPTION]...\n"
-          "\n"
-          "The audit log says who did what. It is for administrators. With a FILE from export,\n"
-          "search and verify need no node. Exits with 1 if the log is not whole, and says where.\n"
-          "\n"
-          "    strongroom audit search --prefix person/4711/ --since 2026-01-01\n"
-          "\n"
-          "  search  print entries, the oldest first. Here --user and --key choose entries:\n"
-          "          those of a user or certificate, and those whose key or range has a key\n"
-          "  export  write all entries with their signed proof. FILE has the names of keys\n"
-          "          in the clear\n"
-          "  verify  check the chain in each FILE, or else on every member, and compare them\n"
-          "  status  print what is recorded, and the head of the chain\n"
-          "  adopt   record only what the configuration of the node asks for. Without this,\n"
-          "          configurations only ever add to what is recorded\n"
-          "\n"
-          "  --prefix PREFIX      entries about any key that begins so\n"
-          "  --since TIME         not before, as 2026-01-31T12:00:00Z, or a day in UTC, as "
-          "2026-01-31\n"
-          "  --until TIME         not after\n"
-          "  --operation NAME     such as put, range, auth.login, or all of auth\n"
-          "  --refused            only what was refused or has failed\n"
-          "  --login NAME         what --user is elsewhere\n"
-          "  --tls-key FILE       what --key is elsewhere\n"
-          "  --signed-by FINGERPRINT\n"
-          "                       the key that signs the cluster's backups, or did before\n"
-          "  --manifests PATH     a backup's manifest, or a directory with some: the chain must\n"
-          "                       have the heads that they name\n"
-          "  --anchor HEAD        likewise, a head that status or verify has printed\n"
-          "  --nodes              compare each FILE with the members, too\n"
-          "  --from URL           search, export, verify: include the entries that were moved\n"
-          "                       to this backup target. May be repeated\n"
-          "  --recovery-key FILE  the private key that decrypts them. May be repeated\n"
-          "  --endpoint URL, --region NAME, --ca-file FILE, --credentials-file FILE,\n"
-          "  --proxy URL, --virtual-host\n"
-          "                       settings for S3, as for restore\n" REMOTE_HELP,
-          stdout);
-}
-
-static const struct audit_action {
-    const char *name;
-    int files_min;
-    int files_max;
-    const char *letters; /* of its own options */
-    int (*run)(struct audit *audit);
-} actions[] = {{"search", 0, 1, "ukpstOrfmaFKERCIPV", audit_search},
-               {"export", 1, 1, "FKERCIPV", audit_export},
-               {"verify", 0, AUDIT_COPIES_MAX, "fmanFKERCIPV", audit_verify},
-               {"status", 0, 0, "", audit_show_status},
-               {"adopt", 0, 0, "", audit_apply_policy},
-               {0}};
-
-/* The first two are only for search, where they hide those of REMOTE_OPTIONS. */
-static const struct option options[] = {
-    {"user", required_argument, NULL, 'u'},
-    {"key", required_argument, NULL, 'k'},
-    {"prefix", required_argument, NULL, 'p'},
-    {"since", required_argument, NULL, 's'},
-    {"until", required_argument, NULL, 't'},
-    {"operation", required_argument, NULL, 'O'},
-    {"refused", no_argument, NULL, 'r'},
-    {"signed-by", required_argument, NULL, 'f'},
-    {"manifests", required_argument, NULL, 'm'},
-    {"anchor", required_argument, NULL, 'a'},
-    {"nodes", no_argument, NULL, 'n'},
-    {"from", required_argument, NULL, 'F'},
-    {"recovery-key", required_argument, NULL, 'K'},
-    {"endpoint", required_argument, NULL, 'E'},
-    {"region", required_argument, NULL, 'R'},
-    {"ca-file", required_argument, NULL, 'C'},
-    {"credentials-file", required_argument, NULL, 'I'},
-    {"proxy", required_argument, NULL, 'P'},
-    {"virtual-host", no_argument, NULL, 'V'},
-    {"login", required_argument, NULL, REMOTE_SETTING + SETTING_USER},
-    {"tls-key", required_argument, NULL, REMOTE_SETTING + SETTING_KEY},
-    {"help", no_argument, NULL, 'h'},
-    REMOTE_OPTIONS,
-    {0}};
-
-static int require(const struct audit *audit, bool condition, const char *message)
-{
-    return condition ? EXIT_DONE : output_failure(audit->command, EXIT_USAGE, NULL, "%s", message);
-}
-
-/* The options that say where moved entries are, and how to decrypt them. */
-static int take_source_option(struct audit *audit, int option, const char *value)
-{
-    static const char letters[] = "ERCIPV";
-    static const int settings[] = {SOURCE_ENDPOINT,         SOURCE_REGION, SOURCE_CA_FILE,
-                                   SOURCE_CREDENTIALS_FILE, SOURCE_PROXY,  SOURCE_VIRTUAL_HOST};
-    struct sr_audit_segment_reader *moved = &audit->log.moved;
-    if ((option == 'F' && audit->from_count == SR_AUDIT_SOURCES_MAX) ||
-        (option == 'K' && moved->key_count == SR_AUDIT_SOURCES_MAX)) {
-        return require(audit, false, "too many --from or --recovery-key options");
+    const char *hint = NULL;
+    switch (audit->err.status) {
+    case SR_CORRUPT:
+        hint = "keep this copy as it is, and compare it with others: docs/operations/audit.md";
+        break;
+    case SR_NOT_FOUND:
+        hint = audit->log.moved.target_count > 0 ? "check --from, and run it again"
+                                                 : "set audit.enabled in the configuration";
+        break;
+    case SR_KEY:
+        hint = "add --recovery-key for a key that was in use when these entries were moved";
+        break;
+    case SR_AGAIN:
+        hint = "run it again";
+        break;
+    case SR_REJECTED:
+        hint = audit->remote->hint != NULL ? audit->remote->hint
+                                           : "look at `strongroom status`, and try again";
+        break;
+    default:
+        hint = "check the path, its permissions, and the room on its disk";
     }
-    if (option == 'F') {
-        audit->from[audit->from_count++] = value;
-    } else if (option != 'K') {
-        (void)source_parse_option(&audit->source,
-                                  settings[strcspn(letters, (char[]){(char)option, 0})], value);
-    } else if (sr_recovery_private_read(value, &moved->keys[moved->key_count++], &audit->err) !=
-               SR_OK) {
+    return output_failure(audit->command, EXIT_FAILED, hint, "%s", audit->err.text);
+}
+
+/* Print for people what @copy has, and return the same for programs. */
+static json_t *print_copy(const struct sr_audit_copy *copy)
+{
+    const struct sr_audit_checkpoint *checkpoint = &copy->checkpoint;
+    uint64_t first = checkpoint->prune_record.base.number + 1;
+    char head[SR_AUDIT_LINK_CHARS];
+    char signer[SR_FINGERPRINT_CHARS + 1];
+    char time[SR_RFC3339_CHARS];
+    sr_fingerprint(checkpoint->signer, signer);
+    output_result(NULL,
+                  "%s: entries %" PRIu64 " to %" PRIu64
+                  ", as of %s\n  head       %s\n  signed by  %s\n",
+                  copy->name, first, checkpoint->head.number,
+                  sr_rfc3339_text(checkpoint->message->time_ms, time),
+                  sr_audit_link_text(&checkpoint->head, head), signer);
+    uint64_t moved = sr_audit_checkpoint_omits_moved(checkpoint)
+                         ? first - 1 - checkpoint->expiry.base.number
+                         : 0;
+    if (moved > 0) {
+        output_result(NULL, "  moved      %" PRIu64 " earlier entries are at the backup targets\n",
+                      moved);
+    }
+    if (copy->confirmed > 0) {
+        output_result(NULL, "  anchored   up to entry %" PRIu64 "\n", copy->confirmed);
+    }
+    if (copy->confirmed > 0 && copy->confirmed < copy->prune_entry) {
+        output_warning("%s: no anchor confirms its pruning yet: verify with later manifests",
+                       copy->name);
+    }
+    return json_pack("{so? sI sI sI ss ss ss sI}", "source", json_string(copy->name), "moved",
+                     (json_int_t)moved, "first", (json_int_t)first, "last",
+                     (json_int_t)checkpoint->head.number, "time", time, "head", head, "signed_by",
+                     signer, "anchored_until", (json_int_t)copy->confirmed);
+}
+
+static void print_policy(const char *title, const json_t *policy)
+{
+    const json_t *list = json_object_get(policy, "reads");
+    size_t size = json_dumpb(list, NULL, 0, 0);
+    char *reads = sr_zalloc(size + 1);
+    (void)json_dumpb(list, reads, size, 0);
+    if (json_is_true(json_object_get(policy, "enabled"))) {
+        output_result(NULL, "%s: on, kept for %g days, with reads of %s\n", title,
+                      json_number_value(json_object_get(policy, "retention_ms")) / 86400000, reads);
+    } else {
+        output_result(NULL, "%s: off\n", title);
+    }
+    sr_free(reads);
+}
+
+/* ---- Who has signed ---- */
+
+static bool is_signed_by(const struct sr_audit_checkpoint *checkpoint,
+                         const uint8_t key[SR_SIGNING_BYTES])
+{
+    char fingerprint[SR_FINGERPRINT_CHARS + 1];
+    sr_fingerprint(key, fingerprint);
+    return sr_audit_checkpoint_is_signed_by(checkpoint, fingerprint);
+}
+
+/* Why the signer of the file @copy is not to be trusted. NULL: nothing speaks against it. */
+static const char *check_signer_trust(const struct audit *audit, const struct sr_audit_copy *copy)
+{
+    const struct audit_log *log = &audit->log;
+    const struct sr_audit_checkpoint *checkpoint = &copy->checkpoint;
+    const struct sr_audit_copy *last = log->copies[log->count - 1];
+    bool signs_manifests = false;
+    for (size_t at = 0; at < log->signers.size; at += SR_SIGNING_BYTES) {
+        signs_manifests = signs_manifests || is_signed_by(checkpoint, log->signers.data + at);
+    }
+    if (signs_manifests && checkpoint->head.number > log->newest_anchor &&
+        !sr_audit_checkpoint_is_signed_by(checkpoint, log->newest_signer)) {
+        return "it is newer than the manifests, and its signer was replaced before them";
+    }
+    if (audit->signed_by != NULL) {
+        return sr_audit_checkpoint_is_signed_by(checkpoint, audit->signed_by)
+                   ? NULL
+                   : "its signer is not that of --signed-by, nor a successor";
+    }
+    if (last->is_current) {
+        return is_signed_by(&last->checkpoint, checkpoint->signer)
+                   ? NULL
+                   : "these nodes never signed with its key; after a restore, use --signed-by";
+    }
+    output_warning("anybody can have made %s: compare its signer, or use --signed-by", copy->name);
+    return log->signers.size == 0 || signs_manifests
+               ? NULL
+               : "its signer is not that of the manifests, nor a successor";
+}
+
+/* TLS has shown who the nodes are. A file can come from anybody. Files come first. */
+static int check_signers(struct audit *audit)
+{
+    const struct audit_log *log = &audit->log;
+    const struct sr_audit_copy *last = log->copies[log->count - 1];
+    size_t count =
+        audit->file_count == 0 && audit->signed_by != NULL ? log->count : (size_t)audit->file_count;
+    for (size_t i = 0; i < count; i++) {
+        const struct sr_audit_copy *copy = log->copies[i];
+        const char *error = check_signer_trust(audit, copy);
+        if (error != NULL) {
+            return sr_err_set(&audit->err, SR_CORRUPT, "%s: in the checkpoint: foreign: %s",
+                              copy->name, error);
+        }
+        if (last->is_current &&
+            copy->checkpoint.head.number <= last->checkpoint.prune_record.base.number) {
+            return sr_err_set(&audit->err, SR_CORRUPT,
+                              "%s: unanchored: the nodes have pruned all of its entries",
+                              copy->name);
+        }
+    }
+    return SR_OK;
+}
+
+/* ---- Moved entries ---- */
+
+/* Include the entries at the targets of --from, or warn that they are left out. */
+static int cover_moved(struct audit *audit, const char *action)
+{
+    struct audit_log *log = &audit->log;
+    const struct sr_audit_copy *last = log->copies[log->count - 1];
+    for (size_t i = 0; (audit->source.flags.url = option_at(audit->ctx, "--from", i)) != NULL;
+         i++) {
+        int status = source_open_target(&audit->source, &log->moved.targets[i], &audit->err);
+        if (status != SR_OK) {
+            return status;
+        }
+        log->moved.target_count++;
+    }
+    if (log->moved.target_count > 0) {
+        return audit_log_add_moved(log, &audit->err);
+    }
+    if (sr_audit_checkpoint_omits_moved(&last->checkpoint)) {
+        output_warning("entries %" PRIu64 " to %" PRIu64
+                       " were moved to the backup targets and are NOT included: run "
+                       "`strongroom audit %s --from URL --recovery-key FILE` to include them",
+                       last->checkpoint.expiry.base.number + 1,
+                       last->checkpoint.prune_record.base.number, action);
+    }
+    return SR_OK;
+}
+
+/* ---- Actions ---- */
+
+static int audit_show_status(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    int status = audit_log_add_node(log, audit->remote, &audit->err);
+    if (status != SR_OK && status != SR_NOT_FOUND) {
+        return audit_fail(audit);
+    }
+    print_policy("audit", log->policy);
+    if (!json_equal(log->policy, log->configured)) {
+        print_policy("in this node's configuration", log->configured);
+    }
+    output_result(json_pack("{sO sO so?}", "policy", log->policy, "configured", log->configured,
+                            "log", status == SR_OK ? print_copy(log->copies[0]) : NULL),
+                  "");
+    return EXIT_DONE;
+}
+
+static int audit_apply_policy(struct audit *audit)
+{
+    Strongroom__V1__AuditApplyPolicyRequest request =
+        STRONGROOM__V1__AUDIT_APPLY_POLICY_REQUEST__INIT;
+    return sr_remote_call(audit->remote, "/strongroom.v1.Audit/ApplyPolicy", REMOTE_CHANGE,
+                          &request.base, &strongroom__v1__audit_apply_policy_response__descriptor,
+                          NULL, &audit->err) == NULL
+               ? sr_remote_fail(audit->remote, &audit->err)
+               : audit_show_status(audit);
+}
+
+static int audit_search(struct audit *audit)
+{
+    int status = audit->file_count > 0
+                     ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
+                     : audit_log_add_node(&audit->log, audit->remote, &audit->err);
+    status = status == SR_OK ? cover_moved(audit, "search") : status;
+    status = status == SR_OK ? check_signers(audit) : status;
+    if (status == SR_OK) {
+        status = audit_log_search(&audit->log, &audit->query, audit_entry_print, NULL, &audit->err);
+    }
+    return status == SR_OK ? EXIT_DONE : audit_fail(audit);
+}
+
+static int write_block(void *arg, const struct sr_audit_block *block, struct sr_err *err)
+{
+    return sr_audit_export_write(arg, block->bytes, err);
+}
+
+static int audit_export(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    struct sr_err *err = &audit->err;
+    const char *path = audit->files[0];
+    if (audit_log_add_node(log, audit->remote, err) != SR_OK ||
+        cover_moved(audit, "export FILE") != SR_OK) {
+        return audit_fail(audit);
+    }
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    FILE *file = fd < 0 ? NULL : fdopen(fd, "wb");
+    if (file == NULL) {
         return output_failure(audit->command, EXIT_FAILED,
-                              "name the file of a private recovery key", "%s", audit->err.text);
+                              "name a new file, in a directory that you may write to",
+                              "create %s: %s", path, strerror(errno));
+    }
+    int status = sr_audit_export_write(
+        file, (struct sr_bytes){log->checkpoint.data, log->checkpoint.size}, err);
+    status = status == SR_OK ? audit_log_verify(log, write_block, file, err) : status;
+    if (status == SR_OK && (fflush(file) != 0 || fsync(fd) != 0)) {
+        status = sr_err_errno(err, SR_IO, errno, "write %s", path);
+    }
+    (void)fclose(file);
+    if (status != SR_OK) {
+        (void)unlink(path);
+        return audit_fail(audit);
+    }
+    output_result(print_copy(log->copies[0]), "written to %s\n", path);
+    return EXIT_DONE;
+}
+
+static int audit_verify(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    int status = SR_OK;
+    for (int i = 0; status == SR_OK && i < audit->file_count; i++) {
+        status = audit_log_add_file(log, audit->files[i], &audit->err);
+        /* Nodes must still have what a file has. Another file may just be older. */
+        struct sr_audit_anchor head = {.time_ms = UINT64_MAX};
+        if (status == SR_OK && audit->with_nodes) {
+            head.link = log->copies[i]->checkpoint.head;
+            sr_buf_append(&log->anchors, &head, sizeof(head));
+        }
+    }
+    if (status == SR_OK && audit->with_nodes) {
+        status = audit_log_add_members(log, audit->remote, &audit->err);
+    }
+    if (status != SR_OK || cover_moved(audit, "verify") != SR_OK || check_signers(audit) != SR_OK ||
+        audit_log_verify(log, NULL, NULL, &audit->err) != SR_OK) {
+        return audit_fail(audit);
+    }
+    json_t *copies = json_array();
+    for (size_t i = 0; i < log->count; i++) {
+        json_array_append_new(copies, print_copy(log->copies[i]));
+    }
+    output_result(json_pack("{sb so sO*}", "whole", json_array_size(log->unreachable) == 0,
+                            "copies", copies, "not_verified", log->unreachable),
+                  "the audit log is whole in %s\n",
+                  log->count == 1 ? "this copy"
+                                  : "these copies, and they agree where they overlap");
+    int code = EXIT_DONE;
+    for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
+        code = output_failure(
+            audit->command, EXIT_FAILED, "read that member's log, start it, and verify again",
+            "not verified: %s", json_string_value(json_array_get(log->unreachable, i)));
+    }
+    return code;
+}
+
+/* ---- The command line ---- */
+
+/* Reads the options that name files. */
+static int load_files(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    char *value = NULL;
+    for (size_t i = 0; (value = option_at(audit->ctx, "--anchor", i)) != NULL; i++) {
+        struct sr_audit_anchor anchor = {0};
+        if (!sr_audit_link_parse(value, &anchor.link)) {
+            return command_usage(audit, "--anchor: must be NUMBER:HASH");
+        }
+        sr_buf_append(&log->anchors, &anchor, sizeof(anchor));
+    }
+    for (size_t i = 0; (value = option_at(audit->ctx, "--manifests", i)) != NULL; i++) {
+        if (audit_log_add_manifests(log, value, &audit->err) != SR_OK) {
+            return audit_fail(audit);
+        }
+    }
+    while ((value = option_at(audit->ctx, "--recovery-key", log->moved.key_count)) != NULL) {
+        if (sr_recovery_private_read(value, &log->moved.keys[log->moved.key_count++],
+                                     &audit->err) != SR_OK) {
+            return output_failure(audit->command, EXIT_FAILED,
+                                  "specify the file of a private recovery key", "%s",
+                                  audit->err.text);
+        }
     }
     return EXIT_DONE;
 }
 
-static int parse_option(struct audit *audit, int option, char *value)
+static int run_action(struct command_context *ctx, int (*action)(struct audit *audit))
 {
-    struct audit_query *query = &audit->query;
-    struct sr_audit_anchor anchor = {0};
-    int code = EXIT_DONE;
-    switch (option) {
-    case 'u':
-        query->user = value;
-        break;
-    case 'k':
-    case 'p':
-        code = require(audit, query->key == NULL,
-                       "there can be one --key or --prefix; the private key is --tls-key here");
-        query->key = value;
-        query->is_prefix = option == 'p';
-        break;
-    case 's':
-    case 't':
-        return require(audit,
-                       sr_rfc3339_parse_bound(value, option == 't',
-                                              option == 's' ? &query->since_ms : &query->until_ms),
-                       "--since and --until take a time like 2026-01-31T12:00:00Z, or a date");
-    case 'O':
-        query->operation = value;
-        break;
-    case 'r':
-        query->only_denied = true;
-        break;
-    case 'f':
-        audit->signed_by = value;
-        return require(audit, sr_is_fingerprint(value), "--signed-by is no fingerprint");
-    case 'm':
-        return audit_log_add_manifests(&audit->log, value, &audit->err) == SR_OK
-                   ? EXIT_DONE
-                   : audit_fail(audit);
-    case 'a':
-        code =
-            require(audit, sr_audit_link_parse(value, &anchor.link), "--anchor is not NUMBER:HASH");
-        sr_buf_append(&audit->log.anchors, &anchor, sizeof(anchor));
-        break;
-    case 'n':
-        audit->with_nodes = true;
-        break;
-    default:
-        return take_source_option(audit, option, value);
+    struct audit audit = {.ctx = ctx,
+                          .command = ctx->command,
+                          .files = ctx->args,
+                          .file_count = ctx->arg_count,
+                          .remote = &ctx->remote,
+                          .signed_by = option_text(ctx, "--signed-by", NULL)};
+    audit.with_nodes =
+        option_is_set(ctx, "--nodes") || ctx->arg_count == 0 || action == audit_export;
+    bool has_targets = option_is_set(ctx, "--from");
+    if (has_targets != option_is_set(ctx, "--recovery-key") || (has_targets && !audit.with_nodes)) {
+        return command_usage(
+            ctx, "--from and --recovery-key require each other, and a node instead of a FILE");
     }
-    return code;
-}
-
-static int run(struct audit *audit, const struct audit_action *action, int argc, char **argv)
-{
-    int code = EXIT_DONE;
-    int option = 0;
-    while (code == EXIT_DONE &&
-           (option = options_next(argc, argv, action->run == audit_search ? options : options + 2,
-                                  print_help)) != -1) {
-        code = sr_remote_option(&audit->remote, option, optarg);
-        if (code == -1) {
-            code = action->name != NULL && strchr(action->letters, option) != NULL
-                       ? parse_option(audit, option, optarg)
-                       : require(audit, false, "an option does not belong to this action");
-        }
+    if (audit_query_parse(ctx, &audit.query) != EXIT_DONE ||
+        source_parse(ctx, &audit.source) != EXIT_DONE) {
+        return EXIT_USAGE;
     }
-    if (code != EXIT_DONE || action->name == NULL) {
-        return code != EXIT_DONE
-                   ? code
-                   : require(audit, false, "begin with search, export, verify, status or adopt");
+    audit.source.flags.profile = NULL; /* here, --profile names the cluster */
+    int code = load_files(&audit);
+    if (code == EXIT_DONE && audit.with_nodes) {
+        code = sr_remote_open(audit.remote, ctx->command);
     }
-    audit->files = argv + optind + 1;
-    audit->file_count = argc - optind - 1;
-    audit->with_nodes |= audit->file_count == 0 || action->run == audit_export;
-    code = require(audit,
-                   audit->file_count >= action->files_min && audit->file_count <= action->files_max,
-                   "FILE is missing, or there are too many");
-    if (code == EXIT_DONE && audit->from_count + audit->log.moved.key_count > 0) {
-        code = require(audit,
-                       audit->from_count > 0 && audit->log.moved.key_count > 0 && audit->with_nodes,
-                       "--from and --recovery-key need each other, and a node instead of a FILE");
-    }
-    if (code == EXIT_DONE && audit->with_nodes) {
-        code = sr_remote_open(&audit->remote, audit->command);
-    }
-    return code == EXIT_DONE ? action->run(audit) : code;
-}
-
-int command_audit(int argc, char **argv)
-{
-    struct audit audit = {.command = "strongroom audit"};
-    const struct audit_action *action = actions;
-    while (action->name != NULL && (argc < 2 || strcmp(argv[1], action->name) != 0)) {
-        action++;
-    }
-    int code = run(&audit, action, argc, argv);
+    code = code == EXIT_DONE ? action(&audit) : code;
     audit_log_close(&audit.log);
-    sr_remote_close(&audit.remote);
     return code;
 }
+
+static int run_audit(struct command_context *ctx)
+{
+    const char *name = strchr(ctx->definition->name, ' ') + 1;
+    return run_action(ctx, strcmp(name, "search") == 0   ? audit_search
+                           : strcmp(name, "export") == 0 ? audit_export
+                           : strcmp(name, "verify") == 0 ? audit_verify
+                           : strcmp(name, "status") == 0 ? audit_show_status
+                                                         : audit_apply_policy);
+}
+
+static const struct command_option search_options[] = {
+    OPTION("--user NAME", "only entries of this user or certificate", .key = "--actor"),
+    OPTION("--key KEY", "only entries whose key or range includes this key", .key = "--record"),
+    OPTION("--prefix PREFIX", "only entries about keys with this prefix"),
+    OPTION("--since TIME", "only entries from this time on: 2026-01-31T12:00:00Z, or a UTC date"),
+    OPTION("--until TIME", "only entries up to this time"),
+    OPTION("--operation NAME",
+           "only this operation, such as put or auth.login, or group, such as auth"),
+    OPTION("--denied", "only requests that were denied or failed"),
+    OPTION("--login NAME", "log in as this user (--user in other commands)", .key = "--user"),
+    OPTION("--tls-key FILE", "private key of the client certificate (--key in other commands)",
+           .key = "--key"),
+    {0}};
+
+static const struct command_option trust_options[] = {
+    OPTION("--signed-by FINGERPRINT",
+           "require the current or a previous key that signs the cluster's backups"),
+    OPTION("--manifests PATH",
+           "require the chain heads in this backup manifest, or in those of this directory; "
+           "repeatable",
+           .max_count = SIZE_MAX),
+    OPTION("--anchor HEAD", "require a head that status or verify has printed; repeatable",
+           .max_count = SIZE_MAX),
+    {0}};
+
+static const struct command_option moved_options[] = {
+    OPTION("--from URL", "include the entries that were moved to this backup target; repeatable",
+           .max_count = SR_AUDIT_SOURCES_MAX),
+    OPTION("--recovery-key FILE", "a private key that decrypts moved entries; repeatable",
+           .max_count = SR_AUDIT_SOURCES_MAX),
+    {0}};
+
+const struct command audit_commands[] = {
+    GROUP("audit", "search, export, and verify the audit log",
+          "The audit log records who did what, and is available to administrators. Given a FILE "
+          "from `audit export`, search and verify need no node. If the log is not intact, they "
+          "report where, and exit with 1."),
+    COMMAND("audit search", "[FILE]", run_audit, "print matching entries",
+            "Prints the matching entries of the cluster or of an export, oldest first.\n"
+            "    strongroom audit search --prefix person/4711/ --since 2026-01-01",
+            search_options, trust_options, moved_options, s3_options, REMOTE_OPTIONS),
+    COMMAND("audit export", "FILE", run_audit, "write all entries to a file",
+            "Writes all entries and their signed checkpoint to FILE, which contains unencrypted "
+            "key names.",
+            moved_options, s3_options, REMOTE_OPTIONS),
+    COMMAND(
+        "audit verify", "[FILE]...", run_audit, "verify the hash chain",
+        "Verifies the hash chain in each FILE, or else on every member, and compares the copies.",
+        OPTIONS(OPTION("--nodes", "also compare each FILE with the members")), trust_options,
+        moved_options, s3_options, REMOTE_OPTIONS),
+    COMMAND("audit status", "", run_audit, "print the audit policy and the head of the chain", "",
+            REMOTE_OPTIONS),
+    COMMAND("audit apply-policy", "", run_audit,
+            "replace the audit policy with the node's configuration",
+            "Replaces the cluster's audit policy with the one that the node has configured. "
+            "Without this command, configurations can only extend the policy.",
+            REMOTE_OPTIONS),
+    {0}};

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/list.h"
-#include "client/cli/input.h"
+#include "client/cli/util/input.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/backup/manifest.h"
 #include "storage/encryption/signed.h"

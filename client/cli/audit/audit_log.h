@@ -7,6 +7,7 @@
 
 #include <jansson.h>
 
+#include "client/cli/core/command.h"
 #include "client/cli/rpc/remote.h"
 #include "storage/audit/export.h"
 #include "storage/backup/audit_segment.h"
@@ -64,6 +65,8 @@ struct audit_query {
     uint64_t until_ms;
 };
 
+/* Fills @query from the options. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE. */
+int audit_query_parse(const struct command_context *ctx, struct audit_query *query);
 bool audit_query_matches(const struct audit_query *query, const struct sr_audit_entry *entry);
 
 /* As audit_log_verify, and call @each for the entries that match, the oldest first. */

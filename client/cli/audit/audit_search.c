@@ -8,8 +8,8 @@
 
 #include "base/rfc3339.h"
 #include "client/cli/audit/audit_log.h"
-#include "client/cli/output.h"
-#include "client/cli/text.h"
+#include "client/cli/util/output.h"
+#include "client/cli/util/text.h"
 #include "proto/limits.h"
 #include "storage/audit/key_list.h"
 
@@ -29,6 +29,29 @@ static bool is_operation(struct sr_bytes operation, const char *wanted)
         operation.size = size;
     }
     return sr_bytes_equal(operation, sr_bytes_of(wanted));
+}
+
+int audit_query_parse(const struct command_context *ctx, struct audit_query *query)
+{
+    const char *since = option_text(ctx, "--since", NULL);
+    const char *until = option_text(ctx, "--until", NULL);
+    *query = (struct audit_query){
+        .user = option_text(ctx, "--actor", NULL),
+        .key = option_text(ctx, "--prefix", option_text(ctx, "--record", NULL)),
+        .is_prefix = option_is_set(ctx, "--prefix"),
+        .operation = option_text(ctx, "--operation", NULL),
+        .only_denied = option_is_set(ctx, "--denied")};
+    if (option_at(ctx, "--record", !query->is_prefix) != NULL ||
+        option_at(ctx, "--prefix", 1) != NULL) {
+        return command_usage(ctx, "specify only one key or prefix; in `audit search`, the client's "
+                                  "private key is --tls-key");
+    }
+    if ((since != NULL && !sr_rfc3339_parse_bound(since, false, &query->since_ms)) ||
+        (until != NULL && !sr_rfc3339_parse_bound(until, true, &query->until_ms))) {
+        return command_usage(
+            ctx, "--since and --until must be a time such as 2026-01-31T12:00:00Z, or a date");
+    }
+    return EXIT_DONE;
 }
 
 bool audit_query_matches(const struct audit_query *query, const struct sr_audit_entry *entry)

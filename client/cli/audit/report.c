@@ -8,9 +8,7 @@
 
 #include "base/clock.h"
 #include "base/rfc3339.h"
-#include "client/cli/commands.h"
-
-#define COMMAND "strongroom evidence"
+#include "client/cli/core/command.h"
 
 static const struct {
     const char *id;
@@ -28,63 +26,6 @@ static const struct {
     {"tls", "Which TLS and certificates are in use, and when do they end?", report_tls},
     {"erasure", "Who was erased, and is that complete?", report_erasure},
 };
-
-static void print_help(void)
-{
-    fputs("usage: strongroom evidence [--since TIME] [--record KEY | --prefix PREFIX] [OPTION]...\n"
-          "\n"
-          "Answers an inspector's questions from the running cluster, each with the command that\n"
-          "shows it. It takes an administrator with the role root, and reads the whole audit log\n"
-          "of every member. The result has names of users and keys, and no values. Exits with 1\n"
-          "if something could not be found out, and with 4 if an answer needs attention.\n"
-          "\n"
-          "    strongroom evidence --prefix person/4711/ -o html > evidence.html\n"
-          "\n"
-          "  --since TIME         list no events before, as 2026-01-31T12:00:00Z or 2026-01-31\n"
-          "  --record KEY         tell who touched this record\n"
-          "  --prefix PREFIX      or any whose key begins so\n"
-          "  --key-service NAME   state where encryption.master_key.command gets the master keys; "
-          "the page quotes it\n"
-          "  --html               print one page for a browser; the same as -o html\n" REMOTE_HELP,
-          stdout);
-}
-
-static int read_options(struct report *report, int argc, char **argv)
-{
-    static const struct option options[] = {{"since", required_argument, NULL, 's'},
-                                            {"record", required_argument, NULL, 'r'},
-                                            {"prefix", required_argument, NULL, 'p'},
-                                            {"key-service", required_argument, NULL, 'K'},
-                                            {"html", no_argument, NULL, 'H'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            REMOTE_OPTIONS,
-                                            {0}};
-    struct audit_query *query = &report->query;
-    const char *error = NULL;
-    int option = 0;
-    output_offer_html();
-    while (error == NULL && (option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == '?' || sr_remote_option(&report->remote, option, optarg) > EXIT_DONE) {
-            return EXIT_USAGE;
-        }
-        if (option == 'H') {
-            output_choose("html");
-        } else if (option == 'K') {
-            report->key_service = optarg;
-            error = optarg[0] == 0 ? "--key-service takes a name" : NULL;
-        } else if (option == 's' && !sr_rfc3339_parse_bound(optarg, false, &query->since_ms)) {
-            error = "--since takes a time like 2026-01-31T12:00:00Z, or a date";
-        } else if (option == 'r' || option == 'p') {
-            error = query->key != NULL ? "there can be one --record or --prefix" : NULL;
-            query->key = optarg;
-            query->is_prefix = option == 'p';
-        }
-    }
-    if (error == NULL && optind < argc) {
-        error = "it takes options only";
-    }
-    return error == NULL ? EXIT_DONE : output_failure(COMMAND, EXIT_USAGE, NULL, "%s", error);
-}
 
 /* Returns the exit code. */
 static int build_sections(struct report *report, json_t *answers)
@@ -114,7 +55,7 @@ static int print_report(struct report *report)
     const Members *members = report->members;
     report->nodes = sr_zalloc((members->n_members + 1) * sizeof(*report->nodes));
     for (size_t i = 0; i < members->n_members; i++) {
-        sr_remote_open_like(&report->nodes[i], &report->remote);
+        sr_remote_open_like(&report->nodes[i], report->remote);
         sr_remote_redirect(&report->nodes[i], members->members[i]->client_urls,
                            members->members[i]->n_client_urls);
     }
@@ -139,19 +80,39 @@ static int print_report(struct report *report)
     return fflush(stdout) != 0 || ferror(stdout) ? EXIT_DONE : code; /* then main tells of that */
 }
 
-int command_report(int argc, char **argv)
+static int run_report(struct command_context *ctx)
 {
-    struct report report = {.now_ms = sr_clock_wall_ms()};
-    struct sr_err err = {0};
-    int code = read_options(&report, argc, argv);
-    if (code == EXIT_DONE) {
-        code = sr_remote_open(&report.remote, COMMAND);
+    struct report report = {.now_ms = sr_clock_wall_ms(),
+                            .key_service = option_text(ctx, "--key-service", NULL)};
+    if (option_is_set(ctx, "--html")) {
+        output_choose("html");
     }
-    if (code == EXIT_DONE) {
-        report.members = members_fetch(&report.remote, &err);
-        code =
-            report.members == NULL ? sr_remote_fail(&report.remote, &err) : print_report(&report);
+    if (report.key_service != NULL && *report.key_service == 0) {
+        return command_usage(ctx, "--key-service: the name is empty");
     }
-    sr_remote_close(&report.remote);
-    return code;
+    if (audit_query_parse(ctx, &report.query) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
+    report.remote = command_remote(ctx);
+    report.members = members_fetch(report.remote, &ctx->err);
+    return report.members == NULL ? sr_remote_fail(report.remote, &ctx->err)
+                                  : print_report(&report);
 }
+
+const struct command report_commands[] = {
+    COMMAND(
+        "audit report", "", run_report, "generate a compliance report",
+        "Generates a compliance report from the running cluster, with the command that reproduces "
+        "each table. Requires an administrator with the role root, and reads the entire audit log "
+        "of every member. The report contains user names and key names, but no values. Exits with "
+        "1 if a result is unknown, and with 4 if one needs attention.\n"
+        "    strongroom audit report --prefix person/4711/ -o html > report.html",
+        OPTIONS(OPTION("--since TIME", "omit earlier events: 2026-01-31T12:00:00Z, or a UTC date"),
+                OPTION("--record KEY", "list all access to this record"),
+                OPTION("--prefix PREFIX", "list all access to the records with this prefix"),
+                OPTION("--key-service NAME", "the service from which the master key command gets "
+                                             "its keys; quoted in the report"),
+                OPTION("--output text|json|html", "output format (default: text); -o for short"),
+                OPTION("--html", "the same as --output html")),
+        REMOTE_OPTIONS),
+    {0}};

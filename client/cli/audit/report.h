@@ -26,7 +26,7 @@ enum report_topic {
 };
 
 struct report {
-    struct sr_remote remote;
+    struct sr_remote *remote;
     struct audit_query query; /* the time and the record of the command line */
     const char *key_service;  /* of the command line; NULL: none is named */
     uint64_t now_ms;

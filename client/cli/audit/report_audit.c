@@ -53,7 +53,7 @@ void report_read_audit(struct report *report)
     for (size_t i = 0; i < REPORT_TOPIC_COUNT; i++) {
         report->found[i].rows = json_array();
     }
-    int status = audit_log_add_members(&report->log, &report->remote, &report->log_err);
+    int status = audit_log_add_members(&report->log, report->remote, &report->log_err);
     if (status == SR_OK) {
         status = audit_log_search(&report->log, &(struct audit_query){0}, classify_entry, report,
                                   &report->log_err);

@@ -95,8 +95,8 @@ const void *report_call(struct report *report, const char *method, const Protobu
 {
     struct sr_err err = {0};
     const void *response =
-        sr_remote_call(&report->remote, method, REMOTE_READ,
-                       request != NULL ? request : &empty.base, answer, NULL, &err);
+        sr_remote_call(report->remote, method, REMOTE_READ, request != NULL ? request : &empty.base,
+                       answer, NULL, &err);
     if (response == NULL) {
         report_add_finding(report, REPORT_UNKNOWN, "The cluster did not tell: %s", err.text);
     }

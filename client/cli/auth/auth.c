@@ -29,20 +29,6 @@ int auth_print_names(const char *field, char *const *names, size_t count)
     return EXIT_DONE;
 }
 
-static void print_help(void)
-{
-    fputs("usage: strongroom auth enable|disable|status [OPTION]...\n"
-          "\n"
-          "While authentication is off, each certificate of the authority may read and write\n"
-          "everything. While it is on, a user may do what its roles permit.\n"
-          "\n"
-          "  enable   turn it on. The user root must exist, and have the role root\n"
-          "  disable  turn it off\n"
-          "  status   print whether it is on\n"
-          "\n" REMOTE_HELP,
-          stdout);
-}
-
 static int enable_auth(struct command_context *ctx)
 {
     Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
@@ -66,11 +52,14 @@ static int show_status(struct command_context *ctx)
     return EXIT_DONE;
 }
 
-int command_auth(int argc, char **argv)
-{
-    static const struct action actions[] = {{"enable", 0, 0, "", enable_auth},
-                                            {"disable", 0, 0, "", disable_auth},
-                                            {"status", 0, 0, "", show_status},
-                                            {0}};
-    return command_run(argc, argv, print_help, actions);
-}
+const struct command auth_commands[] = {
+    GROUP("auth", "enable or disable authentication",
+          "While authentication is disabled, every certificate from the CA may read and write "
+          "everything. While it is enabled, a user may do what its roles permit."),
+    COMMAND("auth enable", "", enable_auth, "enable authentication",
+            "Enables authentication. The user root must exist and have the role root.",
+            REMOTE_OPTIONS),
+    COMMAND("auth disable", "", disable_auth, "disable authentication", "", REMOTE_OPTIONS),
+    COMMAND("auth status", "", show_status, "print whether authentication is enabled", "",
+            REMOTE_OPTIONS),
+    {0}};

@@ -5,7 +5,7 @@
 #ifndef SR_CLIENT_CLI_AUTH_AUTH_H
 #define SR_CLIENT_CLI_AUTH_AUTH_H
 
-#include "client/cli/command.h"
+#include "client/cli/core/command.h"
 #include "proto/auth.pb-c.h"
 
 #define AUTH_SERVICE "/etcdserverpb.Auth/"

@@ -10,30 +10,6 @@
 static const char *const accesses[ACCESS_COUNT] = {"read", "write",
                                                    "readwrite"}; /* as on the wire */
 
-static void print_help(void)
-{
-    fputs("usage: strongroom role add|get|delete NAME [OPTION]...\n"
-          "       strongroom role grant-permission NAME read|write|readwrite KEY\n"
-          "                       [--prefix | --from-key | --end KEY] [OPTION]...\n"
-          "       strongroom role revoke-permission NAME KEY\n"
-          "                       [--prefix | --from-key | --end KEY] [OPTION]...\n"
-          "       strongroom role list [OPTION]...\n"
-          "\n"
-          "A role names keys that its users may read or write. The role root may use all keys.\n"
-          "\n"
-          "  add                make a role\n"
-          "  get                print its permissions\n"
-          "  delete             delete it\n"
-          "  grant-permission   let it read or write keys\n"
-          "  revoke-permission  take a permission back. Name the keys as they were granted\n"
-          "  list               print the names of all roles\n"
-          "\n"
-          "  --prefix             all keys that begin with KEY\n"
-          "  --from-key           KEY, and all keys after it\n"
-          "  --end KEY            all keys up to this one, which is left out\n" REMOTE_HELP,
-          stdout);
-}
-
 /* A zero byte stands for no end. */
 void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end)
 {
@@ -69,11 +45,8 @@ static Authpb__Permission permission_from_args(const struct command_context *ctx
 static int grant_permission(struct command_context *ctx)
 {
     unsigned access = 0;
-    while (access < ACCESS_COUNT && strcmp(ctx->args[1], accesses[access]) != 0) {
+    while (access + 1 < ACCESS_COUNT && strcmp(ctx->args[1], accesses[access]) != 0) {
         access++;
-    }
-    if (access == ACCESS_COUNT) {
-        return output_failure(ctx->command, EXIT_USAGE, NULL, "say read, write or readwrite");
     }
     struct sr_buf end = {0};
     Authpb__Permission permission = permission_from_args(ctx, &end);
@@ -188,15 +161,17 @@ static int list_roles(struct command_context *ctx)
     return auth_print_names("roles", response->roles, response->n_roles);
 }
 
-int command_role(int argc, char **argv)
-{
-    static const struct action actions[] = {
-        {"add", 1, 1, "", add_role},
-        {"get", 1, 1, "", get_role},
-        {"delete", 1, 1, "", delete_role},
-        {"grant-permission", 3, 3, "prefix from-key end", grant_permission},
-        {"revoke-permission", 2, 2, "prefix from-key end", revoke_permission},
-        {"list", 0, 0, "", list_roles},
-        {0}};
-    return command_run(argc, argv, print_help, actions);
-}
+const struct command role_commands[] = {
+    GROUP("role", "manage roles and their permissions",
+          "A role lists the keys that its users may read or write. The role root may access all "
+          "keys."),
+    COMMAND("role add", "NAME", add_role, "create a role", "", REMOTE_OPTIONS),
+    COMMAND("role get", "NAME", get_role, "print the permissions of a role", "", REMOTE_OPTIONS),
+    COMMAND("role delete", "NAME", delete_role, "delete a role", "", REMOTE_OPTIONS),
+    COMMAND("role grant-permission", "NAME read|write|readwrite KEY", grant_permission,
+            "grant a role access to keys", "", key_range_options, REMOTE_OPTIONS),
+    COMMAND("role revoke-permission", "NAME KEY", revoke_permission,
+            "revoke a permission, specified as it was granted", "", key_range_options,
+            REMOTE_OPTIONS),
+    COMMAND("role list", "", list_roles, "list all roles", "", REMOTE_OPTIONS),
+    {0}};

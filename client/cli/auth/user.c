@@ -6,37 +6,10 @@
 
 #include "base/secret.h"
 #include "client/cli/auth/auth.h"
-#include "client/cli/input.h"
+#include "client/cli/util/input.h"
 #include "proto/strongroom.pb-c.h"
 
 #define VARIABLE "STRONGROOM_NEW_PASSWORD"
-
-static void print_help(void)
-{
-    fputs("usage: strongroom user add NAME [--new-password-file FILE | --no-password] [OPTION]...\n"
-          "       strongroom user passwd NAME [--new-password-file FILE] [OPTION]...\n"
-          "       strongroom user grant-role|revoke-role NAME ROLE [OPTION]...\n"
-          "       strongroom user get|delete|unlock NAME [OPTION]...\n"
-          "       strongroom user list [OPTION]...\n"
-          "\n"
-          "A new password comes from a file, or from STRONGROOM_NEW_PASSWORD in the environment,\n"
-          "or else it is typed twice at the terminal. It never stands on the command line.\n"
-          "\n"
-          "  add          make a user\n"
-          "  passwd       give it a new password\n"
-          "  grant-role   give it a role\n"
-          "  revoke-role  take a role from it\n"
-          "  get          print its roles\n"
-          "  delete       delete it\n"
-          "  unlock       let it log in again after too many wrong passwords\n"
-          "  list         print the names of all users\n"
-          "\n"
-          "  --new-password-file FILE\n"
-          "                       its first line is the new password\n"
-          "  --no-password        the user is whoever has a certificate with this common "
-          "name\n" REMOTE_HELP,
-          stdout);
-}
 
 /* Returns secret memory of INPUT_PASSWORD_BYTES. NULL: it failed, which is told. */
 static char *read_new_password(const struct command_context *ctx)
@@ -65,21 +38,19 @@ static char *read_new_password(const struct command_context *ctx)
 
 static int add_user(struct command_context *ctx)
 {
-    if (ctx->no_password && ctx->file != NULL) {
-        return output_failure(ctx->command, EXIT_USAGE, NULL,
-                              "--no-password and --new-password-file exclude each other");
+    bool no_password = option_is_set(ctx, "--no-password");
+    if (no_password && ctx->file != NULL) {
+        return command_usage(ctx, "--no-password and --new-password-file exclude each other");
     }
-    if (!ctx->no_password && strchr(ctx->args[0], ':') != NULL) { /* as etcdctl takes it */
-        return output_failure(ctx->command, EXIT_USAGE, NULL,
-                              "NAME:PASSWORD is refused: others can see command lines");
+    if (!no_password && strchr(ctx->args[0], ':') != NULL) { /* as etcdctl takes it */
+        return command_usage(ctx, "NAME:PASSWORD is refused: others can see command lines");
     }
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
     Etcdserverpb__AuthUserAddRequest request = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
-    options.no_password = ctx->no_password;
+    options.no_password = no_password;
     request.name = ctx->args[0];
     request.options = &options;
-    request.password =
-        ctx->no_password ? sr_secret_alloc(INPUT_PASSWORD_BYTES) : read_new_password(ctx);
+    request.password = no_password ? sr_secret_alloc(INPUT_PASSWORD_BYTES) : read_new_password(ctx);
     int code = request.password == NULL
                    ? EXIT_USAGE
                    : auth_change(ctx, AUTH_SERVICE "UserAdd", &request.base, "is added");
@@ -151,17 +122,27 @@ static int list_users(struct command_context *ctx)
     return auth_print_names("users", response->users, response->n_users);
 }
 
-int command_user(int argc, char **argv)
-{
-    static const struct action actions[] = {
-        {"add", 1, 1, "new-password-file no-password", add_user},
-        {"passwd", 1, 1, "new-password-file", change_password},
-        {"grant-role", 2, 2, "", grant_role},
-        {"revoke-role", 2, 2, "", revoke_role},
-        {"get", 1, 1, "", get_user},
-        {"delete", 1, 1, "", delete_user},
-        {"unlock", 1, 1, "", unlock_user},
-        {"list", 0, 0, "", list_users},
-        {0}};
-    return command_run(argc, argv, print_help, actions);
-}
+static const struct command_option password_options[] = {
+    OPTION("--new-password-file FILE",
+           "read the new password from its first line (default: " VARIABLE ", or a prompt)",
+           .key = "--file"),
+    {0}};
+
+const struct command user_commands[] = {
+    GROUP("user", "manage users, their passwords, and their roles", ""),
+    COMMAND("user add", "NAME", add_user, "create a user", "", password_options,
+            OPTIONS(OPTION("--no-password",
+                           "authenticate only by a certificate with this common name")),
+            REMOTE_OPTIONS),
+    COMMAND("user passwd", "NAME", change_password, "change the password of a user", "",
+            password_options, REMOTE_OPTIONS),
+    COMMAND("user grant-role", "NAME ROLE", grant_role, "grant a role to a user", "",
+            REMOTE_OPTIONS),
+    COMMAND("user revoke-role", "NAME ROLE", revoke_role, "revoke a role from a user", "",
+            REMOTE_OPTIONS),
+    COMMAND("user get", "NAME", get_user, "print the roles of a user", "", REMOTE_OPTIONS),
+    COMMAND("user delete", "NAME", delete_user, "delete a user", "", REMOTE_OPTIONS),
+    COMMAND("user unlock", "NAME", unlock_user, "lift a lockout after too many failed logins", "",
+            REMOTE_OPTIONS),
+    COMMAND("user list", "", list_users, "list all users", "", REMOTE_OPTIONS),
+    {0}};

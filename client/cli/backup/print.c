@@ -10,7 +10,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/cli/output.h"
+#include "client/cli/util/output.h"
 #include "storage/encryption/archive_key.h"
 
 #define TIME_CHARS sizeof("2026-12-31T23:59:59Z")

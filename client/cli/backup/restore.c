@@ -17,13 +17,41 @@
 
 #include "base/rfc3339.h"
 #include "base/tree.h"
-#include "client/cli/backup/restore_internal.h"
 #include "client/cli/backup/restore_print.h"
 #include "client/cli/backup/source.h"
-#include "client/cli/commands.h"
-#include "client/cli/output.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/output.h"
 #include "node/datadir/destination.h"
 #include "node/datadir/from_backup.h"
+
+/* How many damaged archives --salvage leaves out. If there are more, something else is wrong. */
+#define RESTORE_EXCLUDED_MAX 64
+/* How many objects are fetched at a time. Most are small, and take time only to wait for. */
+#define PARALLEL 8
+
+struct restore {
+    struct source source;
+    struct sr_restore_options plan_options;
+    const char *config_path;
+    const char *to;
+    const char *fetch_dir; /* --work */
+    bool dry_run;
+    int64_t bump;
+    struct sr_config *config;
+    struct sr_plan *plan;
+    struct sr_destination destination; /* of data_dir */
+    char *data_dir;                    /* the configuration's own, put back before that is freed */
+    int lock_fd;
+    struct sr_plan_exclusion
+        excluded[RESTORE_EXCLUDED_MAX]; /* damaged archives that are left out */
+    bool needs_replan;                  /* one more is damaged: make another plan */
+    struct sr_err err;
+};
+
+static void restore_print_error(const char *text)
+{
+    fprintf(stderr, "strongroom backup restore: %s\n", text);
+}
 
 /* ---- The plan: nothing is made before it is good ---- */
 
@@ -38,28 +66,9 @@ static int find_destination(struct restore *restore)
     return status;
 }
 
-static int open_inputs(struct restore *restore)
-{
-    struct sr_err *err = &restore->err;
-    int status = restore->config_path == NULL
-                     ? SR_OK
-                     : sr_config_load(restore->config_path, &restore->config, err);
-    if (status == SR_OK && restore->key_path != NULL) {
-        status = sr_recovery_private_read(restore->key_path, &restore->key, err);
-    }
-    if (status == SR_OK && restore->config != NULL) {
-        status = find_destination(restore);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
-    return source_open_all(&restore->source, restore->config, restore->targets,
-                           (size_t)restore->parallel, err);
-}
-
 static struct sr_targets targets_of(struct restore *restore)
 {
-    return (struct sr_targets){restore->targets, (size_t)restore->parallel};
+    return (struct sr_targets){restore->source.targets, restore->source.count};
 }
 
 static void suggest_salvage(const struct restore *restore)
@@ -74,9 +83,9 @@ static void suggest_salvage(const struct restore *restore)
 static int check_subject_keys(struct restore *restore)
 {
     struct sr_buf keys = {0};
-    int status = sr_subject_keys_for(restore->plan, &restore->source.subjects, restore->targets[0],
-                                     (struct sr_archive_keyring){.recovery_private = restore->key},
-                                     &keys, &restore->err);
+    int status = sr_subject_keys_for(
+        restore->plan, &restore->source.subjects, restore->source.targets[0],
+        (struct sr_archive_keyring){.recovery_private = restore->source.key}, &keys, &restore->err);
     sr_buf_wipe(&keys);
     if (status == SR_KEY) {
         restore_print_error(
@@ -95,13 +104,13 @@ static int make_plan(struct restore *restore)
     struct sr_err *err = &restore->err;
     source_set_plan_options(&restore->source, &restore->plan_options);
     fprintf(stderr, "strongroom restore: reading the manifests at %s\n",
-            sr_target_title(restore->targets[0]));
+            sr_target_title(restore->source.targets[0]));
     struct sr_plan *plan = NULL;
     int status = sr_plan_create_parallel(targets_of(restore), &restore->plan_options, &plan, err);
     restore->plan = plan;
     restore_print_plan(plan);
-    if (status == SR_OK && restore->key != NULL) {
-        status = sr_plan_check_key(plan, &restore->key->public_half, err);
+    if (status == SR_OK && restore->source.key != NULL) {
+        status = sr_plan_check_key(plan, &restore->source.key->public_half, err);
     }
     if (status == SR_INVALID && plan->cluster_count > 1) {
         sr_err_prefix(err, "--cluster ID is needed");
@@ -246,7 +255,7 @@ static int execute_plan(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
     struct restore_progress progress;
-    struct sr_archive_keyring keys = {.recovery_private = restore->key};
+    struct sr_archive_keyring keys = {.recovery_private = restore->source.key};
     struct sr_fetch fetch = {.dir = restore->fetch_dir != NULL ? restore->fetch_dir
                                                                : restore->destination.work};
     struct sr_restore request = {.config = restore->config,
@@ -279,9 +288,14 @@ static int execute_plan(struct restore *restore)
     return status;
 }
 
-static int restore_cluster(struct restore *restore)
+static int restore_cluster(struct command_context *ctx, struct restore *restore)
 {
-    int status = open_inputs(restore);
+    int status = source_open(ctx, &restore->source,
+                             (size_t)option_number(ctx, "--parallel", PARALLEL), &restore->err);
+    restore->config = restore->source.config;
+    if (status == SR_OK && restore->config != NULL) {
+        status = find_destination(restore);
+    }
     if (status != SR_OK) {
         return status;
     }
@@ -307,33 +321,87 @@ static int restore_cluster(struct restore *restore)
     return status;
 }
 
-int command_restore(int argc, char **argv)
+static bool parse_restore_point(const char *text, struct sr_restore_options *options)
 {
-    static struct restore restore; /* large */
-    restore = (struct restore){.source = {.command = "restore", .ignore_rate_limit = true},
-                               .bump = SR_RESTORE_BUMP,
-                               .parallel = PARALLEL,
-                               .lock_fd = -1};
-    int code = restore_parse_options(argc, argv, &restore);
-    if (code != EXIT_DONE) {
-        return code;
+    if (text == NULL || text_to_number(text, 1, INT64_MAX, &options->revision)) {
+        return true;
     }
-    if (restore_cluster(&restore) != SR_OK) {
-        code = output_failure("strongroom restore", EXIT_FAILED,
-                              "remove that cause, and run it again", "%s", restore.err.text);
+    options->revision = 0;
+    return sr_rfc3339_parse(text, &options->time_ms) && options->time_ms > 0;
+}
+
+static int run_restore(struct command_context *ctx)
+{
+    static struct restore restore; /* too large for the stack */
+    restore = (struct restore){
+        .source = {.ignore_rate_limit = true,
+                   .subjects = {.drops_keyless = option_is_set(ctx, "--drop-keyless"),
+                                .may_be_stale = option_is_set(ctx, "--stale-keys")}},
+        .plan_options = {.revision_min = option_number(ctx, "--known", 0),
+                         .salvage = option_is_set(ctx, "--salvage")},
+        .config_path = option_text(ctx, "--config", NULL),
+        .to = option_text(ctx, "--to", NULL),
+        .fetch_dir = option_text(ctx, "--work", NULL),
+        .dry_run = option_is_set(ctx, "--dry-run"),
+        .bump = option_number(ctx, "--bump", SR_RESTORE_BUMP),
+        .lock_fd = -1};
+    if (!parse_restore_point(option_text(ctx, "--at", NULL), &restore.plan_options)) {
+        return command_usage(ctx,
+                             "--at: must be a revision, or a time such as 2026-11-23T04:05:06Z");
     }
+    if (source_parse(ctx, &restore.source) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
+    if ((restore.source.flags.url == NULL && restore.source.target == NULL) ||
+        (!restore.dry_run &&
+         (restore.config_path == NULL || !option_is_set(ctx, "--recovery-key")))) {
+        return command_usage(ctx,
+                             "--from URL, --recovery-key FILE, and --config FILE are required");
+    }
+    int code =
+        restore_cluster(ctx, &restore) == SR_OK
+            ? EXIT_DONE
+            : output_failure(ctx->command, EXIT_FAILED, "fix the cause, and run the command again",
+                             "%s", restore.err.text);
     if (restore.lock_fd >= 0) {
         close(restore.lock_fd);
     }
     sr_plan_free(restore.plan);
-    for (int64_t i = 0; i < restore.parallel; i++) {
-        sr_target_close(restore.targets[i]);
-    }
     source_close(&restore.source);
-    sr_recovery_private_free(restore.key);
     if (restore.data_dir != NULL) {
         restore.config->data_dir = restore.data_dir;
     }
-    sr_config_free(restore.config);
     return code;
 }
+
+const struct command restore_commands[] = {
+    COMMAND(
+        "backup restore", "", run_restore, "create a new cluster from backups",
+        "Creates the first member of a new cluster from the backups of an old one. Other members "
+        "join it later. The new cluster has a different ID, so no old member can rejoin it. If the "
+        "restore is interrupted, run the same command again: it reuses what it has downloaded.\n"
+        "    strongroom backup restore --from URL --recovery-key FILE --config FILE",
+        OPTIONS(
+            OPTION("--recovery-key FILE", "a private recovery key of the old cluster"),
+            OPTION("--config FILE", "the configuration of the new node, whose data_dir is created"),
+            OPTION("--to DIR", "create DIR instead of data_dir"),
+            OPTION("--at REVISION|TIME",
+                   "restore to this revision, or to a time such as 2026-11-23T04:05:06Z"),
+            OPTION("--known REVISION", "fail if the backups do not reach this revision",
+                   .max = INT64_MAX),
+            OPTION("--dry-run", "only print the plan; needs no key or configuration"),
+            OPTION("--bump N",
+                   "skip N revisions, so that lost ones are not reused, and mark all earlier ones "
+                   "as compacted for watchers and caches; 0 does neither (default: 1000000000)",
+                   .max = INT64_MAX / 4),
+            OPTION("--salvage", "skip corrupt archives, and restore the rest"),
+            OPTION("--stale-keys", "use older subject keys if the newest are lost; subjects that "
+                                   "were erased since may reappear, and must be erased again"),
+            OPTION("--drop-keyless", "skip the records of subjects whose keys are lost"),
+            OPTION("--work DIR", "keep downloaded archives in DIR (default: DATA_DIR.restoring)"),
+            OPTION("--parallel N",
+                   "download N objects at a time (default: 8); each connection loads credentials, "
+                   "so use 1 if they are typed",
+                   .min = 1, .max = SOURCE_PARALLEL_MAX)),
+        SOURCE_OPTIONS),
+    {0}};

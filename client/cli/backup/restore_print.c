@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 #include "base/rfc3339.h"
-#include "client/cli/output.h"
+#include "client/cli/util/output.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 #define MIB       (1024.0 * 1024.0)

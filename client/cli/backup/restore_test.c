@@ -16,30 +16,17 @@
 
 #include "base/clock.h"
 #include "client/cli/backup/source.h"
-#include "client/cli/commands.h"
-#include "client/cli/options.h"
-#include "client/cli/output.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/output.h"
 #include "storage/backup/restore/restore_test.h"
 
 #define TERMINAL_MS UINT64_C(200)
 #define LOG_MS      UINT64_C(30000)
 
-enum restore_test_option {
-    OPTION_RECOVERY_KEY = SOURCE_OPTION_END,
-    OPTION_CONFIG,
-    OPTION_WORK,
-    OPTION_NO_UPLOAD
-};
-
 struct restore_test {
     struct source source;
-    const char *recovery_key;
-    const char *config_path;
     const char *work; /* the scratch directory is made in this one */
     bool no_upload;
-    struct sr_config *config;
-    struct sr_recovery_private *key;
-    struct sr_target *target;
     /* Progress. */
     const char *phase;
     uint64_t printed_ms;
@@ -47,75 +34,6 @@ struct restore_test {
 };
 
 static atomic_bool interrupted;
-
-static void print_help(void)
-{
-    printf(
-        "usage: strongroom drill --from URL --recovery-key FILE [OPTION]...\n"
-        "\n"
-        "Fetches the newest snapshot and the changes after it, and restores them into a scratch\n"
-        "directory. Reads everything back, and compares content, revision and state hash with\n"
-        "what the cluster has signed. Signs the result with the recovery key, and puts it\n"
-        "beside the snapshot, where the cluster finds it. Exits with 0 if the snapshot can be\n"
-        "restored, and with 1 if it cannot, or could not be read. It says which.\n"
-        "\n"
-        "  --recovery-key FILE      the private half of a recovery key\n"
-        "  --work DIR               make the scratch directory in DIR, which needs room for\n"
-        "                           three times the snapshot (default: the current directory)\n"
-        "  --no-proof               do not put the result beside the snapshot: then the right\n"
-        "                           to read there is enough\n"
-        "  --config FILE            take settings of the target from a node's configuration\n"
-        "%s" OUTPUT_HELP "  -h, --help\n",
-        source_help);
-}
-
-/* ---- Options ---- */
-
-static int parse_option(struct restore_test *restore_test, int option, const char *value)
-{
-    switch (option) {
-    case OPTION_RECOVERY_KEY:
-        restore_test->recovery_key = value;
-        return EXIT_DONE;
-    case OPTION_CONFIG:
-        restore_test->config_path = value;
-        return EXIT_DONE;
-    case OPTION_WORK:
-        restore_test->work = value;
-        return EXIT_DONE;
-    case OPTION_NO_UPLOAD:
-        restore_test->no_upload = true;
-        return EXIT_DONE;
-    default:
-        return source_parse_option(&restore_test->source, option, value) == 1 ? EXIT_DONE
-                                                                              : EXIT_USAGE;
-    }
-}
-
-static int parse_options(int argc, char **argv, struct restore_test *restore_test)
-{
-    static const struct option options[] = {
-        SOURCE_OPTIONS,
-        {"recovery-key", required_argument, NULL, OPTION_RECOVERY_KEY},
-        {"config", required_argument, NULL, OPTION_CONFIG},
-        {"work", required_argument, NULL, OPTION_WORK},
-        {"no-proof", no_argument, NULL, OPTION_NO_UPLOAD},
-        OUTPUT_OPTIONS,
-        {"help", no_argument, NULL, 'h'},
-        {NULL, 0, NULL, 0}};
-    int option = 0;
-    while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == '?' || parse_option(restore_test, option, optarg) != EXIT_DONE) {
-            return EXIT_USAGE;
-        }
-    }
-    if (restore_test->recovery_key == NULL || optind < argc) {
-        fprintf(stderr, "strongroom drill: needs --recovery-key FILE, and takes only options; "
-                        "--help has more\n");
-        return EXIT_USAGE;
-    }
-    return EXIT_DONE;
-}
 
 /* ---- Progress ---- */
 
@@ -198,7 +116,8 @@ static int upload_result(struct restore_test *restore_test,
     if (restore_test->no_upload) {
         return SR_OK;
     }
-    int status = sr_restore_test_result_put(result, restore_test->target, &restore_test->err);
+    int status =
+        sr_restore_test_result_put(result, restore_test->source.targets[0], &restore_test->err);
     if (status != SR_OK) {
         sr_err_prefix(&restore_test->err, "store the result at the target");
         return status;
@@ -235,20 +154,20 @@ static int restore_backup(struct restore_test *restore_test, struct sr_restore_t
     char tester[sizeof(host) + 32];
     (void)snprintf(tester, sizeof(tester), "strongroom drill on %s", host);
     char work[PATH_MAX];
-    if (snprintf(work, sizeof(work), "%s/strongroom-drill-XXXXXX", restore_test->work) >=
+    if (snprintf(work, sizeof(work), "%s/strongroom-restore-test-XXXXXX", restore_test->work) >=
             (int)sizeof(work) ||
         mkdtemp(work) == NULL) {
         return sr_err_errno(&restore_test->err, SR_IO, errno, "cannot make a directory in %s",
                             restore_test->work);
     }
     struct sr_restore_test_options options = {
-        .target = restore_test->target,
+        .target = restore_test->source.targets[0],
         .subjects = restore_test->source.subjects,
         .cluster_id = restore_test->source.cluster_id,
         .fingerprint = restore_test->source.signed_by,
-        .keys = {.recovery_private = restore_test->key},
+        .keys = {.recovery_private = restore_test->source.key},
         .work = work,
-        .signing_seed = restore_test->key->signing_seed,
+        .signing_seed = restore_test->source.key->signing_seed,
         .tester = tester,
         .wall_ms = wall_ms,
         .arg = restore_test,
@@ -260,53 +179,41 @@ static int restore_backup(struct restore_test *restore_test, struct sr_restore_t
     return status;
 }
 
-static int open_inputs(struct restore_test *restore_test)
+static int run_restore_test(struct command_context *ctx)
 {
-    if (restore_test->config_path != NULL) {
-        int status =
-            sr_config_load(restore_test->config_path, &restore_test->config, &restore_test->err);
-        if (status != SR_OK) {
-            return status;
-        }
-    }
-    int status = sr_recovery_private_read(restore_test->recovery_key, &restore_test->key,
-                                          &restore_test->err);
-    if (status != SR_OK) {
-        return status;
-    }
-    return source_open(&restore_test->source, restore_test->config, &restore_test->target,
-                       &restore_test->err);
-}
-
-static int run_restore_test(struct restore_test *restore_test)
-{
+    struct restore_test test = {.work = option_text(ctx, "--work", "."),
+                                .no_upload = option_is_set(ctx, "--no-upload")};
     struct sr_restore_test_result *result = NULL;
-    int status = open_inputs(restore_test);
+    if (source_parse(ctx, &test.source) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
+    int status = source_open(ctx, &test.source, 1, &test.err);
     int code = status == SR_INVALID ? EXIT_USAGE : EXIT_FAILED;
     if (status == SR_OK) {
         catch_signals();
-        status = restore_backup(restore_test, &result);
+        status = restore_backup(&test, &result);
     }
-    if (status == SR_OK) {
-        code = report_outcome(restore_test, result);
-    } else {
-        output_failure("strongroom drill", code, NULL, "%s%s",
-                       atomic_load(&interrupted) ? "interrupted: " : "", restore_test->err.text);
-    }
+    code = status == SR_OK
+               ? report_outcome(&test, result)
+               : output_failure(ctx->command, code, NULL, "%s%s",
+                                atomic_load(&interrupted) ? "interrupted: " : "", test.err.text);
     sr_restore_test_result_close(result);
-    sr_target_close(restore_test->target);
-    source_close(&restore_test->source);
-    sr_recovery_private_free(restore_test->key);
-    sr_config_free(restore_test->config);
+    source_close(&test.source);
     return code;
 }
 
-int command_restore_test(int argc, char **argv)
-{
-    struct restore_test restore_test = {.source = {.command = "drill"}, .work = "."};
-    int code = parse_options(argc, argv, &restore_test);
-    if (code != EXIT_DONE) {
-        return code;
-    }
-    return run_restore_test(&restore_test);
-}
+const struct command restore_test_commands[] = {
+    COMMAND(
+        "backup test", "", run_restore_test, "test that the newest backup can be restored",
+        "Restores the newest full backup and the incremental backups after it into a scratch "
+        "directory, and compares the content, revision, and state hash with what the cluster "
+        "signed. Signs the result with the recovery key, and uploads it to the target, where the "
+        "cluster finds it. Exits with 1 if the backup cannot be restored or cannot be read, and "
+        "reports which.",
+        OPTIONS(OPTION("--recovery-key FILE", "a private recovery key", .is_required = true),
+                OPTION("--work DIR", "parent of the scratch directory, with space for three times "
+                                     "the backup (default: the current directory)"),
+                OPTION("--no-upload", "do not upload the result, so that read access is enough"),
+                OPTION("--config FILE", "read the target's settings from a node's configuration")),
+        SOURCE_OPTIONS),
+    {0}};

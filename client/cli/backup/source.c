@@ -14,100 +14,63 @@
 #include "node/config/backup.h"
 #include "storage/encryption/archive_key.h"
 
-const char source_help[] =
-    "  --from URL               where the snapshots are: s3://BUCKET/PREFIX or file:///DIR\n"
-    "  --target NAME            instead of --from: a target of backup.targets in the\n"
-    "                           configuration\n"
-    "  --endpoint URL, --region NAME, --ca-file FILE, --credentials-file FILE,\n"
-    "  --profile NAME, --proxy URL, --virtual-host\n"
-    "                           settings for S3, if the configuration does not have them.\n"
-    "                           Without a file, credentials come from AWS_ACCESS_KEY_ID,\n"
-    "                           AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN in the\n"
-    "                           environment, or else from the machine's AWS role\n"
-    "  --cluster ID             which cluster is meant, if several have shipped there\n"
-    "  --signed-by FINGERPRINT  ignore what another key has signed. Without this option,\n"
-    "                           compare the fingerprint that is printed\n"
-    "  --keys-from URL          where the subjects' keys are, if the target has a\n"
-    "                           subject_keys_url\n"
-    "  --keys-recovery-key FILE\n"
-    "                           open them with this key: they are sealed for the newest\n"
-    "                           recovery keys only\n"
-    "  --keys-signed-by FINGERPRINT\n"
-    "                           take those of a cluster that was made from this one\n";
+const struct command_option source_options[] = {
+    OPTION("--from URL", "location of the backups: s3://BUCKET/PREFIX or file:///DIR"),
+    OPTION("--target NAME", "instead of --from, a target in backup.targets of the configuration"),
+    OPTION("--cluster ID", "the cluster, if the target has backups of several"),
+    OPTION("--signed-by FINGERPRINT",
+           "ignore backups that another key signed; without it, compare the printed fingerprint"),
+    OPTION("--keys-from URL", "location of the subject keys, if the target has a subject_keys_url"),
+    OPTION("--keys-recovery-key FILE", "decrypt the subject keys with this key; they are encrypted "
+                                       "only for the newest recovery keys"),
+    OPTION("--keys-signed-by FINGERPRINT",
+           "use the subject keys of a cluster that was restored from this one"),
+    OPTION("--profile NAME", "profile in the S3 credentials file"),
+    {0}};
+
+const struct command_option s3_options[] = {
+    OPTION("--endpoint URL", "S3 endpoint, if it is not AWS"),
+    OPTION("--region NAME", "S3 region"),
+    OPTION("--ca-file FILE", "CA of the S3 endpoint"),
+    OPTION("--credentials-file FILE",
+           "S3 credentials (default: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and "
+           "AWS_SESSION_TOKEN, or the machine's AWS role)"),
+    OPTION("--proxy URL", "proxy for S3 requests"),
+    OPTION("--virtual-host", "use virtual-hosted S3 URLs"),
+    {0}};
 
 /* ---- Options ---- */
 
-static int reject_option(const struct source *source, const char *option, const char *value,
-                         const char *what)
+int source_parse(const struct command_context *ctx, struct source *source)
 {
-    fprintf(stderr, "strongroom %s: --%s %s: %s\n", source->command, option, value, what);
-    return -1;
-}
-
-/* Leading zeros may be missing: `snapshot status --json` prints ids without them. */
-static int parse_cluster_id(struct source *source, const char *value)
-{
-    char *end = NULL;
-    errno = 0;
-    unsigned long long id = strtoull(value, &end, 16);
-    if (errno != 0 || *end != '\0' || id == 0 ||
-        strspn(value, "0123456789abcdefABCDEF") != strlen(value)) {
-        return reject_option(source, "cluster", value, "this must be up to 16 hexadecimal digits");
+    source->flags =
+        (struct sr_target_config){.url = option_text(ctx, "--from", NULL),
+                                  .endpoint = option_text(ctx, "--endpoint", NULL),
+                                  .region = option_text(ctx, "--region", NULL),
+                                  .ca_file = option_text(ctx, "--ca-file", NULL),
+                                  .credentials_file = option_text(ctx, "--credentials-file", NULL),
+                                  .profile = option_text(ctx, "--profile", NULL),
+                                  .proxy = option_text(ctx, "--proxy", NULL),
+                                  .virtual_host = option_is_set(ctx, "--virtual-host")};
+    source->target = option_text(ctx, "--target", NULL);
+    source->signed_by = option_text(ctx, "--signed-by", NULL);
+    source->subjects.signed_by = option_text(ctx, "--keys-signed-by", NULL);
+    /* Leading zeros are optional, because `backup status --json` omits them. */
+    const char *cluster = option_text(ctx, "--cluster", NULL);
+    int64_t id = 0;
+    if (cluster != NULL && (!text_to_lease(cluster, &id) || id == 0)) {
+        return command_usage(ctx, "--cluster %s: must be up to 16 hexadecimal digits", cluster);
     }
-    source->cluster_id = id;
-    return 1;
-}
-
-int source_parse_option(struct source *source, int option, const char *value)
-{
-    switch (option) {
-    case SOURCE_FROM:
-        source->flags.url = value;
-        return 1;
-    case SOURCE_TARGET:
-        source->target = value;
-        return 1;
-    case SOURCE_ENDPOINT:
-        source->flags.endpoint = value;
-        return 1;
-    case SOURCE_REGION:
-        source->flags.region = value;
-        return 1;
-    case SOURCE_CA_FILE:
-        source->flags.ca_file = value;
-        return 1;
-    case SOURCE_CREDENTIALS_FILE:
-        source->flags.credentials_file = value;
-        return 1;
-    case SOURCE_PROFILE:
-        source->flags.profile = value;
-        return 1;
-    case SOURCE_PROXY:
-        source->flags.proxy = value;
-        return 1;
-    case SOURCE_VIRTUAL_HOST:
-        source->flags.virtual_host = true;
-        return 1;
-    case SOURCE_CLUSTER:
-        return parse_cluster_id(source, value);
-    case SOURCE_KEYS_FROM:
-        source->keys_from = value;
-        return 1;
-    case SOURCE_KEYS_RECOVERY_KEY:
-        source->keys_recovery_key = value;
-        return 1;
-    case SOURCE_KEYS_SIGNED_BY:
-    case SOURCE_SIGNED_BY:
-        if (!sr_is_fingerprint(value)) {
-            return reject_option(source,
-                                 option == SOURCE_SIGNED_BY ? "signed-by" : "keys-signed-by", value,
-                                 "this must be SHA256: and 64 hexadecimal digits");
+    source->cluster_id = (uint64_t)id;
+    for (size_t i = 0; i < 2; i++) {
+        const char *name = i == 0 ? "--signed-by" : "--keys-signed-by";
+        const char *value = option_text(ctx, name, NULL);
+        if (value != NULL && !sr_is_fingerprint(value)) {
+            return command_usage(ctx, "%s %s: must be SHA256: and 64 hexadecimal digits", name,
+                                 value);
         }
-        *(option == SOURCE_SIGNED_BY ? &source->signed_by : &source->subjects.signed_by) = value;
-        return 1;
-    default:
-        return 0;
     }
+    return EXIT_DONE;
 }
 
 /* ---- The target ---- */
@@ -180,55 +143,56 @@ static int resolve_target(const struct source *source, const struct sr_config *c
     return SR_OK;
 }
 
-static int open_subjects(struct source *source, const struct sr_config_target *found,
-                         const struct sr_target_config *target, struct sr_err *err)
+int source_open_target(const struct source *source, struct sr_target **ret, struct sr_err *err)
 {
+    struct sr_target_config target = {0};
+    sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL);
+    int status = resolve_target(source, source->config, &target, err);
+    return status == SR_OK ? sr_target_open(&target, ret, err) : status;
+}
+
+static int open_subjects(const struct command_context *ctx, struct source *source,
+                         struct sr_err *err)
+{
+    struct sr_target_config target = {0};
+    int status = resolve_target(source, source->config, &target, err);
+    const struct sr_config_target *found =
+        status == SR_OK ? find_target(source, source->config) : NULL;
     const char *url =
-        source->keys_from == NULL && found != NULL ? found->subject_keys_url : source->keys_from;
-    int status = SR_OK;
-    if (url != NULL) {
-        struct sr_target_config keys_config = sr_target_config_for_url(*target, url);
+        option_text(ctx, "--keys-from", found != NULL ? found->subject_keys_url : NULL);
+    const char *key_path = option_text(ctx, "--keys-recovery-key", NULL);
+    if (status == SR_OK && url != NULL) {
+        struct sr_target_config keys_config = sr_target_config_for_url(target, url);
         status = sr_target_open(&keys_config, &source->subjects.target, err);
     }
-    if (status == SR_OK && source->keys_recovery_key != NULL) {
-        status = sr_recovery_private_read(source->keys_recovery_key, &source->key, err);
-        source->subjects.key = source->key;
+    if (status == SR_OK && key_path != NULL) {
+        status = sr_recovery_private_read(key_path, &source->subjects_key, err);
+        source->subjects.key = source->subjects_key;
     }
     return status;
+}
+
+int source_open(struct command_context *ctx, struct source *source, size_t count,
+                struct sr_err *err)
+{
+    const char *key_path = option_text(ctx, "--recovery-key", NULL);
+    source->config = option_is_set(ctx, "--config") ? command_config(ctx) : NULL;
+    int status = key_path != NULL ? sr_recovery_private_read(key_path, &source->key, err) : SR_OK;
+    while (status == SR_OK && source->count < count) {
+        status = source_open_target(source, &source->targets[source->count], err);
+        source->count += status == SR_OK;
+    }
+    return status == SR_OK ? open_subjects(ctx, source, err) : status;
 }
 
 void source_close(struct source *source)
 {
+    while (source->count > 0) {
+        sr_target_close(source->targets[--source->count]);
+    }
     sr_target_close(source->subjects.target);
+    sr_recovery_private_free(source->subjects_key);
     sr_recovery_private_free(source->key);
-}
-
-int source_open_all(struct source *source, const struct sr_config *config, struct sr_target **list,
-                    size_t count, struct sr_err *err)
-{
-    struct sr_target_config target = {0};
-    int status = resolve_target(source, config, &target, err);
-    struct sigaction ignore = {.sa_handler = SIG_IGN};
-    sigaction(SIGPIPE, &ignore, NULL);
-    if (status == SR_OK) {
-        status = open_subjects(source, find_target(source, config), &target, err);
-    }
-    size_t opened = 0;
-    while (status == SR_OK && opened < count) {
-        status = sr_target_open(&target, &list[opened], err);
-        opened += status == SR_OK ? 1 : 0;
-    }
-    while (status != SR_OK && opened > 0) {
-        sr_target_close(list[--opened]);
-        list[opened] = NULL;
-    }
-    return status;
-}
-
-int source_open(struct source *source, const struct sr_config *config, struct sr_target **ret,
-                struct sr_err *err)
-{
-    return source_open_all(source, config, ret, 1, err);
 }
 
 void source_set_plan_options(const struct source *source, struct sr_restore_options *options)

@@ -1,86 +1,52 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Where restore, drill and verify read backups. It is a target of a configuration, or one that the
- * command line describes. Further options say which cluster's backups there are meant.
+ * Opens the backup target that `backup restore`, `backup test`, and `backup verify` read. It is
+ * either a target of a node's configuration, or one that the options describe.
  */
 #ifndef SR_CLIENT_CLI_BACKUP_SOURCE_H
 #define SR_CLIENT_CLI_BACKUP_SOURCE_H
 
-#include <getopt.h>
-
 #include "base/err.h"
+#include "client/cli/core/command.h"
 #include "node/config/config.h"
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/restore/subject_keys.h"
 #include "storage/target/target.h"
 
-/* What getopt_long returns for the options that these commands share. */
-enum source_option {
-    SOURCE_FROM = 256,
-    SOURCE_TARGET,
-    SOURCE_ENDPOINT,
-    SOURCE_REGION,
-    SOURCE_CA_FILE,
-    SOURCE_CREDENTIALS_FILE,
-    SOURCE_PROFILE,
-    SOURCE_PROXY,
-    SOURCE_VIRTUAL_HOST,
-    SOURCE_CLUSTER,
-    SOURCE_SIGNED_BY,
-    SOURCE_KEYS_FROM,
-    SOURCE_KEYS_RECOVERY_KEY,
-    SOURCE_KEYS_SIGNED_BY,
-    SOURCE_OPTION_END /* a command's own options begin here */
-};
-/* clang-format off */
-#define SOURCE_OPTIONS                                                                             \
-    {"from", required_argument, NULL, SOURCE_FROM},                                                \
-    {"target", required_argument, NULL, SOURCE_TARGET},                                            \
-    {"endpoint", required_argument, NULL, SOURCE_ENDPOINT},                                        \
-    {"region", required_argument, NULL, SOURCE_REGION},                                            \
-    {"ca-file", required_argument, NULL, SOURCE_CA_FILE},                                          \
-    {"credentials-file", required_argument, NULL, SOURCE_CREDENTIALS_FILE},                        \
-    {"profile", required_argument, NULL, SOURCE_PROFILE},                                          \
-    {"proxy", required_argument, NULL, SOURCE_PROXY},                                              \
-    {"virtual-host", no_argument, NULL, SOURCE_VIRTUAL_HOST},                                      \
-    {"cluster", required_argument, NULL, SOURCE_CLUSTER},                                          \
-    {"keys-from", required_argument, NULL, SOURCE_KEYS_FROM},                                      \
-    {"keys-recovery-key", required_argument, NULL, SOURCE_KEYS_RECOVERY_KEY},                      \
-    {"keys-signed-by", required_argument, NULL, SOURCE_KEYS_SIGNED_BY},                            \
-    {"signed-by", required_argument, NULL, SOURCE_SIGNED_BY}
-/* clang-format on */
-/* Their part of --help. */
-extern const char source_help[];
+#define SOURCE_PARALLEL_MAX 32
+#define SOURCE_OPTIONS      source_options, s3_options
 
-/* What the options say. Zero-initialised is valid, and texts are borrowed. */
+extern const struct command_option source_options[], s3_options[];
+
+/* Strings are borrowed from the command line. */
 struct source {
-    const char *command; /* for messages */
     struct sr_target_config flags;
     const char *target;     /* its name in the configuration */
-    bool ignore_rate_limit; /* ignore bytes_per_second of the configuration */
+    bool ignore_rate_limit; /* ignore the configured bytes_per_second */
     uint64_t cluster_id;
     const char *signed_by;
-    const char *keys_from;
-    const char *keys_recovery_key;
-    struct sr_recovery_private *key;   /* read from that file */
-    struct sr_subject_source subjects; /* complete once the target is open */
+
+    /* Set by source_open. */
+    struct sr_config *config;                 /* from --config, or NULL */
+    struct sr_recovery_private *key;          /* from --recovery-key, or NULL */
+    struct sr_recovery_private *subjects_key; /* from --keys-recovery-key, or NULL */
+    struct sr_subject_source subjects;
+    struct sr_target *targets[SOURCE_PARALLEL_MAX]; /* the same target, once per thread */
+    size_t count;
 };
 
-/* Take @option if it is one of SOURCE_OPTIONS. 1: taken. 0: it is not one of them. -1: its value is
- * wrong, which is told on standard error. */
-int source_parse_option(struct source *source, int option, const char *value);
-/* Open the target. @config may be NULL. If it has a target with the same URL, its settings are
- * used, except for those that options give. The process ignores SIGPIPE from now on. SR_INVALID: no
- * target is named, or two are. Other errors are those of sr_target_open. */
-int source_open(struct source *source, const struct sr_config *config, struct sr_target **ret,
+/* Reads the options into @source. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE. */
+int source_parse(const struct command_context *ctx, struct source *source);
+/* Loads the files that the options name, and opens the target @count times. Each handle loads its
+ * credentials on first use. Call source_close even after a failure. Errors as below. */
+int source_open(struct command_context *ctx, struct source *source, size_t count,
                 struct sr_err *err);
-/* The same, @count times, for as many threads. On failure @list has none. Each of them asks for its
- * credentials when it is first used: a command that prints credentials runs @count times. */
-int source_open_all(struct source *source, const struct sr_config *config, struct sr_target **list,
-                    size_t count, struct sr_err *err);
-/* Release what those two have opened for the subjects' keys. */
+/* Opens the target once. Options override the settings of a configured target with the same URL.
+ * The process ignores SIGPIPE from then on. SR_INVALID: not exactly one target is named. Other
+ * errors are those of sr_target_open. */
+int source_open_target(const struct source *source, struct sr_target **ret, struct sr_err *err);
 void source_close(struct source *source);
-/* Put the cluster and the signing key that options name into @options. */
+/* Copies the cluster ID and the required signer to @options. */
 void source_set_plan_options(const struct source *source, struct sr_restore_options *options);
 
 #endif

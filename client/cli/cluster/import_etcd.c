@@ -13,53 +13,20 @@
 
 #include "base/tree.h"
 #include "client/cli/cluster/live_etcd.h"
-#include "client/cli/commands.h"
-#include "client/cli/options.h"
+#include "client/cli/core/command.h"
 #include "node/datadir/from_etcd.h"
 
 struct import {
     const char *config_path;
     const char *file; /* NULL: the snapshot comes from `etcd` */
-    struct sr_remote etcd;
+    const struct sr_remote *etcd;
     int64_t etcd_revision; /* after the snapshot */
     bool skip_hash_check;
-    bool with_leased;
     int64_t bump;
     struct sr_config *config;
     struct sr_destination destination; /* of data_dir */
     struct sr_err err;
 };
-
-static void print_help(void)
-{
-    fputs("usage: strongroom import FILE [--with-leased] [OPTION]...\n"
-          "       strongroom import --from FILE --config FILE [OPTION]...\n"
-          "       strongroom import --endpoints URL,... --config FILE [OPTION]...\n"
-          "\n"
-          "The first form writes records into a cluster, in many transactions, and replaces those\n"
-          "with the same keys. FILE, or - for standard input, has a line for each, as\n"
-          "`strongroom export` prints them. All of a file is checked before anything is written.\n"
-          "\n"
-          "    {\"key\": \"person/1\", \"value\": \"Ann\"}\n"
-          "\n"
-          "With --config, it makes the first member of a new cluster out of a snapshot of etcd,\n"
-          "with all keys, their revisions and their history. Other members join it later. Stop\n"
-          "who writes to etcd first. Then --endpoints are those of an etcd that runs, tried in\n"
-          "turn, and the snapshot stays in memory. The certificates are for that etcd, --user has\n"
-          "the role root there, and --timeout is how long it may be silent (default 30). Neither\n"
-          "the environment nor a profile counts.\n"
-          "\n"
-          "  --with-leased        also write the records that had a lease. They never expire\n"
-          "  --from FILE          of `etcdctl snapshot save`. It is in the clear: delete it\n"
-          "                       afterwards\n"
-          "  --config FILE        the configuration of the new node. Its data_dir is made\n"
-          "  --skip-hash-check    take a file that `snapshot save` has not made, such as\n"
-          "                       member/snap/db of a stopped etcd\n"
-          "  --bump N             new revisions begin N later, and all before is compacted: for\n"
-          "                       clients that have seen later revisions than the snapshot "
-          "has\n" REMOTE_HELP,
-          stdout);
-}
 
 static void print_created(const struct import *import, const struct sr_from_etcd *created)
 {
@@ -102,7 +69,7 @@ static int import_snapshot(struct import *import, int fd)
 static int open_snapshot(struct import *import, int *ret_fd)
 {
     if (import->file == NULL) {
-        return sr_live_etcd_fetch(&import->etcd, ret_fd, &import->etcd_revision, &import->err);
+        return sr_live_etcd_fetch(import->etcd, ret_fd, &import->etcd_revision, &import->err);
     }
     *ret_fd = open(import->file, O_RDONLY | O_CLOEXEC);
     return *ret_fd >= 0 ? SR_OK : sr_err_errno(&import->err, SR_IO, errno, "open %s", import->file);
@@ -133,80 +100,47 @@ static int import_cluster(struct import *import)
                                import->file != NULL ? import->file : "the snapshot of etcd");
 }
 
-static bool parse_bump(struct import *import, const char *value)
+static int run_import(struct command_context *ctx)
 {
-    char *end = NULL;
-    errno = 0;
-    import->bump = strtoll(value, &end, 10);
-    return errno == 0 && *value >= '0' && *value <= '9' && *end == '\0' &&
-           import->bump <= INT64_MAX / 4;
+    static struct import import; /* too large for the stack */
+    import = (struct import){.config_path = option_text(ctx, "--config", NULL),
+                             .file = option_text(ctx, "--from", NULL),
+                             .etcd = &ctx->remote,
+                             .skip_hash_check = option_is_set(ctx, "--skip-hash-check"),
+                             .bump = option_number(ctx, "--bump", 0)};
+    if (ctx->remote.profile != NULL || (import.file != NULL) == option_is_set(ctx, "--endpoints")) {
+        return command_usage(ctx, "specify either --from or --endpoints, and no --profile");
+    }
+    if (option_is_set(ctx, "--user") != option_is_set(ctx, "--password-file")) {
+        return command_usage(ctx, "--user and --password-file require each other");
+    }
+    import.config = command_config(ctx);
+    return import_cluster(&import) == SR_OK
+               ? EXIT_DONE
+               : output_failure(ctx->command, EXIT_FAILED,
+                                "fix the cause, and run the command again", "%s", import.err.text);
 }
 
-static int parse_options(int argc, char **argv, struct import *import)
-{
-    static const struct option options[] = {{"config", required_argument, NULL, 'c'},
-                                            {"from", required_argument, NULL, 'f'},
-                                            {"skip-hash-check", no_argument, NULL, 's'},
-                                            {"bump", required_argument, NULL, 'b'},
-                                            {"with-leased", no_argument, NULL, 'l'},
-                                            REMOTE_OPTIONS,
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
-    int option = 0;
-    while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == 'b' && !parse_bump(import, optarg)) {
-            fprintf(stderr, "strongroom import: --bump %s: this must be a whole number\n", optarg);
-            return EXIT_USAGE;
-        }
-        if (option == '?' || sr_remote_option(&import->etcd, option, optarg) == EXIT_USAGE) {
-            return EXIT_USAGE;
-        }
-        import->config_path = option == 'c' ? optarg : import->config_path;
-        import->file = option == 'f' ? optarg : import->file;
-        import->with_leased = import->with_leased || option == 'l';
-        import->skip_hash_check = import->skip_hash_check || option == 's';
-    }
-    return EXIT_DONE;
-}
-
-static int check_options(const struct import *import, bool has_args)
-{
-    if (has_args || import->with_leased || import->etcd.profile != NULL ||
-        import->config_path == NULL ||
-        (import->file == NULL) == (import->etcd.settings[SETTING_ENDPOINTS] == NULL)) {
-        return output_failure("strongroom import", EXIT_USAGE, NULL,
-                              "name a FILE of records. For an etcd, --config is needed, and either "
-                              "--from or --endpoints");
-    }
-    if ((import->etcd.settings[SETTING_USER] == NULL) !=
-        (import->etcd.settings[SETTING_PASSWORD_FILE] == NULL)) {
-        fputs("strongroom import: --user and --password-file go together\n", stderr);
-        return EXIT_USAGE;
-    }
-    return EXIT_DONE;
-}
-
-int command_import(int argc, char **argv)
-{
-    static struct import import; /* large */
-    int code = parse_options(argc, argv, &import);
-    if (code == EXIT_DONE && optind < argc && import.config_path == NULL && import.file == NULL) {
-        optind = 0;
-        return command_import_records(argc, argv, print_help);
-    }
-    code = code == EXIT_DONE ? check_options(&import, optind < argc) : code;
-    if (code != EXIT_DONE) {
-        return code;
-    }
-    if (sr_config_load(import.config_path, &import.config, &import.err) != SR_OK) {
-        return output_failure("strongroom import", EXIT_USAGE,
-                              "correct the configuration that --config names", "%s",
-                              import.err.text);
-    }
-    if (import_cluster(&import) != SR_OK) {
-        code = output_failure("strongroom import", EXIT_FAILED,
-                              "remove that cause, and run it again", "%s", import.err.text);
-    }
-    sr_config_free(import.config);
-    return code;
-}
+const struct command import_etcd_commands[] = {
+    COMMAND(
+        "cluster import-etcd", "", run_import, "create a new cluster from an etcd snapshot",
+        "Creates the first member of a new cluster from an etcd snapshot, with all keys, "
+        "revisions, and history. Other members join it later. Stop all writes to etcd first.\n"
+        "With --endpoints, the snapshot is fetched from a running etcd and kept in memory. The "
+        "connection options then apply to that etcd: --user needs the role root there, and "
+        "--timeout limits how long it may be silent (default: 30). The environment and profiles "
+        "are ignored.",
+        OPTIONS(
+            OPTION("--config FILE", "the configuration of the new node, whose data_dir is created",
+                   .is_required = true),
+            OPTION(
+                "--from FILE",
+                "a file from `etcdctl snapshot save`; it is unencrypted, so delete it afterward"),
+            OPTION("--skip-hash-check",
+                   "accept a file without a hash, such as member/snap/db of a stopped etcd"),
+            OPTION("--bump N",
+                   "skip N revisions and mark all earlier ones as compacted, for clients that have "
+                   "seen later revisions than the snapshot has",
+                   .max = INT64_MAX / 4)),
+        REMOTE_OPTIONS),
+    {0}};

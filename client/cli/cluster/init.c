@@ -8,40 +8,13 @@
 #include <unistd.h>
 
 #include "client/cli/cluster/init_files.h"
-#include "client/cli/commands.h"
-#include "client/cli/options.h"
-#include "client/cli/output.h"
-#include "client/cli/text.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/output.h"
+#include "client/cli/util/text.h"
 #include "proto/member.h"
 
-#define COMMAND "strongroom init"
-#define DAY_MS  UINT64_C(86400000)
-#define LABEL   "abcdefghijklmnopqrstuvwxyz0123456789-"
-
-static void print_help(void)
-{
-    fputs("usage: strongroom init --name NAME --node NAME,ZONE,HOST... --out DIR [OPTION]...\n\n"
-          "Writes DIR/NODE, the content of /etc/strongroom, for each machine of a new cluster.\n"
-          "DIR/operator stays with you. Prints the commands that start the cluster.\n"
-          "Authentication, password rules and the audit log are always on. The certificate\n"
-          "DIR/operator/root.crt is the administrator.\n\n"
-          "  --name NAME          the name of the cluster\n"
-          "  --node NAME,ZONE,HOST\n"
-          "                       3 to 5 machines; HOST is a DNS name or an IP address\n"
-          "  --service HOST       one more DNS name for all nodes, as that of a load balancer\n"
-          "  --ipv6               listen on IPv6, though no HOST is such an address\n"
-          "  --backup URL         back up to s3://BUCKET/PREFIX or file:///DIRECTORY\n"
-          "  --region NAME        the region of that target\n"
-          "  --endpoint URL       its server, if that is not AWS\n"
-          "  --credentials FILE   as ~/.aws/credentials; each node gets the default "
-          "profile\n" POLICY_HELP
-          "  --audit-days N       keep audit entries for N days (default: six years)\n"
-          "  --history-days N     keep old revisions for N days, up to 365 (default: 30)\n"
-          "  --ca-cert FILE       issue the certificates with this existing CA\n"
-          "  --ca-key FILE        its private key, which is not copied\n"
-          "  --out DIR            a directory that does not exist yet\n" OUTPUT_HELP,
-          stdout);
-}
+#define DAY_MS UINT64_C(86400000)
+#define LABEL  "abcdefghijklmnopqrstuvwxyz0123456789-"
 
 /* Returns what is wrong with @text, or NULL. */
 static const char *add_node(struct plan *plan, const char *text)
@@ -184,117 +157,94 @@ static void prompt_missing(struct plan *plan)
     }
 }
 
-static int set_days(const char *option, int64_t max, uint64_t *ret_ms)
+static int read_plan(const struct command_context *ctx, struct plan *plan)
 {
-    int64_t days = 0;
-    if (!text_to_number(optarg, 1, max, &days)) {
-        return output_failure(COMMAND, EXIT_USAGE, NULL, "%s takes a number from 1 to %d", option,
-                              (int)max);
-    }
-    *ret_ms = (uint64_t)days * DAY_MS;
-    return EXIT_DONE;
-}
-
-static int set_option(struct plan *plan, int option)
-{
-    const struct {
-        int option;
-        const char **field;
-    } texts[] = {{'c', &plan->name},        {'d', &plan->out},
-                 {'s', &plan->service},     {'b', &plan->backup},
-                 {'r', &plan->region},      {'e', &plan->endpoint},
-                 {'k', &plan->credentials}, {'C', &plan->ca_certificate},
-                 {'K', &plan->ca_key}};
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-        if (texts[i].option == option) {
-            *texts[i].field = optarg;
-            return EXIT_DONE;
-        }
-    }
-    const char *error = NULL;
-    switch (option) {
-    case '6':
-        plan->ipv6 = true;
-        return EXIT_DONE;
-    case 'n':
-        error = add_node(plan, optarg);
-        return error == NULL
-                   ? EXIT_DONE
-                   : output_failure(COMMAND, EXIT_USAGE, NULL, "--node %s: %s", optarg, error);
-    case 'A':
-        return set_days("--audit-days", 36500, &plan->policy.audit_retention_ms);
-    case 'H':
-        return set_days("--history-days", 365, &plan->history_ms);
-    case OPTION_AUDIT_READS:
-    case OPTION_SUBJECTS:
-        return record_policy_add(&plan->policy, COMMAND, option, optarg);
-    default:
-        return EXIT_USAGE;
-    }
-}
-
-static int parse_options(int argc, char **argv, struct plan *plan)
-{
-    static const struct option options[] = {{"name", required_argument, NULL, 'c'},
-                                            {"node", required_argument, NULL, 'n'},
-                                            {"out", required_argument, NULL, 'd'},
-                                            {"service", required_argument, NULL, 's'},
-                                            {"ipv6", no_argument, NULL, '6'},
-                                            {"backup", required_argument, NULL, 'b'},
-                                            {"region", required_argument, NULL, 'r'},
-                                            {"endpoint", required_argument, NULL, 'e'},
-                                            {"credentials", required_argument, NULL, 'k'},
-                                            {"ca-cert", required_argument, NULL, 'C'},
-                                            {"ca-key", required_argument, NULL, 'K'},
-                                            {"audit-days", required_argument, NULL, 'A'},
-                                            {"history-days", required_argument, NULL, 'H'},
-                                            POLICY_OPTIONS,
-                                            {"help", no_argument, NULL, 'h'},
-                                            OUTPUT_OPTIONS,
-                                            {0}};
-    int option = 0;
-    while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (set_option(plan, option) != EXIT_DONE) {
-            return EXIT_USAGE;
+    *plan = (struct plan){.name = option_text(ctx, "--name", ""),
+                          .out = option_text(ctx, "--out", NULL),
+                          .ipv6 = option_is_set(ctx, "--ipv6"),
+                          .service = option_text(ctx, "--service", NULL),
+                          .backup = option_text(ctx, "--backup", NULL),
+                          .region = option_text(ctx, "--region", NULL),
+                          .endpoint = option_text(ctx, "--endpoint", NULL),
+                          .credentials = option_text(ctx, "--credentials", NULL),
+                          .ca_certificate = option_text(ctx, "--ca-cert", NULL),
+                          .ca_key = option_text(ctx, "--ca-key", NULL),
+                          .policy.audit = true,
+                          .policy.audit_retention_ms =
+                              (uint64_t)option_number(ctx, "--audit-days", 0) * DAY_MS,
+                          .history_ms = (uint64_t)option_number(ctx, "--history-days", 0) * DAY_MS};
+    const char *node = NULL;
+    while ((node = option_at(ctx, "--node", plan->count)) != NULL) {
+        const char *error = add_node(plan, node);
+        if (error != NULL) {
+            return command_usage(ctx, "--node %s: %s", node, error);
         }
     }
     if ((plan->ca_certificate == NULL) != (plan->ca_key == NULL)) {
-        return output_failure(COMMAND, EXIT_USAGE, NULL, "--ca-cert and --ca-key need each other");
+        return command_usage(ctx, "--ca-cert and --ca-key require each other");
     }
     if (plan->service != NULL &&
         (*plan->service == 0 || plan->service[strspn(plan->service, "." LABEL)] != 0)) {
-        return output_failure(COMMAND, EXIT_USAGE, NULL, "--service: not a DNS name");
+        return command_usage(ctx, "--service: not a DNS name");
     }
     if (plan->backup == NULL && (plan->region || plan->endpoint || plan->credentials)) {
-        return output_failure(COMMAND, EXIT_USAGE, NULL,
-                              "--region, --endpoint and --credentials need --backup");
+        return command_usage(ctx, "--region, --endpoint, and --credentials require --backup");
     }
-    return EXIT_DONE;
+    return record_policy_parse(ctx, &plan->policy);
 }
 
-int command_init(int argc, char **argv)
+static int run_init(struct command_context *ctx)
 {
-    struct plan plan = {.name = "", .policy.audit = true};
-    if (parse_options(argc, argv, &plan) != EXIT_DONE) {
+    struct plan plan;
+    if (read_plan(ctx, &plan) != EXIT_DONE) {
         return EXIT_USAGE;
     }
     if (isatty(STDIN_FILENO)) {
         prompt_missing(&plan);
     }
     if (!sr_is_name(plan.name)) {
-        return output_failure(COMMAND, EXIT_USAGE, NULL,
-                              "--name takes 1 to 63 of a-z, 0-9 and '-'");
+        return command_usage(ctx, "--name takes 1 to 63 of a-z, 0-9 and '-'");
     }
-    if (plan.count < 3 || plan.out == NULL || optind < argc) {
-        return output_failure(COMMAND, EXIT_USAGE, NULL,
-                              "give --out, 3 to 5 of --node, and no other words");
+    if (plan.count < 3 || plan.out == NULL) {
+        return command_usage(ctx, "give --out, 3 to 5 of --node, and no other words");
     }
     struct sr_err err = {0};
     if (!init_write(&plan, &err)) {
-        return output_failure(COMMAND, EXIT_FAILED, "correct that, and give --out a new directory",
-                              "%s", err.text);
+        return output_failure(ctx->command, EXIT_FAILED,
+                              "correct that, and give --out a new directory", "%s", err.text);
     }
     warn_of_risks(&plan);
     print_commands(&plan);
     return EXIT_DONE;
 }
+
+const struct command init_commands[] = {
+    GROUP("cluster", "create, reload, seal, and recover the cluster", ""),
+    COMMAND(
+        "cluster init", "", run_init,
+        "generate the configuration, keys, and certificates of a new cluster",
+        "Writes DIR/NODE, the contents of /etc/strongroom, for each machine of a new cluster, and "
+        "prints the commands that start it. Keep DIR/operator for yourself; its root.crt is the "
+        "administrator's certificate. Authentication, password rules, and the audit log are always "
+        "enabled. On a terminal, prompts for the name and the nodes.\n"
+        "    strongroom cluster init --name NAME --node NAME,ZONE,HOST... --out DIR",
+        OPTIONS(OPTION("--name NAME", "the name of the cluster"),
+                OPTION("--node NAME,ZONE,HOST",
+                       "a machine, 3 to 5 in all; HOST is a DNS name or an IP address"),
+                OPTION("--out DIR", "the directory to create"),
+                OPTION("--service HOST",
+                       "an additional DNS name for all nodes, such as a load balancer's"),
+                OPTION("--ipv6", "listen on IPv6 even if no HOST is an IPv6 address"),
+                OPTION("--backup URL", "back up to s3://BUCKET/PREFIX or file:///DIRECTORY"),
+                OPTION("--region NAME", "the region of the backup target"),
+                OPTION("--endpoint URL", "its S3 endpoint, if it is not AWS"),
+                OPTION("--credentials FILE",
+                       "a file like ~/.aws/credentials; each node gets its default profile"),
+                OPTION("--audit-days N", "keep audit entries for N days (default: six years)",
+                       .min = 1, .max = 36500),
+                OPTION("--history-days N", "keep old revisions for N days, up to 365 (default: 30)",
+                       .min = 1, .max = 365),
+                OPTION("--ca-cert FILE", "issue the certificates with this existing CA"),
+                OPTION("--ca-key FILE", "the private key of that CA, which is not copied")),
+        policy_options),
+    {0}};

@@ -18,7 +18,7 @@
 #include "client/cli/cluster/init_files.h"
 #include "client/cli/encryption/certificate.h"
 #include "client/cli/encryption/keygen.h"
-#include "client/cli/newfile.h"
+#include "client/cli/util/newfile.h"
 #include "node/config/config.h"
 #include "storage/target/credentials.h"
 

@@ -15,7 +15,7 @@
 
 #include "base/file.h"
 #include "base/secret.h"
-#include "client/cli/input.h"
+#include "client/cli/util/input.h"
 #include "proto/message.h"
 #include "proto/rpc.pb-c.h"
 

@@ -8,38 +8,46 @@
 #include <jansson.h>
 
 #include "base/duration.h"
-#include "client/cli/commands.h"
-#include "client/cli/output.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/output.h"
 #include "proto/subject.h"
 
-/* Returns why @value is rejected, or NULL. The node checks the lists as a whole. */
-static const char *check_value(const struct policy_list *list, int option, const char *value)
+const struct command_option policy_options[] = {
+    OPTION("--audit-reads PREFIX", "also audit reads of keys with this prefix; repeatable",
+           .max_count = POLICY_LIST_MAX),
+    OPTION("--subjects PATTERN",
+           "give each matching prefix, such as 'person/*/', its own key, which `strongroom erase` "
+           "destroys; repeatable",
+           .max_count = POLICY_LIST_MAX),
+    {0}};
+
+/* Checks each value. The node validates the lists in their entirety. */
+static int parse_list(const struct command_context *ctx, const char *name, bool is_subjects,
+                      struct policy_list *list)
 {
-    json_t *text = json_string(value);
-    bool is_text = text != NULL;
-    json_decref(text);
-    if (!is_text) {
-        return "not UTF-8";
+    const char *value = NULL;
+    while ((value = option_at(ctx, name, list->count)) != NULL) {
+        json_t *text = json_string(value);
+        if (text == NULL) {
+            return command_usage(ctx, "%s: not UTF-8", name);
+        }
+        json_decref(text);
+        if (is_subjects && !sr_subject_pattern_is_valid(value)) {
+            return command_usage(ctx,
+                                 "%s: a pattern ends with a slash, and a star must be an entire "
+                                 "segment, as in 'person/*/'",
+                                 name);
+        }
+        list->items[list->count++] = value;
     }
-    if (option == OPTION_SUBJECTS && !sr_subject_pattern_is_valid(value)) {
-        return "a pattern ends with a slash, and a star is a whole segment, as in 'person/*/'";
-    }
-    return list->count == POLICY_LIST_MAX ? "given too often" : NULL;
+    return EXIT_DONE;
 }
 
-int record_policy_add(struct record_policy *policy, const char *command, int option,
-                      const char *value)
+int record_policy_parse(const struct command_context *ctx, struct record_policy *policy)
 {
-    bool is_subject = option == OPTION_SUBJECTS;
-    struct policy_list *list = is_subject ? &policy->subjects : &policy->reads;
-    const char *error = check_value(list, option, value);
-    if (error != NULL) {
-        return output_failure(command, EXIT_USAGE, NULL, "%s: %s",
-                              is_subject ? "--subjects" : "--audit-reads", error);
-    }
-    list->items[list->count++] = value;
-    policy->audit |= !is_subject;
-    return EXIT_DONE;
+    policy->audit |= option_is_set(ctx, "--audit-reads");
+    int code = parse_list(ctx, "--audit-reads", false, &policy->reads);
+    return code == EXIT_DONE ? parse_list(ctx, "--subjects", true, &policy->subjects) : code;
 }
 
 /* A JSON array is also a YAML sequence. */

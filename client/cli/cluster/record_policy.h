@@ -5,22 +5,14 @@
 #ifndef SR_CLIENT_CLI_CLUSTER_RECORD_POLICY_H
 #define SR_CLIENT_CLI_CLUSTER_RECORD_POLICY_H
 
+#include "client/cli/core/command.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
 #define POLICY_LIST_MAX 64
 
-enum { OPTION_AUDIT_READS = 0x2000, OPTION_SUBJECTS };
-/* clang-format off */
-#define POLICY_OPTIONS                                                                             \
-    {"audit-reads", required_argument, NULL, OPTION_AUDIT_READS},                                  \
-    {"subjects", required_argument, NULL, OPTION_SUBJECTS}
-/* clang-format on */
-#define POLICY_HELP                                                                                \
-    "  --audit-reads PREFIX also audit reads of keys with this prefix; repeatable\n"               \
-    "  --subjects PATTERN   give each prefix that matches, such as 'person/*/', its own key,\n"    \
-    "                       which `strongroom erase` destroys; repeatable\n"
+extern const struct command_option policy_options[];
 
 struct policy_list {
     const char *items[POLICY_LIST_MAX]; /* borrowed from the command line */
@@ -33,10 +25,9 @@ struct record_policy {
     struct policy_list reads, subjects;
 };
 
-/* Add the @value of one of POLICY_OPTIONS. Returns EXIT_DONE, or prints an error for @command and
- * returns EXIT_USAGE. */
-int record_policy_add(struct record_policy *policy, const char *command, int option,
-                      const char *value);
+/* Reads policy_options into @policy. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE.
+ */
+int record_policy_parse(const struct command_context *ctx, struct record_policy *policy);
 /* Print the sections `audit` and `erasure` of a node's configuration. */
 void record_policy_print(const struct record_policy *policy, FILE *out);
 

@@ -16,9 +16,8 @@
 #include <time.h>
 
 #include "base/tree.h"
-#include "client/cli/commands.h"
-#include "client/cli/options.h"
-#include "client/cli/output.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/output.h"
 #include "node/datadir/destination.h"
 #include "node/datadir/from_recovery_source.h"
 
@@ -35,27 +34,6 @@ struct recover {
     struct sr_destination destination; /* of data_dir */
     struct sr_err err;
 };
-
-static void print_help(void)
-{
-    puts("usage: strongroom recover --config FILE --survivor DIR=KEK_FILE [...] [OPTION]...\n"
-         "\n"
-         "For a cluster that has lost its majority for good: makes the first member of a new\n"
-         "cluster out of the data directories that are left. If there are several, it takes the\n"
-         "one with the most. It locks them, and only reads them. The new cluster has another id,\n"
-         "so that no old member can come back to it. Old members can join it as new ones.\n"
-         "\n"
-         "  --config FILE            the configuration of the new node. Its data_dir must not\n"
-         "                           exist, and needs room for a copy of each survivor beside it\n"
-         "  --survivor DIR=KEK_FILE  the data directory of a member of the old cluster, and its\n"
-         "                           master key. Name all that are left. DIR=command:TEXT\n"
-         "                           takes the key from a command, as "
-         "encryption.master_key.command does\n"
-         "  --report                 only print what they have\n"
-         "  --i-know-they-are-gone   go on although a member of the old cluster seems to be\n"
-         "                           alive. If one is, there will be two clusters with different\n"
-         "                           data\n" OUTPUT_HELP "  -h, --help");
-}
 
 /* ---- What the survivors have ---- */
 
@@ -216,69 +194,58 @@ static int recover_cluster(struct recover *recover)
 
 /* ---- The command ---- */
 
-static int add_source(struct recover *recover, char *text)
+static bool add_source(struct recover *recover, char *text)
 {
     static const char separator[] = "=command:";
     char *command = strstr(text, separator);
     char *equals = command != NULL ? command : strrchr(text, '=');
     if (equals == NULL || equals == text || equals[1] == '\0') {
-        fprintf(stderr, "strongroom recover: --survivor %s: this must be DIR=KEK_FILE\n", text);
-        return EXIT_USAGE;
-    }
-    if (recover->source_count == SR_MEMBERS_MAX) {
-        fprintf(stderr, "strongroom recover: more than %d survivors\n", SR_MEMBERS_MAX);
-        return EXIT_USAGE;
+        return false;
     }
     *equals = '\0';
     recover->dirs[recover->source_count] = text;
     recover->master_keys[recover->source_count++] =
         command != NULL ? (struct sr_master_key_source){.command = command + strlen(separator)}
                         : (struct sr_master_key_source){.file = equals + 1};
-    return EXIT_DONE;
+    return true;
 }
 
-static int parse_options(int argc, char **argv, struct recover *recover)
+static int run_recover(struct command_context *ctx)
 {
-    static const struct option options[] = {{"config", required_argument, NULL, 'c'},
-                                            {"survivor", required_argument, NULL, 's'},
-                                            {"report", no_argument, NULL, 'r'},
-                                            {"i-know-they-are-gone", no_argument, NULL, 'g'},
-                                            OUTPUT_OPTIONS,
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
-    int option = 0;
-    while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == '?' || (option == 's' && add_source(recover, optarg) != EXIT_DONE)) {
-            return EXIT_USAGE;
+    static struct recover recover; /* too large for the stack */
+    char *text = NULL;
+    while ((text = option_at(ctx, "--from-dir", recover.source_count)) != NULL) {
+        if (!add_source(&recover, text)) {
+            return command_usage(ctx, "--from-dir %s: must be DIR=KEY_FILE", text);
         }
-        recover->config_path = option == 'c' ? optarg : recover->config_path;
-        recover->report_only = recover->report_only || option == 'r';
-        recover->confirmed_gone = recover->confirmed_gone || option == 'g';
     }
-    if (optind < argc || recover->config_path == NULL || recover->source_count == 0) {
-        fprintf(stderr, "strongroom recover: --config FILE and --survivor DIR=KEK_FILE are needed; "
-                        "--help has more\n");
-        return EXIT_USAGE;
-    }
-    return EXIT_DONE;
+    recover.config_path = option_text(ctx, "--config", NULL);
+    recover.config = command_config(ctx);
+    recover.report_only = option_is_set(ctx, "--report");
+    recover.confirmed_gone = option_is_set(ctx, "--i-know-they-are-gone");
+    return recover_cluster(&recover) == SR_OK
+               ? EXIT_DONE
+               : output_failure(ctx->command, EXIT_FAILED,
+                                "fix the cause, and run the command again", "%s", recover.err.text);
 }
 
-int command_recover(int argc, char **argv)
-{
-    static struct recover recover; /* large */
-    int code = parse_options(argc, argv, &recover);
-    if (code != EXIT_DONE) {
-        return code;
-    }
-    if (sr_config_load(recover.config_path, &recover.config, &recover.err) != SR_OK) {
-        return output_failure("strongroom recover", EXIT_USAGE,
-                              "correct the configuration that --config names", "%s",
-                              recover.err.text);
-    }
-    if (recover_cluster(&recover) != SR_OK) {
-        code = output_failure("strongroom recover", EXIT_FAILED,
-                              "remove that cause, and run it again", "%s", recover.err.text);
-    }
-    sr_config_free(recover.config);
-    return code;
-}
+const struct command recover_commands[] = {
+    COMMAND("cluster recover", "", run_recover,
+            "create a new cluster from the disks of one that lost its quorum",
+            "Creates the first member of a new cluster from the remaining data directories of a "
+            "cluster that has permanently lost its quorum. It uses the most recent one, and only "
+            "locks and reads them. The new cluster has a different ID, so old members can join it "
+            "only as new members.",
+            OPTIONS(OPTION("--config FILE",
+                           "the configuration of the new node; its data_dir must not exist, and "
+                           "needs space beside it for a copy of each source",
+                           .is_required = true),
+                    OPTION("--from-dir DIR=KEY_FILE",
+                           "the data directory and master key of an old member; list all that "
+                           "remain. DIR=command:TEXT gets the key from a command",
+                           .is_required = true, .max_count = SR_MEMBERS_MAX),
+                    OPTION("--report", "only print what each directory contains"),
+                    OPTION("--i-know-they-are-gone",
+                           "continue although an old member appears to be running; if one is, two "
+                           "clusters with different data will exist"))),
+    {0}};

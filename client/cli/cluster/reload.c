@@ -3,21 +3,8 @@
  * strongroom reload: has each node read its own configuration file again, and tells what came of
  * it.
  */
-#include "client/cli/commands.h"
+#include "client/cli/core/command.h"
 #include "client/cli/rpc/broadcast.h"
-
-static void print_help(void)
-{
-    fputs("usage: strongroom reload [--only] [OPTION]...\n"
-          "\n"
-          "Every node reads its configuration, certificates, revocation lists and recovery keys\n"
-          "again while it serves, as at SIGHUP. A node whose files do not pass the check changes\n"
-          "nothing. Prints what has changed, and which settings wait for a restart.\n"
-          "\n" BROADCAST_HELP "\n"
-          "The default timeout is 40, since a node may take 30 s to test a new "
-          "encryption.master_key.command.\n",
-          stdout);
-}
 
 /* Programs get the names in @object. */
 static void put_names(json_t *object, const char *field, const char *title, char **names,
@@ -53,30 +40,36 @@ static bool report(const struct node_call *node_call)
     return done;
 }
 
-int command_reload(int argc, char **argv)
+static int reload_nodes(struct command_context *ctx)
 {
     Strongroom__V1__ReloadRequest request = STRONGROOM__V1__RELOAD_REQUEST__INIT;
-    struct sr_remote remote = {.command = "strongroom reload"};
-    struct broadcast broadcast = {.remote = &remote,
+    struct broadcast broadcast = {.remote = command_remote(ctx),
+                                  .only_endpoints = option_is_set(ctx, "--endpoints-only"),
                                   .method = "/strongroom.v1.Node/Reload",
                                   .request = &request.base,
                                   .response = &strongroom__v1__reload_response__descriptor};
-    int code = broadcast_open(argc, argv, print_help, &broadcast, NULL);
-    if (code == EXIT_DONE) {
-        sr_remote_allow_key_source(&remote,
-                                   1); /* a node tests a new encryption.master_key.command */
-        code = broadcast_call(&broadcast);
-    }
+    sr_remote_allow_key_source(&ctx->remote, 1); /* a node tests a new master key command */
+    int code = broadcast_call(&broadcast);
     size_t failed = 0;
     for (size_t i = 0; i < broadcast.count; i++) {
         failed += !broadcast.calls[i]->is_duplicate && !report(broadcast.calls[i]);
     }
     if (failed > 0) {
         code = output_failure(
-            remote.command, EXIT_FAILED,
+            ctx->command, EXIT_FAILED,
             "remove the cause, and reload again; `strongroomd --check` lists all findings",
             "%zu of the nodes did not reload", failed);
     }
     broadcast_close(&broadcast);
     return code;
 }
+
+const struct command reload_commands[] = {
+    COMMAND("cluster reload", "", reload_nodes, "reload the configuration of all nodes",
+            "Makes every node reload its configuration, certificates, revocation lists, and "
+            "recovery keys, as SIGHUP does. A node whose files are invalid changes nothing. Prints "
+            "what changed, and which settings need a restart. The default timeout is 40 seconds, "
+            "because testing a new master key command may take 30.",
+            OPTIONS(OPTION("--endpoints-only", "call only the endpoints, not all members")),
+            REMOTE_OPTIONS),
+    {0}};

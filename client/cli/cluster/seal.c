@@ -3,25 +3,10 @@
  * strongroom seal: stops all nodes at once, and has them wipe their keys.
  */
 #include "base/clock.h"
-#include "client/cli/commands.h"
+#include "client/cli/core/command.h"
 #include "client/cli/rpc/broadcast.h"
 
 #define POLL_MS 100
-
-static void print_help(void)
-{
-    fputs("usage: strongroom seal [--reason TEXT] [--only] [OPTION]...\n"
-          "\n"
-          "Every node stops serving within a second, wipes its keys from memory and waits.\n"
-          "It stays sealed, also through restarts, until `strongroom unseal` on its machine.\n"
-          "\n"
-          "This needs no majority. Your certificate must be in cluster.sealers, or without that\n"
-          "list in cluster.administrators. It exits with 1 unless every member has confirmed.\n"
-          "\n"
-          "  --reason TEXT        for the audit and the logs, at most 200 bytes: name no "
-          "person\n" BROADCAST_HELP,
-          stdout);
-}
 
 /* A node answers this call until it has closed its ports. */
 static void wait_until_closed(struct node_call *node_call)
@@ -67,20 +52,32 @@ static int report(const struct broadcast *broadcast)
                                 failed);
 }
 
-int command_seal(int argc, char **argv)
+static int seal_nodes(struct command_context *ctx)
 {
     Strongroom__V1__SealRequest request = STRONGROOM__V1__SEAL_REQUEST__INIT;
-    struct sr_remote remote = {.command = "strongroom seal", .skip_login = true};
-    struct broadcast broadcast = {.remote = &remote,
+    request.reason = (char *)(uintptr_t)option_text(ctx, "--reason", "");
+    ctx->remote.skip_login = true;
+    struct broadcast broadcast = {.remote = command_remote(ctx),
+                                  .only_endpoints = option_is_set(ctx, "--endpoints-only"),
                                   .method = "/strongroom.v1.Node/Seal",
                                   .request = &request.base,
                                   .response = &strongroom__v1__seal_response__descriptor,
                                   .on_response = wait_until_closed};
-    int code = broadcast_open(argc, argv, print_help, &broadcast, &request.reason);
-    if (code == EXIT_DONE) {
-        code = broadcast_call(&broadcast);
-        code = report(&broadcast) == EXIT_DONE ? code : EXIT_FAILED;
-    }
+    int code = broadcast_call(&broadcast);
+    code = report(&broadcast) == EXIT_DONE ? code : EXIT_FAILED;
     broadcast_close(&broadcast);
     return code;
 }
+
+const struct command seal_commands[] = {
+    COMMAND(
+        "cluster seal", "", seal_nodes, "stop all nodes and wipe their keys from memory",
+        "Makes every node stop serving within a second and wipe its keys from memory. A node stays "
+        "sealed, even across restarts, until `strongroom node unseal` is run on its machine.\n"
+        "Needs no quorum. The client certificate must be in cluster.sealers or, without that list, "
+        "in cluster.administrators. Exits with 1 unless every member confirms.",
+        OPTIONS(OPTION("--reason TEXT",
+                       "up to 200 bytes for the audit log and the node logs; do not name a person"),
+                OPTION("--endpoints-only", "call only the endpoints, not all members")),
+        REMOTE_OPTIONS),
+    {0}};

@@ -8,35 +8,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "client/cli/commands.h"
+#include "client/cli/core/command.h"
 #include "client/cli/encryption/certificate.h"
-#include "client/cli/options.h"
-#include "client/cli/output.h"
+#include "client/cli/util/output.h"
 
 #define PATH_BYTES_MAX 4096
 #define DAYS_MAX       36500
-
-static void print_help(void)
-{
-    fputs(
-        "usage: strongroom pki ca     --dir DIR [--days N]\n"
-        "       strongroom pki node   --dir DIR NAME [--dns NAME]... [--ip ADDRESS]... [--days N]\n"
-        "       strongroom pki client --dir DIR NAME [--days N]\n"
-        "       strongroom pki revoke --dir DIR FILE [--days N]\n"
-        "       strongroom pki crl    --dir DIR [--days N]\n"
-        "\n"
-        "  ca       make a certificate authority: DIR/ca.crt and DIR/ca.key\n"
-        "  node     make DIR/NAME.crt and DIR/NAME.key for the member NAME; clients reach it\n"
-        "           under NAME and whatever --dns and --ip add\n"
-        "  client   make DIR/NAME.crt and DIR/NAME.key for a caller that is known as NAME\n"
-        "  revoke   add the certificate in FILE to the revocation list DIR/ca.crl\n"
-        "  crl      make that list, or sign it again before it expires, which is after 365 days\n"
-        "\n"
-        "ECDSA P-256, valid for 3650 days (ca) or 825. Key files have mode 0600. No key or\n"
-        "certificate is overwritten. Move ca.key off the machine once the certificates are "
-        "made.\n\n" OUTPUT_HELP,
-        stdout);
-}
 
 /* Whether @text is 1 to @max characters of @alphabet, and does not begin with '-' or '.'. */
 static bool consists_of(const char *text, const char *alphabet, size_t max)
@@ -50,174 +27,121 @@ static bool consists_of(const char *text, const char *alphabet, size_t max)
 #define UPPER  "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DIGITS "0123456789"
 
-static int usage_error(const char *what, const char *value)
+static int reject(const struct command_context *ctx, const char *value, const char *reason)
 {
-    fprintf(stderr, "strongroom pki: %s: %s\n", value, what);
-    return EXIT_USAGE;
+    return command_usage(ctx, "%s: %s", value, reason);
 }
 
-struct arguments {
-    const char *dir;
-    struct sr_certificate_request request;
-    bool has_names;      /* --dns or --ip was given */
-    bool is_crl;         /* revoke or crl */
-    const char *revoked; /* a file, or NULL */
+struct paths {
+    char file[PATH_BYTES_MAX], key[PATH_BYTES_MAX], ca[PATH_BYTES_MAX], ca_key[PATH_BYTES_MAX];
 };
 
-static int add_option(struct arguments *arguments, int option, const char *value)
+/* Builds the paths in --dir, and points @request to the CA's. Returns false if one is too long. */
+static bool make_paths(const struct command_context *ctx, const char *stem, const char *suffix,
+                       struct paths *paths, struct sr_certificate_request *request)
 {
-    struct sr_certificate_request *request = &arguments->request;
-    char *end = NULL;
-    unsigned long days = 0;
-    switch (option) {
-    case 'd':
-        arguments->dir = value;
-        return EXIT_DONE;
-    case 'n':
-        if (!consists_of(value, LOWER UPPER DIGITS "-.", 253)) {
-            return usage_error("not a DNS name", value);
-        }
-        if (request->dns_count + 1 >= SR_SAN_MAX) { /* keep one for the node's own name */
-            return usage_error("too many names", value);
-        }
-        arguments->has_names = true;
-        request->dns_names[request->dns_count++] = value;
-        return EXIT_DONE;
-    case 'i':
-        if (request->address_count == SR_SAN_MAX) {
-            return usage_error("too many addresses", value);
-        }
-        arguments->has_names = true;
-        request->addresses[request->address_count++] = value;
-        return EXIT_DONE;
-    case 'y':
-        days = strtoul(value, &end, 10);
-        request->days = days <= DAYS_MAX ? (unsigned)days : 0;
-        return *end == 0 && request->days >= 1
-                   ? EXIT_DONE
-                   : usage_error("not a number of days from 1 to 36500", value);
-    default:
-        return EXIT_USAGE;
-    }
+    const char *dir = option_text(ctx, "--dir", "");
+    request->ca_certificate = paths->ca;
+    request->ca_key = paths->ca_key;
+    return snprintf(paths->file, PATH_BYTES_MAX, "%s/%s.%s", dir, stem, suffix) < PATH_BYTES_MAX &&
+           snprintf(paths->key, PATH_BYTES_MAX, "%s/%s.key", dir, stem) < PATH_BYTES_MAX &&
+           snprintf(paths->ca, PATH_BYTES_MAX, "%s/ca.crt", dir) < PATH_BYTES_MAX &&
+           snprintf(paths->ca_key, PATH_BYTES_MAX, "%s/ca.key", dir) < PATH_BYTES_MAX;
 }
 
-/* Take the words that are not options: the kind of certificate, and the name. */
-static int parse_args(struct arguments *arguments, int argc, char **argv)
+static int create(struct command_context *ctx, struct sr_certificate_request *request)
 {
-    struct sr_certificate_request *request = &arguments->request;
-    const char *kind = argc > 0 ? argv[0] : "";
-    const char *name = argc > 1 ? argv[1] : NULL;
-    if ((strcmp(kind, "crl") == 0 && argc == 1) || (strcmp(kind, "revoke") == 0 && argc == 2)) {
-        arguments->is_crl = true;
-        arguments->revoked = name;
-        request->kind = SR_CERTIFICATE_CA;
-    } else if (strcmp(kind, "ca") == 0 && argc == 1) {
-        request->kind = SR_CERTIFICATE_CA;
-        request->common_name = "Strongroom CA";
-    } else if (strcmp(kind, "node") == 0 && argc == 2) {
-        request->kind = SR_CERTIFICATE_NODE;
-        if (!consists_of(name, LOWER DIGITS "-", 63)) {
-            return usage_error("a member's name is 1 to 63 of a-z, 0-9 and '-'", name);
-        }
-        request->common_name = name;
-        request->dns_names[request->dns_count++] = name;
-    } else if (strcmp(kind, "client") == 0 && argc == 2) {
-        request->kind = SR_CERTIFICATE_CLIENT;
-        if (!consists_of(name, LOWER UPPER DIGITS "-._@", 64)) {
-            return usage_error("a client's name is 1 to 64 of letters, digits and -._@", name);
-        }
-        request->common_name = name;
-    } else {
-        fprintf(stderr, "strongroom pki: say ca, node NAME, client NAME, revoke FILE or crl; "
-                        "--help has more\n");
-        return EXIT_USAGE;
-    }
-    if (arguments->has_names && request->kind != SR_CERTIFICATE_NODE) {
-        fprintf(stderr, "strongroom pki: --dns and --ip are for nodes\n");
-        return EXIT_USAGE;
-    }
-    if (name != NULL && strcmp(name, "ca") == 0) {
-        return usage_error("the authority has this name", name);
-    }
-    return EXIT_DONE;
-}
-
-static int parse_options(int argc, char **argv, struct arguments *arguments)
-{
-    static const struct option options[] = {{"dir", required_argument, NULL, 'd'},
-                                            {"dns", required_argument, NULL, 'n'},
-                                            {"ip", required_argument, NULL, 'i'},
-                                            {"days", required_argument, NULL, 'y'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            OUTPUT_OPTIONS,
-                                            {0}};
-    int option = 0;
-    while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        int code = add_option(arguments, option, optarg);
-        if (code != EXIT_DONE) {
-            return code;
-        }
-    }
-    int code = parse_args(arguments, argc - optind, argv + optind);
-    if (code == EXIT_DONE && arguments->dir == NULL) {
-        fprintf(stderr, "strongroom pki: --dir DIR is required\n");
-        return EXIT_USAGE;
-    }
-    return code;
-}
-
-/* False: the path is too long. */
-static bool make_path(char path[PATH_BYTES_MAX], const char *dir, const char *stem,
-                      const char *suffix)
-{
-    int length = snprintf(path, PATH_BYTES_MAX, "%s/%s.%s", dir, stem, suffix);
-    return length > 0 && length < PATH_BYTES_MAX;
-}
-
-static int write_list(const struct arguments *arguments, const char *path)
-{
-    struct sr_err err = {0};
-    int count = 0;
-    if (sr_revocation_write(&arguments->request, path, arguments->revoked, &count, &err) != SR_OK) {
-        return output_failure("strongroom pki", EXIT_FAILED, "check --dir and the file", "%s",
-                              err.text);
-    }
-    output_result(json_pack("{sssi}", "list", path, "revoked", count), "%s\n", path);
-    return EXIT_DONE;
-}
-
-int command_cert(int argc, char **argv)
-{
-    struct arguments arguments = {0};
-    int code = parse_options(argc, argv, &arguments);
-    if (code != EXIT_DONE) {
-        return code;
-    }
-    struct sr_certificate_request *request = &arguments.request;
     bool is_ca = request->kind == SR_CERTIFICATE_CA;
-    if (request->days == 0) {
-        request->days = arguments.is_crl ? CRL_DAYS : is_ca ? CA_DAYS : LEAF_DAYS;
+    struct paths paths;
+    request->common_name = is_ca ? "Strongroom CA" : ctx->args[0];
+    request->days = (unsigned)option_number(ctx, "--days", is_ca ? CA_DAYS : LEAF_DAYS);
+    if (strcmp(request->common_name, "ca") == 0) {
+        return reject(ctx, "ca", "this name is reserved for the CA");
     }
-    char paths[4][PATH_BYTES_MAX];
-    const char *stem = is_ca ? "ca" : request->common_name;
-    if (!make_path(paths[0], arguments.dir, stem, arguments.is_crl ? "crl" : "crt") ||
-        !make_path(paths[1], arguments.dir, stem, "key") ||
-        !make_path(paths[2], arguments.dir, "ca", "crt") ||
-        !make_path(paths[3], arguments.dir, "ca", "key")) {
-        return usage_error("too long", arguments.dir);
+    if (!make_paths(ctx, is_ca ? "ca" : request->common_name, "crt", &paths, request)) {
+        return reject(ctx, "--dir", "too long");
     }
-    request->ca_certificate = paths[2];
-    request->ca_key = paths[3];
-    if (arguments.is_crl) {
-        return write_list(&arguments, paths[0]);
+    mkdir(option_text(ctx, "--dir", ""), 0700); /* it may exist; otherwise the next step fails */
+    if (sr_certificate_make(request, paths.file, paths.key, &ctx->err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED, NULL, "%s", ctx->err.text);
     }
-    mkdir(arguments.dir, 0700); /* it may exist. If it does not now, the next step fails */
-    struct sr_err err = {0};
-    if (sr_certificate_make(request, paths[0], paths[1], &err) != SR_OK) {
-        fprintf(stderr, "strongroom pki: %s\n", err.text);
-        return EXIT_FAILED;
-    }
-    output_result(json_pack("{ssss}", "certificate", paths[0], "key", paths[1]), "%s\n%s\n",
-                  paths[0], paths[1]);
+    output_result(json_pack("{ssss}", "certificate", paths.file, "key", paths.key), "%s\n%s\n",
+                  paths.file, paths.key);
     return EXIT_DONE;
 }
+
+static int create_ca(struct command_context *ctx)
+{
+    return create(ctx, &(struct sr_certificate_request){.kind = SR_CERTIFICATE_CA});
+}
+
+static int create_node(struct command_context *ctx)
+{
+    struct sr_certificate_request request = {.kind = SR_CERTIFICATE_NODE};
+    const char *value = NULL;
+    if (!consists_of(ctx->args[0], LOWER DIGITS "-", 63)) {
+        return reject(ctx, ctx->args[0], "a member name must have 1 to 63 of a-z, 0-9, and '-'");
+    }
+    while ((value = option_at(ctx, "--dns", request.dns_count)) != NULL) {
+        if (!consists_of(value, LOWER UPPER DIGITS "-.", 253)) {
+            return reject(ctx, value, "not a DNS name");
+        }
+        request.dns_names[request.dns_count++] = value;
+    }
+    request.dns_names[request.dns_count++] = ctx->args[0];
+    while ((value = option_at(ctx, "--ip", request.address_count)) != NULL) {
+        request.addresses[request.address_count++] = value;
+    }
+    return create(ctx, &request);
+}
+
+static int create_client(struct command_context *ctx)
+{
+    return consists_of(ctx->args[0], LOWER UPPER DIGITS "-._@", 64)
+               ? create(ctx, &(struct sr_certificate_request){.kind = SR_CERTIFICATE_CLIENT})
+               : reject(ctx, ctx->args[0],
+                        "a client name must have 1 to 64 letters, digits, and -._@");
+}
+
+/* Signs the revocation list, after adding the certificate that the argument names, if any. */
+static int write_list(struct command_context *ctx)
+{
+    struct sr_certificate_request request = {
+        .kind = SR_CERTIFICATE_CA, .days = (unsigned)option_number(ctx, "--days", CRL_DAYS)};
+    struct paths paths;
+    int count = 0;
+    if (!make_paths(ctx, "ca", "crl", &paths, &request)) {
+        return reject(ctx, "--dir", "too long");
+    }
+    if (sr_revocation_write(&request, paths.file, ctx->args[0], &count, &ctx->err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED, "check --dir and the file", "%s",
+                              ctx->err.text);
+    }
+    output_result(json_pack("{sssi}", "list", paths.file, "revoked", count), "%s\n", paths.file);
+    return EXIT_DONE;
+}
+
+static const struct command_option ca_options[] = {
+    OPTION("--dir DIR", "the directory of the CA", .is_required = true),
+    OPTION("--days N", "validity (default: 3650 for a CA, 825 for a certificate, 365 for a list)",
+           .min = 1, .max = DAYS_MAX),
+    {0}};
+
+const struct command cert_commands[] = {
+    GROUP("cert", "create and revoke TLS certificates",
+          "A small certificate authority in a directory. Keys are ECDSA P-256, in files with mode "
+          "0600. No key or certificate is overwritten. Move ca.key off the machine once the "
+          "certificates are issued."),
+    COMMAND("cert create-ca", "", create_ca, "create DIR/ca.crt and DIR/ca.key", "", ca_options),
+    COMMAND("cert create-node", "NAME", create_node,
+            "create DIR/NAME.crt and DIR/NAME.key for a member", "", ca_options,
+            OPTIONS(OPTION("--dns NAME", "a DNS name in addition to NAME; repeatable",
+                           .max_count = SR_SAN_MAX - 1),
+                    OPTION("--ip ADDRESS", "an IP address; repeatable", .max_count = SR_SAN_MAX))),
+    COMMAND("cert create-client", "NAME", create_client,
+            "create DIR/NAME.crt and DIR/NAME.key for a client", "", ca_options),
+    COMMAND("cert revoke", "FILE", write_list,
+            "add a certificate to the revocation list DIR/ca.crl", "", ca_options),
+    COMMAND("cert crl", "", write_list, "create the revocation list, or renew it before it expires",
+            "", ca_options),
+    {0}};

@@ -20,7 +20,7 @@
 
 #include "base/check.h"
 #include "base/secret.h"
-#include "client/cli/newfile.h"
+#include "client/cli/util/newfile.h"
 
 #define SERIAL_BYTES   16   /* RFC 5280: a positive number of at most 20 bytes */
 #define BACKDATED_SECS 3600 /* the clocks of other machines may be late */

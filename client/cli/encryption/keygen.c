@@ -7,7 +7,6 @@
  * nodes. The private half is printed once, for people, and is stored nowhere.
  */
 #include <errno.h>
-#include <getopt.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -17,11 +16,10 @@
 
 #include "base/err.h"
 #include "base/secret.h"
-#include "client/cli/commands.h"
+#include "client/cli/core/command.h"
 #include "client/cli/encryption/keygen.h"
-#include "client/cli/newfile.h"
-#include "client/cli/options.h"
-#include "client/cli/output.h"
+#include "client/cli/util/newfile.h"
+#include "client/cli/util/output.h"
 #include "storage/encryption/archive_key.h"
 
 #define MASTER_KEY_BYTES 32
@@ -30,23 +28,6 @@ struct master_key {
     uint8_t bytes[MASTER_KEY_BYTES];
     char text[2 * MASTER_KEY_BYTES + 1]; /* hexadecimal, and a newline instead of the 0 */
 };
-
-static void print_help(void)
-{
-    fputs("usage: strongroom keygen [--out FILE]\n"
-          "       strongroom keygen --recovery [--out FILE]\n"
-          "\n"
-          "Writes a new random master key, 64 hexadecimal digits, to FILE (default: kek) with\n"
-          "mode 0400. An existing file is never overwritten. Keep a copy off the machine: without\n"
-          "its master key a node's data cannot be read.\n"
-          "\n"
-          "  --recovery   make a recovery key instead: the public half goes to FILE (default:\n"
-          "               recovery.pub), for backup.recovery_keys of every node. The private\n"
-          "               half is printed to standard output, once, and stored nowhere. Whoever\n"
-          "               has it can read every archive that is sealed for it, without any node.\n"
-          "               When the cluster is lost, nobody can read them without it.\n" OUTPUT_HELP,
-          stdout);
-}
 
 static int generate_master_key(struct master_key *master_key, struct sr_err *err)
 {
@@ -79,12 +60,12 @@ int keygen_master(const char *path, struct sr_err *err)
     return status;
 }
 
-static int write_master_key(const char *path)
+static int write_master_key(struct command_context *ctx)
 {
+    const char *path = option_text(ctx, "--out", "master.key");
     struct sr_err err = {0};
     if (keygen_master(path, &err) != SR_OK) {
-        fprintf(stderr, "strongroom keygen: %s\n", err.text);
-        return EXIT_FAILED;
+        return output_failure(ctx->command, EXIT_FAILED, NULL, "%s", err.text);
     }
     output_result(json_pack("{ss}", "file", path), "%s: new master key\n", path);
     return EXIT_DONE;
@@ -179,15 +160,15 @@ int keygen_recovery(const char *private_path, const char *public_path, struct sr
     return status;
 }
 
-static int write_recovery(const char *path)
+static int write_recovery(struct command_context *ctx)
 {
+    const char *path = option_text(ctx, "--out", "recovery.pub");
     struct sr_err err = {0};
     struct recovery_texts *texts = sr_secret_alloc(sizeof(*texts));
     int status = write_texts(path, texts, &err);
     sr_secret_free(texts, sizeof(*texts));
     if (status != SR_OK) {
-        fprintf(stderr, "strongroom keygen: %s\n", err.text);
-        return EXIT_FAILED;
+        return output_failure(ctx->command, EXIT_FAILED, NULL, "%s", err.text);
     }
     fprintf(stderr,
             "%s: the public half, for backup.recovery_keys of every node.\n"
@@ -197,48 +178,20 @@ static int write_recovery(const char *path)
     return EXIT_DONE;
 }
 
-int command_keygen(int argc, char **argv)
-{
-    static const struct option options[] = {
-        {"out", required_argument, NULL, 'f'}, {"output", required_argument, NULL, 't'},
-        {"json", no_argument, NULL, 'j'},      {"recovery", no_argument, NULL, 'r'},
-        {"help", no_argument, NULL, 'h'},      {NULL, 0, NULL, 0}};
-    const char *path = NULL;
-    bool recovery = false;
-    int option = 0;
-    while ((option = options_read(argc, argv, "o:h", options)) != -1) {
-        switch (option) {
-        case 'o': /* short for --output and for --out */
-            if (!options_has_word("text json", optarg) || !output_choose(optarg)) {
-                path = optarg;
-            }
-            break;
-        case 't':
-        case 'j':
-            if (!output_choose(option == 't' ? optarg : "json")) {
-                return output_failure("strongroom keygen", EXIT_USAGE, "say text or json",
-                                      "--output: %s: no such format", optarg);
-            }
-            break;
-        case 'f':
-            path = optarg;
-            break;
-        case 'r':
-            recovery = true;
-            break;
-        case 'h':
-            print_help();
-            return EXIT_DONE;
-        default:
-            return EXIT_USAGE;
-        }
-    }
-    if (optind < argc) {
-        fprintf(stderr, "strongroom keygen: unexpected argument: %s\n", argv[optind]);
-        return EXIT_USAGE;
-    }
-    if (recovery) {
-        return write_recovery(path != NULL ? path : "recovery.pub");
-    }
-    return write_master_key(path != NULL ? path : "kek");
-}
+const struct command keygen_commands[] = {
+    GROUP("key", "generate, list, and rotate encryption keys",
+          "Manages the keys that encrypt disks and backups, while the cluster serves. Without a "
+          "MEMBER, a command applies to all members. Recovery keys are rotated in "
+          "backup.recovery_keys. See docs/operations/keys.md.\n"
+          "    strongroom key rotate data && strongroom key wait"),
+    GROUP("key generate", "generate a master key or a recovery key", ""),
+    COMMAND("key generate master", "", write_master_key, "generate a master key for a node",
+            "Writes a random master key, 64 hexadecimal digits, to a new file with mode 0400. Keep "
+            "a copy off the machine: a node's data cannot be read without its master key.",
+            OPTIONS(OPTION("--out FILE", "the file to create (default: master.key)"))),
+    COMMAND("key generate recovery", "", write_recovery, "generate a recovery key for backups",
+            "Writes the public key to a new file, for backup.recovery_keys of every node, and "
+            "prints the private key once, without storing it. The private key decrypts the backups "
+            "without any node, and is the only way to read them once the cluster is lost.",
+            OPTIONS(OPTION("--out FILE", "the file to create (default: recovery.pub)"))),
+    {0}};

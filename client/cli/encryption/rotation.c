@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/rfc3339.h"
 #include "base/shell.h"
-#include "client/cli/command.h"
+#include "client/cli/core/command.h"
 #include "client/cli/rpc/members.h"
 #include "proto/encryption.pb-c.h"
 #include "proto/limits.h"
@@ -21,33 +21,6 @@
 
 typedef Strongroom__V1__KeyListResponse Keys;
 typedef Strongroom__V1__Key Key;
-
-static void print_help(void)
-{
-    fputs("usage: strongroom key list|rewrap [MEMBER]... [OPTION]...\n"
-          "       strongroom key rotate data|archive [MEMBER]... [OPTION]...\n"
-          "       strongroom key wait [MEMBER]... [--for SECONDS] [OPTION]...\n"
-          "\n"
-          "Changes the keys that seal disks and backups, while the cluster serves. Without a\n"
-          "MEMBER it is about all. Recovery keys change with backup.recovery_keys. The steps\n"
-          "are in docs/operations/keys.md.\n"
-          "\n"
-          "    strongroom key rotate data && strongroom key wait\n"
-          "\n"
-          "  list    print the fingerprint, source, state, age and uses of each key\n"
-          "  rewrap  take the master key that is now the first line of the node's source.\n"
-          "          Keep the old one as the second line until this has succeeded\n"
-          "  rotate  data: a new data key seals at once. Each node reseals its state, starts anew\n"
-          "          in its turn, and destroys the old key. archive: the cluster seals and signs\n"
-          "          its backups with a new secret\n"
-          "  wait    return when the old data keys are destroyed, and tell how far that is\n"
-          "\n"
-          "  --for SECONDS        give up after so long (default: never)\n" REMOTE_HELP "\n"
-          "The default timeout is 70 for rewrap and 40 for rotate data: a "
-          "encryption.master_key.command may take 30 "
-          "s.\n",
-          stdout);
-}
 
 /* The work with one member. */
 struct member_call {
@@ -244,15 +217,8 @@ static int rotate_keys(struct command_context *ctx)
     if (strcmp(request.kind, "data") == 0) {
         return for_each_member(&(struct member_call){.ctx = ctx}, rotate_one);
     }
-    if (strcmp(request.kind, "archive") != 0) {
-        return output_failure(ctx->command, EXIT_USAGE,
-                              "a master key changes with `strongroom key rewrap`, recovery keys "
-                              "with backup.recovery_keys",
-                              "say data or archive");
-    }
     if (ctx->arg_count > 0) {
-        return output_failure(ctx->command, EXIT_USAGE, NULL,
-                              "all members have the same archive secret: name none");
+        return command_usage(ctx, "all members have the same archive secret: name none");
     }
     print_active_key(command_call(ctx, SERVICE "Rotate", REMOTE_CHANGE, &request.base,
                                   &strongroom__v1__key_list_response__descriptor),
@@ -311,12 +277,22 @@ static int wait_for_keys(struct command_context *ctx)
     return for_each_member(&member_call, wait_for_one);
 }
 
-int command_key(int argc, char **argv)
-{
-    static const struct action actions[] = {{"list", 0, SR_MEMBERS_MAX, "", list_keys},
-                                            {"rewrap", 0, SR_MEMBERS_MAX, "", rewrap_keys},
-                                            {"rotate", 1, 1 + SR_MEMBERS_MAX, "", rotate_keys},
-                                            {"wait", 0, SR_MEMBERS_MAX, "for", wait_for_keys},
-                                            {0}};
-    return command_run(argc, argv, print_help, actions);
-}
+const struct command rotation_commands[] = {
+    COMMAND("key list", "[MEMBER]...", list_keys,
+            "print the fingerprint, source, state, age, and uses of each key", "", REMOTE_OPTIONS),
+    COMMAND("key rotate", "data|backup [MEMBER]...", rotate_keys,
+            "rotate the data keys or the backup secret",
+            "Rotates one kind of key:\n"
+            "data\tA new data key is used at once. Each node re-encrypts its state, restarts, one "
+            "at a time, and destroys the old key. The default timeout is 40 seconds.\n"
+            "backup\tThe cluster encrypts and signs its backups with a new secret.",
+            REMOTE_OPTIONS),
+    COMMAND("key rewrap", "[MEMBER]...", rewrap_keys, "switch to a new master key",
+            "Switches to the master key on the first line of the node's key source. Keep the old "
+            "key on the second line until this has succeeded. The default timeout is 70 seconds, "
+            "because a master key command runs twice and may take 30.",
+            REMOTE_OPTIONS),
+    COMMAND("key wait", "[MEMBER]...", wait_for_keys, "wait until the old data keys are destroyed",
+            "", OPTIONS(WAIT_TIMEOUT_OPTION("fail after this time (default: never)")),
+            REMOTE_OPTIONS),
+    {0}};

@@ -9,35 +9,24 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "client/cli/commands.h"
+#include "client/cli/core/command.h"
 #include "client/cli/erasure/erase_print.h"
-#include "client/cli/options.h"
-#include "client/cli/output.h"
 #include "client/cli/rpc/remote.h"
-#include "client/cli/text.h"
+#include "client/cli/util/output.h"
+#include "client/cli/util/text.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/limits.h"
 #include "proto/subject.h"
 
-#define COMMAND "strongroom erase"
+#define NAME    "strongroom erase"
 #define SERVICE "/strongroom.v1.Erasure/"
 #define POLL_MS 200
 
-enum {
-    OPTION_REASON = 0x200,
-    OPTION_YES,
-    OPTION_WAIT,
-    OPTION_STATUS,
-    OPTION_CANCEL,
-    OPTION_CONFIRM
-};
-
 struct erase {
-    struct sr_remote remote;
+    struct sr_remote *remote;
     char *subject;
     char *reason;
     bool assume_yes;
-    bool only_status;
     bool cancels;
     bool confirms;
     int64_t wait_seconds;
@@ -45,96 +34,13 @@ struct erase {
     struct sr_err err;
 };
 
-static void print_help(void)
-{
-    fputs(
-        "usage: strongroom erase SUBJECT --reason TEXT [OPTION]...\n"
-        "       strongroom erase SUBJECT --cancel --reason TEXT [OPTION]...\n"
-        "       strongroom erase SUBJECT --confirm --reason TEXT [OPTION]...\n"
-        "       strongroom erase --status [OPTION]...\n"
-        "\n"
-        "Hides the records of a subject, such as person/4711/. After erasure.grace_period\n"
-        "(default: 7 days), or when a second administrator confirms, they are deleted and the key\n"
-        "of their values is destroyed. That cannot be undone, and it reaches all backups.\n"
-        "Backups keep the names of the records, and values that were written before\n"
-        "erasure.subjects had their pattern.\n"
-        "\n"
-        "Exits with 5 if the change has not reached all members and targets when the time is "
-        "over.\n"
-        "The cluster continues by itself.\n"
-        "\n"
-        "  --cancel             make a hidden subject visible again\n"
-        "  --confirm            destroy the key of a hidden subject now; not for its requester\n"
-        "  --reason TEXT        why; it goes into the audit log, and stays there\n"
-        "  --yes                do not ask\n"
-        "  --wait SECONDS       how long to wait for completion (default 120). 0: not at all\n"
-        "  --status             print patterns, open erasures, and backups with readable "
-        "copies\n" REMOTE_HELP,
-        stdout);
-}
-
-static int parse_option(struct erase *erase, int option)
-{
-    switch (option) {
-    case OPTION_REASON:
-        erase->reason = optarg;
-        return EXIT_DONE;
-    case OPTION_YES:
-        erase->assume_yes = true;
-        return EXIT_DONE;
-    case OPTION_STATUS:
-        erase->only_status = true;
-        return EXIT_DONE;
-    case OPTION_CANCEL:
-        erase->cancels = true;
-        return EXIT_DONE;
-    case OPTION_CONFIRM:
-        erase->confirms = true;
-        return EXIT_DONE;
-    case OPTION_WAIT:
-        return text_to_number(optarg, 0, 86400, &erase->wait_seconds)
-                   ? EXIT_DONE
-                   : output_failure(COMMAND, EXIT_USAGE, NULL, "--wait takes 0 to 86400 seconds");
-    default:
-        return sr_remote_option(&erase->remote, option, optarg);
-    }
-}
-
-static int parse_options(int argc, char **argv, struct erase *erase)
-{
-    static const struct option options[] = {REMOTE_OPTIONS,
-                                            {"reason", required_argument, NULL, OPTION_REASON},
-                                            {"yes", no_argument, NULL, OPTION_YES},
-                                            {"wait", required_argument, NULL, OPTION_WAIT},
-                                            {"status", no_argument, NULL, OPTION_STATUS},
-                                            {"cancel", no_argument, NULL, OPTION_CANCEL},
-                                            {"confirm", no_argument, NULL, OPTION_CONFIRM},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
-    for (int option; (option = options_next(argc, argv, options, print_help)) != -1;) {
-        if (parse_option(erase, option) != EXIT_DONE) {
-            return EXIT_USAGE;
-        }
-    }
-    if (erase->only_status ? optind < argc : optind + 1 != argc || erase->reason == NULL) {
-        return output_failure(COMMAND, EXIT_USAGE, NULL,
-                              "it takes one SUBJECT and --reason TEXT, or --status");
-    }
-    if (erase->only_status + erase->cancels + erase->confirms > 1) {
-        return output_failure(COMMAND, EXIT_USAGE, NULL,
-                              "--status, --cancel, and --confirm exclude each other");
-    }
-    erase->subject = argv[optind];
-    return EXIT_DONE;
-}
-
 /* Earlier answers are gone afterwards. */
 static bool fetch_status(struct erase *erase)
 {
     Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
-    sr_arena_reset(&erase->remote.arena);
+    sr_arena_reset(&erase->remote->arena);
     erase->status = (const Strongroom__V1__ErasureStatusResponse *)sr_remote_call(
-        &erase->remote, SERVICE "Status", REMOTE_READ, &request.base,
+        erase->remote, SERVICE "Status", REMOTE_READ, &request.base,
         &strongroom__v1__erasure_status_response__descriptor, NULL, &erase->err);
     if (erase->status != NULL && erase->status->state == NULL) {
         erase->status = NULL;
@@ -223,7 +129,7 @@ static int await_targets(struct erase *erase, uint32_t key_epoch, json_t *result
         return EXIT_DONE;
     }
     return output_failure(
-        COMMAND, EXIT_UNKNOWN, "`" COMMAND " --status` prints the problems of targets",
+        NAME, EXIT_UNKNOWN, "`" NAME " --status` prints the problems of targets",
         "this is in effect, but has not reached all backup targets: a restore would undo it");
 }
 
@@ -244,22 +150,21 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
     if (is_complete || erase->wait_seconds == 0) {
         return EXIT_DONE;
     }
-    return output_failure(COMMAND, EXIT_UNKNOWN,
-                          "see docs/operations/erasure.md, and follow it with `" COMMAND
-                          " --status`",
+    return output_failure(NAME, EXIT_UNKNOWN,
+                          "see docs/operations/erasure.md, and follow it with `" NAME " --status`",
                           "the records are deleted, but their key is not destroyed everywhere yet");
 }
 
 static int erase_subject(struct erase *erase)
 {
     if (!erase->cancels && !warn_of_limits(erase->status->state, erase->subject)) {
-        return output_failure(COMMAND, EXIT_USAGE,
-                              "`" COMMAND
+        return output_failure(NAME, EXIT_USAGE,
+                              "`" NAME
                               " --status` prints the patterns. A subject ends with a slash",
                               "no pattern names this subject");
     }
     if (!erase->cancels && !erase->assume_yes && !is_confirmed(erase->subject)) {
-        return output_failure(COMMAND, EXIT_USAGE, "confirm it at a terminal, or say --yes",
+        return output_failure(NAME, EXIT_USAGE, "confirm it at a terminal, or say --yes",
                               "nothing was erased");
     }
     Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
@@ -270,7 +175,7 @@ static int erase_subject(struct erase *erase)
                                            : SERVICE "Erase";
     const Strongroom__V1__EraseResponse *response =
         (const Strongroom__V1__EraseResponse *)sr_remote_call(
-            &erase->remote, method, REMOTE_CHANGE, &request.base,
+            erase->remote, method, REMOTE_CHANGE, &request.base,
             &strongroom__v1__erase_response__descriptor, NULL, &erase->err);
     if (response != NULL && response->hidden != NULL) {
         if (!erase->cancels && response->hidden->records == 0) {
@@ -280,7 +185,7 @@ static int erase_subject(struct erase *erase)
                              erase_print_hidden(response->hidden, erase->cancels));
     }
     if (response == NULL || response->erasure == NULL) {
-        return sr_remote_fail(&erase->remote, &erase->err);
+        return sr_remote_fail(erase->remote, &erase->err);
     }
     if (!response->erasure->had_key && response->erasure->records == 0) {
         output_warning("this subject had neither a key nor records: is it spelled right?");
@@ -289,20 +194,52 @@ static int erase_subject(struct erase *erase)
                             erase_print_entry("erased", response->erasure));
 }
 
-int command_erase(int argc, char **argv)
+static int run_erase(struct command_context *ctx)
 {
-    struct erase erase = {.remote = {.command = COMMAND}, .wait_seconds = 120};
-    int code = parse_options(argc, argv, &erase);
-    if (code == EXIT_DONE) {
-        code = sr_remote_open(&erase.remote, COMMAND);
+    bool only_status = option_is_set(ctx, "--status");
+    struct erase erase = {.subject = ctx->args[0],
+                          .reason = (char *)(uintptr_t)option_text(ctx, "--reason", NULL),
+                          .assume_yes = option_is_set(ctx, "--yes"),
+                          .cancels = option_is_set(ctx, "--cancel"),
+                          .confirms = option_is_set(ctx, "--confirm"),
+                          .wait_seconds = option_number(ctx, "--wait", 120)};
+    if (only_status ? erase.subject != NULL : erase.subject == NULL || erase.reason == NULL) {
+        return command_usage(ctx, "specify either SUBJECT and --reason TEXT, or --status");
     }
-    if (code == EXIT_DONE && !fetch_status(&erase)) {
-        code = sr_remote_fail(&erase.remote, &erase.err);
-    } else if (code == EXIT_DONE && erase.only_status) {
+    if (only_status + erase.cancels + erase.confirms > 1) {
+        return command_usage(ctx, "--status, --cancel, and --confirm are mutually exclusive");
+    }
+    erase.remote = command_remote(ctx);
+    if (!fetch_status(&erase)) {
+        return sr_remote_fail(erase.remote, &erase.err);
+    }
+    if (only_status) {
         erase_print_status(erase.status);
-    } else if (code == EXIT_DONE) {
-        code = erase_subject(&erase);
+        return EXIT_DONE;
     }
-    sr_remote_close(&erase.remote);
-    return code;
+    return erase_subject(&erase);
 }
+
+const struct command erase_commands[] = {
+    COMMAND(
+        "erase", "[SUBJECT]", run_erase, "permanently erase a subject, including from backups",
+        "Hides the records of a subject, such as person/4711/. After erasure.grace_period "
+        "(default: 7 days), or when a second administrator confirms, the records are deleted and "
+        "the key of their values is destroyed. This is irreversible and applies to all backups. "
+        "Backups keep the names of the records, and values that were written before their pattern "
+        "was added to erasure.subjects.\n"
+        "Exits with 5 if the change has not reached all members and backup targets in time. The "
+        "cluster continues on its own.",
+        OPTIONS(
+            OPTION("--reason TEXT", "recorded permanently in the audit log; required with SUBJECT"),
+            OPTION("--cancel", "make a hidden subject visible again"),
+            OPTION("--confirm",
+                   "destroy the key of a hidden subject now; the requester may not confirm"),
+            OPTION("--yes", "do not prompt for confirmation"),
+            OPTION("--wait SECONDS",
+                   "how long to wait for completion (default: 120); 0 returns at once",
+                   .max = 86400),
+            OPTION("--status",
+                   "print patterns, pending erasures, and backups with readable copies")),
+        REMOTE_OPTIONS),
+    {0}};

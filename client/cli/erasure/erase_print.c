@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "base/rfc3339.h"
-#include "client/cli/output.h"
-#include "client/cli/text.h"
+#include "client/cli/util/output.h"
+#include "client/cli/util/text.h"
 
 json_t *erase_print_holders(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
 {

@@ -9,26 +9,11 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "client/cli/command.h"
+#include "client/cli/core/command.h"
 #include "client/cli/kv/records.h"
-#include "client/cli/progress.h"
+#include "client/cli/util/progress.h"
 
 #define FILE_HINT "name a new file, on a disk that has room"
-
-static void print_help(void)
-{
-    fputs("usage: strongroom export [PREFIX] [--file FILE] [OPTION]...\n"
-          "\n"
-          "Prints the records whose keys begin with PREFIX, all of one revision, as a line of\n"
-          "JSON each. Bytes that are no text are in base64. `strongroom import` reads them back.\n"
-          "An export is in the clear, and has no history, users or leases: it is no backup.\n"
-          "\n"
-          "  --file FILE          write the new FILE with mode 0600. Until it is whole, its name\n"
-          "                       is FILE.partial\n"
-          "  --revision N         export what was there at this revision\n"
-          "  --stale              export what one node has, even without a majority\n" REMOTE_HELP,
-          stdout);
-}
 
 /* Write all of the stream to @out. */
 static int write_records(struct command_context *ctx, FILE *out, struct progress *progress)
@@ -104,9 +89,15 @@ static int export_records(struct command_context *ctx)
     return code;
 }
 
-int command_export(int argc, char **argv)
-{
-    static const struct action actions[] = {{NULL, 0, 1, "file revision stale", export_records},
-                                            {0}};
-    return command_run(argc, argv, print_help, actions);
-}
+const struct command export_commands[] = {
+    COMMAND(
+        "export", "[PREFIX]", export_records, "export records as JSON lines",
+        "Prints the records whose keys start with PREFIX, at one revision, as JSON lines that "
+        "`strongroom import` reads. Binary data is in base64. An export is not a backup: it is "
+        "unencrypted, and has no history, users, or leases.",
+        OPTIONS(OPTION("--file FILE",
+                       "create FILE with mode 0600; it is named FILE.partial until it is complete"),
+                OPTION("--revision N", "export this revision", .min = 1, .max = INT64_MAX),
+                OPTION("--stale", "read from one node, even without a quorum")),
+        REMOTE_OPTIONS),
+    {0}};

@@ -40,7 +40,8 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
     if (pass->key.size + pass->value.size > (size_t)SR_REQUEST_BYTES_CEILING) {
         return sr_err_set(err, SR_INVALID, "key and value have more than 3.5 MiB");
     }
-    if (json_is_string(json_object_get(object, "lease")) && !pass->ctx->with_leased) {
+    if (json_is_string(json_object_get(object, "lease")) &&
+        !option_is_set(pass->ctx, "--with-leased")) {
         pass->leased++;
     } else if (pass->loader == NULL) {
         progress_add(&pass->checked, 1);
@@ -165,15 +166,21 @@ static int import_file(struct command_context *ctx)
     }
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
-        return output_failure(ctx->command, EXIT_USAGE, NULL, "open %s: %m", path);
+        return command_usage(ctx, "open %s: %m", path);
     }
     int code = import_from(ctx, fd, path);
     close(fd);
     return code;
 }
 
-int command_import_records(int argc, char **argv, void (*print_help)(void))
-{
-    static const struct action actions[] = {{NULL, 1, 1, "with-leased", import_file}, {0}};
-    return command_run(argc, argv, print_help, actions);
-}
+const struct command import_commands[] = {
+    COMMAND("import", "FILE", import_file, "import records from JSON lines",
+            "Writes records in many transactions, replacing those with the same keys. FILE, or - "
+            "for standard input, has one record per line, as `strongroom export` prints them. A "
+            "file is validated before anything is written. To migrate from etcd, see `strongroom "
+            "cluster import-etcd`.\n"
+            "    {\"key\": \"person/1\", \"value\": \"Ann\"}",
+            OPTIONS(OPTION("--with-leased",
+                           "also import records that had a lease; they will never expire")),
+            REMOTE_OPTIONS),
+    {0}};

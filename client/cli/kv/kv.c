@@ -5,33 +5,16 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "client/cli/command.h"
-#include "client/cli/input.h"
+#include "client/cli/core/command.h"
 #include "client/cli/kv/records.h"
+#include "client/cli/util/input.h"
 #include "proto/limits.h"
 
 #define PAGE_RECORDS_MAX        100 /* with a higher --limit, the library chooses the size of pages */
 
 #define UNCONFIRMED_DELETES_MAX 100 /* in a script */
 
-#define READ_HELP                                                                                  \
-    "  --revision N         read what was there at this revision\n"                                \
-    "  --stale              read what one node has, even without a majority\n"
-
 /* ---- get ---- */
-
-static void print_get_help(void)
-{
-    fputs("usage: strongroom get KEY [OPTION]...\n"
-          "\n"
-          "Prints the value of a record. A pipe or file gets its bytes, and nothing else. On a\n"
-          "terminal, what is not printable is escaped. Exits with 3 if there is no such record.\n"
-          "\n"
-          "  --prefix             list all records whose keys begin with KEY, as `range` does\n"
-          "  --keys-only          with --prefix: leave the values out\n"
-          "  --limit N            with --prefix: list at most N records\n" READ_HELP REMOTE_HELP,
-          stdout);
-}
 
 static int list_records(struct command_context *ctx);
 
@@ -41,8 +24,7 @@ static int get_record(struct command_context *ctx)
         return list_records(ctx);
     }
     if (ctx->options.limit > 0 || (ctx->options.flags & STRONGROOM_KEYS_ONLY)) {
-        return output_failure(ctx->command, EXIT_USAGE, NULL,
-                              "--keys-only and --limit need --prefix");
+        return command_usage(ctx, "--keys-only and --limit need --prefix");
     }
     struct strongroom *client = command_client(ctx);
     enum strongroom_code code =
@@ -67,28 +49,7 @@ static int get_record(struct command_context *ctx)
     return EXIT_DONE;
 }
 
-int command_get(int argc, char **argv)
-{
-    static const struct action actions[] = {
-        {NULL, 1, 1, "prefix keys-only limit revision stale", get_record}, {0}};
-    return command_run(argc, argv, print_get_help, actions);
-}
-
 /* ---- put ---- */
-
-static void print_put_help(void)
-{
-    fputs("usage: strongroom put KEY VALUE [OPTION]...\n"
-          "       strongroom put KEY [--file FILE] [OPTION]...\n"
-          "\n"
-          "Writes a record. Without VALUE, it reads standard input (by default up to 1.5 MiB).\n"
-          "Give confidential values that way: other users of a machine can see command lines.\n"
-          "Put -- before a key or value that begins with a dash.\n"
-          "\n"
-          "  --file FILE          take the value from FILE\n"
-          "  --lease ID           delete the record when this lease ends\n" WRITE_HELP REMOTE_HELP,
-          stdout);
-}
 
 static int put_value(struct command_context *ctx, struct strongroom_bytes value)
 {
@@ -106,44 +67,18 @@ static int put_record(struct command_context *ctx)
 {
     if (ctx->arg_count == 2) {
         return ctx->file == NULL ? put_value(ctx, command_arg(ctx, 1))
-                                 : output_failure(ctx->command, EXIT_USAGE, NULL,
-                                                  "VALUE and --file exclude each other");
+                                 : command_usage(ctx, "VALUE and --file exclude each other");
     }
     struct sr_buf value = {0};
     struct sr_err err = {0};
     int code = input_read(ctx->file, (size_t)SR_REQUEST_BYTES_CEILING, &value, &err) == SR_OK
                    ? put_value(ctx, text_of(&value))
-                   : output_failure(ctx->command, EXIT_USAGE, NULL, "%s", err.text);
+                   : command_usage(ctx, "%s", err.text);
     sr_buf_wipe(&value);
     return code;
 }
 
-int command_put(int argc, char **argv)
-{
-    static const struct action actions[] = {{NULL, 1, 2, "file lease fence repeat", put_record},
-                                            {0}};
-    return command_run(argc, argv, print_put_help, actions);
-}
-
 /* ---- del ---- */
-
-static void print_del_help(void)
-{
-    fputs("usage: strongroom del KEY [OPTION]...\n"
-          "\n"
-          "Deletes a record, or many in one step, and prints how many there were. None is no\n"
-          "failure. An empty KEY is refused, so that an unset variable cannot delete everything.\n"
-          "\n"
-          "Before it deletes a range, it counts the records. On a terminal it asks if there are\n"
-          "several. In a script, more than 100 need --yes.\n"
-          "\n"
-          "  --yes                delete a range without counting or asking\n"
-          "  --prefix             all keys that begin with KEY\n"
-          "  --from-key           KEY, and all keys after it\n"
-          "  --end KEY            all keys up to this one, which is left out\n" WRITE_HELP
-              REMOTE_HELP,
-          stdout);
-}
 
 /* Guards against `del person/$UNSET --prefix`. Returns an exit code. */
 static int confirm_range(struct command_context *ctx)
@@ -182,11 +117,11 @@ static int confirm_range(struct command_context *ctx)
 static int delete_records(struct command_context *ctx)
 {
     if (*ctx->args[0] == 0) {
-        return output_failure(ctx->command, EXIT_USAGE, NULL, "the key is empty");
+        return command_usage(ctx, "the key is empty");
     }
     bool is_range = ctx->options.end.size > 0 ||
                     (ctx->options.flags & (STRONGROOM_PREFIX | STRONGROOM_FROM_KEY)) != 0;
-    int code = is_range && !ctx->is_confirmed ? confirm_range(ctx) : EXIT_DONE;
+    int code = is_range && !option_is_set(ctx, "--yes") ? confirm_range(ctx) : EXIT_DONE;
     if (code != EXIT_DONE) {
         return code;
     }
@@ -202,30 +137,7 @@ static int delete_records(struct command_context *ctx)
     return EXIT_DONE;
 }
 
-int command_del(int argc, char **argv)
-{
-    static const struct action actions[] = {
-        {NULL, 1, 1, "prefix from-key end yes fence repeat", delete_records}, {0}};
-    return command_run(argc, argv, print_del_help, actions);
-}
-
-/* ---- range ---- */
-
-static void print_range_help(void)
-{
-    fputs("usage: strongroom range [PREFIX] [OPTION]...\n"
-          "\n"
-          "Lists the records whose keys begin with PREFIX, in order, all of one revision. A\n"
-          "terminal gets a table, in which long values are cut. A pipe gets a line for each: the\n"
-          "key, a tab, and the value, both escaped. JSON has a line for each, too.\n"
-          "\n"
-          "  --from-key           begin at PREFIX, and go on to the last key\n"
-          "  --end KEY            begin at PREFIX, and stop before this key\n"
-          "  --limit N            list at most N records\n"
-          "  --keys-only          leave the values out\n"
-          "  --count              only print how many there are\n" READ_HELP REMOTE_HELP,
-          stdout);
-}
+/* ---- list ---- */
 
 static int count_records(struct command_context *ctx)
 {
@@ -265,9 +177,41 @@ static int list_records(struct command_context *ctx)
     return code == STRONGROOM_OK || code == STRONGROOM_END ? EXIT_DONE : command_fail(ctx);
 }
 
-int command_range(int argc, char **argv)
-{
-    static const struct action actions[] = {
-        {NULL, 0, 1, "from-key end limit keys-only count revision stale", list_records}, {0}};
-    return command_run(argc, argv, print_range_help, actions);
-}
+static const struct command_option read_options[] = {
+    OPTION("--limit N", "list at most N records", .min = 1, .max = INT64_MAX),
+    OPTION("--keys-only", "omit the values"),
+    OPTION("--revision N", "read at this revision", .min = 1, .max = INT64_MAX),
+    OPTION("--stale", "read from one node, even without a quorum"),
+    {0}};
+
+const struct command kv_commands[] = {
+    COMMAND("get", "KEY", get_record, "print the value of a record",
+            "Prints the value of a record. A pipe or file receives only its raw bytes; on a "
+            "terminal, unprintable bytes are escaped. Exits with 3 if the record does not exist.",
+            OPTIONS(OPTION("--prefix", "list all records whose keys start with KEY, as `list` "
+                                       "does; required for --limit and --keys-only")),
+            read_options, REMOTE_OPTIONS),
+    COMMAND("put", "KEY [VALUE]", put_record, "write a record",
+            "Writes a record. Without VALUE, reads standard input (by default up to 1.5 MiB). Pass "
+            "confidential values that way, because other users of a machine can see command lines. "
+            "Put -- before a key or value that starts with a dash.",
+            OPTIONS(OPTION("--file FILE", "read the value from FILE"),
+                    OPTION("--lease ID", "attach the record to this lease")),
+            fence_options, request_id_options, REMOTE_OPTIONS),
+    COMMAND("del", "KEY", delete_records, "delete records",
+            "Deletes a record, or a range atomically, and prints the count, which may be 0. An "
+            "empty KEY is rejected, so that an unset variable cannot delete everything.\n"
+            "A range is counted first. On a terminal, deleting several records needs confirmation; "
+            "in a script, deleting more than 100 needs --yes.",
+            OPTIONS(OPTION("--yes", "delete a range without counting or confirmation")),
+            key_range_options, fence_options, request_id_options, REMOTE_OPTIONS),
+    COMMAND(
+        "list", "[PREFIX]", list_records, "list the records whose keys start with a prefix",
+        "Lists the records whose keys start with PREFIX, in key order, at one revision. A terminal "
+        "shows a table with long values truncated. A pipe receives one line per record: the key, a "
+        "tab, and the value, both escaped. JSON also has one line per record.",
+        OPTIONS(OPTION("--from-key", "list from PREFIX to the last key"),
+                OPTION("--end KEY", "list from PREFIX up to, but not including, this key"),
+                OPTION("--count", "print only the number of records")),
+        read_options, REMOTE_OPTIONS),
+    {0}};

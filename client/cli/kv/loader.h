@@ -6,8 +6,8 @@
 #ifndef SR_CLIENT_CLI_KV_LOADER_H
 #define SR_CLIENT_CLI_KV_LOADER_H
 
-#include "client/cli/command.h"
-#include "client/cli/progress.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/progress.h"
 #include "proto/limits.h"
 
 #define LOADER_BATCHES 8

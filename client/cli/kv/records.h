@@ -5,7 +5,7 @@
 #ifndef SR_CLIENT_CLI_KV_RECORDS_H
 #define SR_CLIENT_CLI_KV_RECORDS_H
 
-#include "client/cli/output.h"
+#include "client/cli/util/output.h"
 
 /* A new object for @record. `strongroom import` reads it. */
 json_t *records_json(const struct strongroom_record *record, bool has_value);

@@ -8,39 +8,13 @@
 #include <limits.h>
 #include <string.h>
 
-#include "client/cli/command.h"
-#include "client/cli/input.h"
+#include "client/cli/core/command.h"
 #include "client/cli/kv/records.h"
+#include "client/cli/util/input.h"
 #include "proto/limits.h"
 
 #define TEXT_BYTES_MAX ((size_t)4 * 1024 * 1024)
 #define WORDS_MAX      2048 /* the largest transaction has fewer */
-
-static void print_help(void)
-{
-    fputs("usage: strongroom txn [CONDITION]... [then] [OPERATION]... [else OPERATION...]\n"
-          "       strongroom txn [--file FILE] [OPTION]...\n"
-          "\n"
-          "Runs several operations as one step. If a condition does not hold, those after `else`\n"
-          "run instead, and the exit code is 4. Without arguments, the same words come from\n"
-          "standard input. There, a word in double quotes is a string of JSON.\n"
-          "\n"
-          "    strongroom txn if version bed/7 = 0 then put bed/7 ann else get bed/7\n"
-          "\n"
-          "  if FIELD KEY RELATION VALUE\n"
-          "                       a condition. FIELD is value, version, create_revision,\n"
-          "                       mod_revision or lease. RELATION is =, !=, < or >. A record\n"
-          "                       that does not exist has the version 0\n"
-          "  put KEY VALUE        write a record\n"
-          "  get KEY              read a record\n"
-          "  del KEY              delete a record\n"
-          "  range PREFIX         read all records whose keys begin so\n"
-          "  del-prefix PREFIX    delete them\n"
-          "\n"
-          "  --file FILE          take the words from FILE\n"
-          "  --lease ID           delete what is put when this lease ends\n" WRITE_HELP REMOTE_HELP,
-          stdout);
-}
 
 enum keyword { IF, THEN, ELSE, PUT, GET, RANGE, DEL, DEL_PREFIX, KEYWORD_COUNT };
 static const char *const keywords[] = {"if",  "then",  "else", "put",
@@ -259,15 +233,28 @@ static int run_txn(struct command_context *ctx)
     struct sr_err err = {0};
     int code = read_words(ctx, script.words, &err) == SR_OK && build_txn(&script, &err) == SR_OK
                    ? commit_txn(ctx, &script)
-                   : output_failure(ctx->command, EXIT_USAGE, NULL, "%s", err.text);
+                   : command_usage(ctx, "%s", err.text);
     strongroom_txn_free(script.txn);
     json_decref(script.words);
     return code;
 }
 
-int command_txn(int argc, char **argv)
-{
-    static const struct action actions[] = {{NULL, 0, INT_MAX, "file lease fence repeat", run_txn},
-                                            {0}};
-    return command_run(argc, argv, print_help, actions);
-}
+const struct command txn_commands[] = {
+    COMMAND("txn", "[WORD]...", run_txn, "run a conditional transaction",
+            "Runs several operations atomically. The words have the form [CONDITION]... [then] "
+            "[OPERATION]... [else OPERATION...]. If a condition is not met, the operations after "
+            "`else` run instead, and the exit code is 4. Without arguments, the words are read "
+            "from standard input, where a word in double quotes is a JSON string.\n"
+            "    strongroom txn if version bed/7 = 0 then put bed/7 ann else get bed/7\n"
+            "A condition is `if FIELD KEY RELATION VALUE`. FIELD is value, version, "
+            "create_revision, mod_revision, or lease. RELATION is =, !=, <, or >. A record that "
+            "does not exist has version 0. The operations are:\n"
+            "put KEY VALUE\twrite a record\n"
+            "get KEY\tread a record\n"
+            "del KEY\tdelete a record\n"
+            "range PREFIX\tread all records with this prefix\n"
+            "del-prefix PREFIX\tdelete all records with this prefix",
+            OPTIONS(OPTION("--file FILE", "read the words from FILE"),
+                    OPTION("--lease ID", "attach the written records to this lease")),
+            fence_options, request_id_options, REMOTE_OPTIONS),
+    {0}};

@@ -4,33 +4,8 @@
  */
 #include <inttypes.h>
 
-#include "client/cli/command.h"
+#include "client/cli/core/command.h"
 #include "proto/lease.pb-c.h"
-
-static void print_help(void)
-{
-    fputs(
-        "usage: strongroom lease grant DURATION [OPTION]...\n"
-        "       strongroom lease renew|keep-alive|get ID [OPTION]...\n"
-        "       strongroom lease revoke ID [--repeat ID] [OPTION]...\n"
-        "       strongroom lease list [OPTION]...\n"
-        "\n"
-        "When a lease ends, the records that were put with it are deleted. Exits with 3 if\n"
-        "there is no such lease.\n"
-        "\n"
-        "    strongroom put on-call/ann yes --lease \"$(strongroom lease grant 1h)\"\n"
-        "\n"
-        "  grant       make a lease for a time such as 90 (seconds), 15m, 1h, or 7d; print its id\n"
-        "  renew       let its time begin again\n"
-        "  keep-alive  renew it until interrupted. Exits with 6 if it ends all the same\n"
-        "  get         print the time that it has left, and its keys\n"
-        "  revoke      end it now\n"
-        "  list        print the ids of all leases\n"
-        "\n"
-        "  --repeat ID          after exit code 5: find out what became of that "
-        "write\n" REMOTE_HELP,
-        stdout);
-}
 
 typedef enum strongroom_code lease_call(struct strongroom *client, int64_t lease,
                                         const struct strongroom_options *options,
@@ -41,7 +16,7 @@ static int call_for_lease(struct command_context *ctx, lease_call *function)
 {
     int64_t lease = 0;
     if (!text_to_lease(ctx->args[0], &lease)) {
-        return output_failure(ctx->command, EXIT_USAGE, NULL, "ID is not a hexadecimal id");
+        return command_usage(ctx, "ID is not a hexadecimal id");
     }
     struct strongroom *client = command_client(ctx);
     return function(client, lease, &ctx->options, command_result(ctx)) == STRONGROOM_OK
@@ -59,8 +34,8 @@ static int grant_lease(struct command_context *ctx)
 {
     int64_t seconds = 0;
     if (!text_to_seconds(ctx->args[0], INT64_MAX, &seconds)) {
-        return output_failure(ctx->command, EXIT_USAGE, NULL,
-                              "DURATION is not a number of seconds, or a number with m, h, or d");
+        return command_usage(ctx,
+                             "DURATION is not a number of seconds, or a number with m, h, or d");
     }
     struct strongroom *client = command_client(ctx);
     ctx->options.flags = STRONGROOM_NO_RENEWAL;
@@ -143,14 +118,20 @@ static int list_leases(struct command_context *ctx)
     return EXIT_DONE;
 }
 
-int command_lease(int argc, char **argv)
-{
-    static const struct action actions[] = {{"grant", 1, 1, "", grant_lease},
-                                            {"renew", 1, 1, "", renew_lease},
-                                            {"keep-alive", 1, 1, "", keep_lease_alive},
-                                            {"get", 1, 1, "", get_lease},
-                                            {"revoke", 1, 1, "repeat", revoke_lease},
-                                            {"list", 0, 0, "", list_leases},
-                                            {0}};
-    return command_run(argc, argv, print_help, actions);
-}
+const struct command lease_commands[] = {
+    GROUP("lease", "manage leases, which make records expire",
+          "When a lease expires or is revoked, its records are deleted. These commands exit with 3 "
+          "if the lease does not exist.\n"
+          "    strongroom put on-call/ann yes --lease \"$(strongroom lease grant 1h)\""),
+    COMMAND("lease grant", "DURATION", grant_lease, "create a lease and print its ID",
+            "Creates a lease with a TTL such as 90 (seconds), 15m, 1h, or 7d, and prints its ID.",
+            REMOTE_OPTIONS),
+    COMMAND("lease renew", "ID", renew_lease, "renew a lease once", "", REMOTE_OPTIONS),
+    COMMAND("lease keep-alive", "ID", keep_lease_alive, "renew a lease until interrupted",
+            "Renews a lease until interrupted. Exits with 6 if the lease is lost.", REMOTE_OPTIONS),
+    COMMAND("lease get", "ID", get_lease, "print the remaining TTL and the keys of a lease", "",
+            REMOTE_OPTIONS),
+    COMMAND("lease revoke", "ID", revoke_lease, "revoke a lease and delete its records", "",
+            request_id_options, REMOTE_OPTIONS),
+    COMMAND("lease list", "", list_leases, "list the IDs of all leases", "", REMOTE_OPTIONS),
+    {0}};

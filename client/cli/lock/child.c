@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
-#include "client/cli/commands.h"
-#include "client/cli/output.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/output.h"
 
 #define GENERATIONS_MAX 1024
 

@@ -13,7 +13,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
-#include "client/cli/command.h"
+#include "client/cli/core/command.h"
 #include "client/cli/lock/supervisor.h"
 
 #define DEFAULT_TTL_SECONDS 15
@@ -22,31 +22,9 @@
 #define GRACE_LOST_MS       1000 /* the next holder may be running */
 #define REWATCH_MS          500
 
-static void print_help(void)
-{
-    fputs("usage: strongroom lock NAME [OPTION]... -- COMMAND [ARGUMENT]...\n"
-          "\n"
-          "Waits for the lock NAME, runs COMMAND, gives the lock up, and exits as COMMAND did.\n"
-          "Processes that COMMAND leaves behind are ended first. If the lock is lost, or is about\n"
-          "to expire, they all get SIGTERM, and SIGKILL a fifth of the time to live later, after\n"
-          "10 seconds at most, or 1 second if the lock is lost. Then the exit code is 6.\n"
-          "\n"
-          "A machine can be paused for longer than a lock lives. So write records with --fence,\n"
-          "and give other systems the fencing token. The environment of COMMAND has:\n"
-          "\n"
-          "  STRONGROOM_LOCK_TOKEN  the fencing token: each later holder has a greater one\n"
-          "  STRONGROOM_LOCK_KEY    the key that exists while the lock is held\n"
-          "  STRONGROOM_LOCK_LEASE  the lease that ends with the lock\n"
-          "\n"
-          "  --ttl SECONDS        the time to live: how long the lock outlasts us (default 15)\n"
-          "  --try                exit with 4 if somebody holds the lock\n"
-          "  --for SECONDS        exit with 4 if the lock is still held after this time, and\n"
-          "                       with 1 if the cluster is unavailable\n" REMOTE_HELP,
-          stdout);
-}
-
 struct holder {
     struct command_context *ctx;
+    int64_t ttl_seconds;
     int signal_fd;
     sigset_t saved_mask;
     struct strongroom_lock lock;
@@ -108,7 +86,7 @@ static int wait_for_lock(struct holder *holder, uint32_t timeout_ms)
     struct strongroom_options options = {
         .timeout_ms = timeout_ms, .flags = ctx->options.flags, .done = on_acquired, .arg = holder};
     holder->exit_code = EXIT_DONE;
-    if (strongroom_acquire(ctx->client, command_arg(ctx, 0), ctx->ttl_seconds, &options,
+    if (strongroom_acquire(ctx->client, command_arg(ctx, 0), holder->ttl_seconds, &options,
                            command_result(ctx)) != STRONGROOM_OK) {
         return command_fail(ctx);
     }
@@ -204,7 +182,7 @@ static int64_t left_ms(const struct holder *holder)
 
 static int64_t ttl_ms(const struct holder *holder)
 {
-    return holder->ctx->ttl_seconds * 1000;
+    return holder->ttl_seconds * 1000;
 }
 
 /* When the supervisor kills the job. The clock is read first, so a pause only makes it earlier. */
@@ -328,7 +306,7 @@ static int hold_lock(struct command_context *ctx)
     static const int numbers[] = {SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM};
     static struct holder holder; /* completions run until the client is closed */
     holder.ctx = ctx;
-    ctx->ttl_seconds = ctx->ttl_seconds > 0 ? ctx->ttl_seconds : DEFAULT_TTL_SECONDS;
+    holder.ttl_seconds = option_number(ctx, "--ttl", DEFAULT_TTL_SECONDS);
     command_client(ctx);
     sigset_t signals;
     sigemptyset(&signals);
@@ -350,8 +328,23 @@ static int hold_lock(struct command_context *ctx)
     return code;
 }
 
-int command_lock(int argc, char **argv)
-{
-    static const struct action actions[] = {{NULL, 2, INT_MAX, "ttl try for", hold_lock}, {0}};
-    return command_run(argc, argv, print_help, actions);
-}
+const struct command lock_commands[] = {
+    COMMAND(
+        "lock", "NAME -- COMMAND [ARGUMENT]...", hold_lock, "run a command while holding a lock",
+        "Acquires the lock NAME, runs COMMAND, releases the lock, and exits with the code of "
+        "COMMAND. Processes that COMMAND leaves behind are terminated first. If the lock is lost "
+        "or about to expire, all of its processes receive SIGTERM, and the exit code is 6. SIGKILL "
+        "follows after a fifth of the TTL, but after at most 10 seconds, or 1 second if the lock "
+        "is lost.\n"
+        "A machine can be paused for longer than the TTL, so write records with --fence, and pass "
+        "the fencing token to other systems. COMMAND receives these variables:\n"
+        "STRONGROOM_LOCK_TOKEN\tthe fencing token, which increases with each holder\n"
+        "STRONGROOM_LOCK_KEY\tthe key that exists while the lock is held\n"
+        "STRONGROOM_LOCK_LEASE\tthe lease of the lock",
+        OPTIONS(OPTION("--ttl DURATION", "how long the lock outlives this process (default: 15s)",
+                       .is_duration = true, .min = 1, .max = COMMAND_SECONDS_MAX),
+                OPTION("--try", "exit with 4 if another client holds the lock"),
+                WAIT_TIMEOUT_OPTION("after this time, exit with 4 if the lock is still held, or "
+                                    "with 1 if the cluster is unavailable")),
+        REMOTE_OPTIONS),
+    {0}};

@@ -3,32 +3,22 @@
  * strongroom check: opens the data directory of a stopped node as strongroomd would. This checks
  * the pages of the database, its index and the whole log. Then it reads every record.
  */
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
+#include <time.h>
+#include <unistd.h>
 
-#include "client/cli/commands.h"
-#include "client/cli/options.h"
-#include "client/cli/output.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/output.h"
 #include "node/config/config.h"
 #include "node/datadir/destination.h"
 #include "node/datadir/recovery_source.h"
 #include "storage/snapshot/snapshot.h"
-
-static void print_help(void)
-{
-    puts("usage: strongroom check --config FILE\n"
-         "       strongroom check disk DIR\n"
-         "\n"
-         "  disk  only measure how fast the disk of DIR syncs\n"
-         "\n"
-         "Reads and authenticates all data of a stopped node: log, database, index and every\n"
-         "record. If something is damaged, says what, and exits with 1. Changes nothing, except\n"
-         "that it cuts off what a crash has left unfinished at the end of the log, as a start\n"
-         "does.\n"
-         "\n"
-         "  --config FILE  the node's configuration\n" OUTPUT_HELP "  -h, --help");
-}
 
 /* If only root can read the master key, root has opened the data, and may have made files. */
 static int restore_ownership(const struct sr_config *config, struct sr_err *err)
@@ -69,51 +59,75 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
     return status == SR_OK ? chown_status : status;
 }
 
-static int parse_options(int argc, char **argv, const char **ret_path)
+static int check_data(struct command_context *ctx)
 {
-    static const struct option options[] = {{"config", required_argument, NULL, 'c'},
-                                            OUTPUT_OPTIONS,
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
-    int option = 0;
-    *ret_path = NULL;
-    while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == '?') {
-            return EXIT_USAGE;
-        }
-        *ret_path = optarg;
+    return check_node(command_config(ctx), &ctx->err) == SR_OK
+               ? EXIT_DONE
+               : output_failure(ctx->command, EXIT_FAILED,
+                                "if the data is corrupt, `strongroom node rebuild` copies it from "
+                                "the other members",
+                                "%s", ctx->err.text);
+}
+
+/* ---- check-disk: times synced writes to an unnamed file ---- */
+
+#define SAMPLES 500
+
+static double now_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (double)now.tv_sec * 1e3 + (double)now.tv_nsec / 1e6;
+}
+
+static int compare(const void *a, const void *b)
+{
+    double gap = *(const double *)a - *(const double *)b;
+    return (gap > 0) - (gap < 0);
+}
+
+static int check_disk(struct command_context *ctx)
+{
+    const char *dir = ctx->args[0];
+    char block[4096];
+    double ms[SAMPLES];
+    double total = 0;
+    size_t count = 0;
+    int fd = open(dir, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+    bool ok = fd >= 0 && getrandom(block, sizeof(block), 0) > 0;
+    while (ok && count < SAMPLES && total < 3000) {
+        double start = now_ms();
+        errno = ENOSPC; /* for a short write */
+        ok = write(fd, block, sizeof(block)) == sizeof(block) && fdatasync(fd) == 0;
+        ms[count] = now_ms() - start;
+        total += ms[count++];
     }
-    if (*ret_path == NULL && argc - optind == 2 && strcmp(argv[optind], "disk") == 0) {
-        return EXIT_DONE;
+    int error = errno;
+    if (fd >= 0) {
+        close(fd);
     }
-    if (optind < argc || *ret_path == NULL) {
-        fprintf(stderr, "strongroom check: needs --config FILE, or disk DIR; --help has more\n");
-        return EXIT_USAGE;
+    if (!ok) {
+        return output_failure(ctx->command, EXIT_FAILED,
+                              "name a writable directory on a local disk", "%s: %s", dir,
+                              strerror(error));
     }
+    qsort(ms, count, sizeof(*ms), compare);
+    double p99 = ms[count * 99 / 100];
+    double rate = 1e3 * (double)count / total;
+    output_result(
+        json_pack("{sfsfsf}", "p50_ms", ms[count / 2], "p99_ms", p99, "syncs_per_second", rate),
+        "A synced write of 4 KiB takes %.2f ms (p99: %.2f ms).\n"
+        "That bears about %.0f puts/s in sequence. Concurrent puts share a sync.\n",
+        ms[count / 2], p99, rate);
     return EXIT_DONE;
 }
 
-int command_check(int argc, char **argv)
-{
-    const char *path = NULL;
-    int code = parse_options(argc, argv, &path);
-    if (code != EXIT_DONE) {
-        return code;
-    }
-    if (path == NULL) {
-        return check_disk(argv[argc - 1]);
-    }
-    struct sr_config *config = NULL;
-    struct sr_err err = {0};
-    if (sr_config_load(path, &config, &err) != SR_OK) {
-        return output_failure("strongroom check", EXIT_USAGE,
-                              "correct the configuration that --config names", "%s", err.text);
-    }
-    if (check_node(config, &err) != SR_OK) {
-        code = output_failure(
-            "strongroom check", EXIT_FAILED,
-            "if the data is damaged, `strongroom rebuild` gets it from the others", "%s", err.text);
-    }
-    sr_config_free(config);
-    return code;
-}
+const struct command check_commands[] = {
+    GROUP("node", "check, rebuild, unseal, and debug this machine's node", ""),
+    COMMAND("node check", "", check_data, "read and authenticate all data of a stopped node",
+            "Reads and authenticates all data of a stopped node: the log, the database, the index, "
+            "and every record. Reports any corruption, and then exits with 1. Changes nothing, "
+            "except that it truncates a torn write at the end of the log, as startup does.",
+            config_options),
+    COMMAND("node check-disk", "DIR", check_disk, "measure the sync latency of a disk", "", NULL),
+    {0}};

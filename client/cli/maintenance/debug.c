@@ -11,14 +11,11 @@
 #include <string.h>
 #include <time.h>
 
-#include "client/cli/commands.h"
-#include "client/cli/input.h"
-#include "client/cli/newfile.h"
-#include "client/cli/options.h"
-#include "client/cli/output.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/input.h"
+#include "client/cli/util/newfile.h"
+#include "client/cli/util/output.h"
 #include "node/config/redact.h"
-
-#define COMMAND "strongroom debug"
 
 struct report {
     const char *config_path;
@@ -33,26 +30,6 @@ struct report {
     struct sr_err err;     /* of that part */
     struct sr_buf missing;
 };
-
-static void print_help(void)
-{
-    fputs("usage: strongroom debug --config FILE [OPTION]...\n"
-          "\n"
-          "Writes an archive about this machine's node, for a bug report: configuration without\n"
-          "secrets, log, metrics, status, versions and stacks. Keys and values of records are\n"
-          "never in it. The node may run, hang or be stopped. Stacks need root. Says what it\n"
-          "could not collect.\n"
-          "\n"
-          "  --config FILE        the node's configuration\n"
-          "  --out FILE           the new archive (default strongroom-debug.tar.gz)\n"
-          "  --log FILE           the node's log (default: the journal of the unit strongroom)\n"
-          "  --pid NUMBER         its process (default: the one that has locked data_dir)\n"
-          "  --cert FILE          our certificate for the admin port (default: the port's own)\n"
-          "  --key FILE           its private key\n"
-          "  --timeout SECONDS    how long to wait for the log, and for each page (default "
-          "10)\n" OUTPUT_HELP,
-          stdout);
-}
 
 /* Move report->part, which was collected with @status, into the archive. */
 static void add_section(struct report *report, const char *name, int status)
@@ -162,57 +139,41 @@ static int write_report(struct report *report, const struct sr_config *config)
     return status;
 }
 
-static bool parse_option(struct report *report, int option, char *value)
+static int run_debug(struct command_context *ctx)
 {
-    report->config_path = option == 'c' ? value : report->config_path;
-    report->path = option == 'f' ? value : report->path;
-    report->log_path = option == 'l' ? value : report->log_path;
-    report->client_tls.certificate = option == 'C' ? value : report->client_tls.certificate;
-    report->client_tls.private_key = option == 'K' ? value : report->client_tls.private_key;
-    return (option != 'p' || text_to_number(value, 1, INT_MAX, &report->pid)) &&
-           (option != 't' || text_to_number(value, 1, 600, &report->seconds));
-}
-
-int command_debug(int argc, char **argv)
-{
-    static const struct option options[] = {{"config", required_argument, NULL, 'c'},
-                                            {"out", required_argument, NULL, 'f'},
-                                            {"log", required_argument, NULL, 'l'},
-                                            {"pid", required_argument, NULL, 'p'},
-                                            {"cert", required_argument, NULL, 'C'},
-                                            {"key", required_argument, NULL, 'K'},
-                                            {"timeout", required_argument, NULL, 't'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            OUTPUT_OPTIONS,
-                                            {NULL, 0, NULL, 0}};
-    struct report report = {.path = "strongroom-debug.tar.gz", .seconds = 10};
-    int option = 0;
-    while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (option == '?') {
-            return EXIT_USAGE;
-        }
-        if (!parse_option(&report, option, optarg)) {
-            return output_failure(COMMAND, EXIT_USAGE, NULL, "%s",
-                                  option == 'p' ? "--pid: not the number of a process"
-                                                : "--timeout: not a number from 1 to 600");
-        }
-    }
-    if (optind < argc || report.config_path == NULL) {
-        return output_failure(COMMAND, EXIT_USAGE, NULL, "needs --config FILE, and no arguments");
-    }
-    struct sr_config *config = NULL;
-    if (sr_config_load(report.config_path, &config, &report.err) != SR_OK) {
-        return output_failure(COMMAND, EXIT_USAGE, "correct the configuration that --config names",
-                              "%s", report.err.text);
-    }
-    int status = write_report(&report, config);
-    sr_config_free(config);
-    if (status != SR_OK) {
-        return output_failure(COMMAND, EXIT_FAILED, "name a new file with --out", "%s",
+    struct report report = {.config_path = option_text(ctx, "--config", NULL),
+                            .path = option_text(ctx, "--out", "strongroom-debug.tar.gz"),
+                            .log_path = option_at(ctx, "--log", 0),
+                            .client_tls = {.certificate = option_at(ctx, "--cert", 0),
+                                           .private_key = option_at(ctx, "--key", 0)},
+                            .pid = option_number(ctx, "--pid", 0),
+                            .seconds = option_number(ctx, "--timeout", 10)};
+    if (write_report(&report, command_config(ctx)) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED, "specify a new file with --out", "%s",
                               report.err.text);
     }
-    output_result(json_pack("{ss ss}", "type", "made", "file", report.path),
-                  "made     %s; it names your machines, so read it before you pass it on\n",
+    output_result(json_pack("{ss ss}", "type", "created", "file", report.path),
+                  "created  %s; it names your machines, so review it before you share it\n",
                   report.path);
     return EXIT_DONE;
 }
+
+const struct command debug_commands[] = {
+    COMMAND(
+        "node debug", "", run_debug, "collect diagnostics for a bug report",
+        "Writes an archive with this node's configuration without secrets, log, metrics, status, "
+        "versions, and stacks. It never contains keys or values of records. The node may be "
+        "running, hung, or stopped. Stacks require root. Reports what could not be collected.",
+        config_options,
+        OPTIONS(
+            OPTION("--out FILE", "the archive to create (default: strongroom-debug.tar.gz)"),
+            OPTION("--log FILE", "the node's log (default: the journal of the unit strongroom)",
+                   .max_count = 1),
+            OPTION("--pid NUMBER", "the node's process (default: the one that has locked data_dir)",
+                   .min = 1, .max = INT_MAX),
+            OPTION("--cert FILE", "client certificate for the admin port (default: the port's own)",
+                   .max_count = 1),
+            OPTION("--key FILE", "private key of that certificate", .max_count = 1),
+            OPTION("--timeout SECONDS", "timeout for the log and for each page (default: 10)",
+                   .min = 1, .max = 600))),
+    {0}};

@@ -10,8 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "client/cli/input.h"
 #include "client/cli/maintenance/debug.h"
+#include "client/cli/util/input.h"
 
 #define LOG_LINES "--lines=50000"
 

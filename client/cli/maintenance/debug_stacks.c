@@ -17,8 +17,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "client/cli/input.h"
 #include "client/cli/maintenance/debug.h"
+#include "client/cli/util/input.h"
 
 #define FRAMES_MAX     64
 #define THREAD_SECONDS 3

@@ -8,14 +8,13 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "client/cli/commands.h"
+#include "client/cli/core/command.h"
 #include "client/cli/lock/child.h"
 #include "client/cli/maintenance/dev_node.h"
 #include "client/cli/maintenance/dev_proxy.h"
 #include "client/cli/maintenance/dev_users.h"
-#include "client/cli/options.h"
-#include "client/cli/output.h"
-#include "client/cli/text.h"
+#include "client/cli/util/output.h"
+#include "client/cli/util/text.h"
 
 #define NAME         "strongroom dev"
 #define START_MS_MAX 60000
@@ -38,83 +37,23 @@ struct variable {
     const char *value; /* NULL: unset it, as it is meant for another cluster */
 };
 
-static void print_help(void)
+static int read_settings(const struct command_context *ctx, struct dev *dev)
 {
-    fputs("usage: strongroom dev [OPTION]...\n"
-          "       strongroom dev [OPTION]... -- COMMAND [ARGUMENT]...\n"
-          "\n"
-          "Runs one node on 127.0.0.1, for development and tests. Its keys and data are in a\n"
-          "new directory below TMPDIR, which is removed at the end. When the node is ready, this\n"
-          "prints the environment for strongroom, libstrongroom and etcdctl. Ctrl-C ends it.\n"
-          "JSON is one line, with environment, directory, admin_url, node_pid and ready_ms.\n"
-          "\n"
-          "With a COMMAND, it prints nothing, runs that in this environment, and ends with its\n"
-          "exit code.\n"
-          "\n"
-          "  --port N             the port for clients; 0 takes a free one. The default is 2379,\n"
-          "                       or a free one if that is taken or there is a COMMAND\n"
-          "  --plaintext          put `strongroom proxy` on that port, for clients without TLS.\n"
-          "                       Every local user can then act as root\n"
-          "  --audit              turn the audit log on; --audit-reads implies this\n" POLICY_HELP
-          "  --user NAME=PREFIX   turn authentication on, and add a user that may read and write\n"
-          "                       keys with this prefix; repeatable. Its certificate and key are\n"
-          "                       NAME.crt and NAME.key in $STRONGROOM_DEV_DIR\n" OUTPUT_HELP,
-          stdout);
-}
-
-static int set_option(struct dev *dev, int option)
-{
-    int64_t port = 0;
-    const char *error = NULL;
-    switch (option) {
-    case 'p':
-        if (!text_to_number(optarg, 0, UINT16_MAX, &port)) {
-            return output_failure(NAME, EXIT_USAGE, "say a number from 0 to 65535",
-                                  "--port: %s: no such port", optarg);
-        }
-        dev->settings.port = (int)port;
-        return EXIT_DONE;
-    case 't':
-        dev->is_plaintext = true;
-        return EXIT_DONE;
-    case 'a':
-        dev->settings.policy.audit = true;
-        return EXIT_DONE;
-    case 'u':
-        dev->settings.authenticates = true;
-        error = dev_users_add(&dev->users, optarg);
-        return error == NULL ? EXIT_DONE
-                             : output_failure(NAME, EXIT_USAGE, NULL, "--user: %s", error);
-    case OPTION_AUDIT_READS:
-    case OPTION_SUBJECTS:
-        return record_policy_add(&dev->settings.policy, NAME, option, optarg);
-    default:
-        return EXIT_USAGE;
-    }
-}
-
-static int parse_options(struct dev *dev, int argc, char **argv)
-{
-    static const struct option options[] = {{"port", required_argument, NULL, 'p'},
-                                            {"plaintext", no_argument, NULL, 't'},
-                                            {"audit", no_argument, NULL, 'a'},
-                                            {"user", required_argument, NULL, 'u'},
-                                            POLICY_OPTIONS,
-                                            OUTPUT_OPTIONS,
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
-    int option = 0;
-    while ((option = options_next(argc, argv, options, print_help)) != -1) {
-        if (set_option(dev, option) != EXIT_DONE) {
-            return EXIT_USAGE;
+    const char *user = NULL;
+    dev->command = ctx->arg_count > 0 ? ctx->args : NULL;
+    dev->is_plaintext = option_is_set(ctx, "--plaintext");
+    dev->settings = (struct dev_settings){
+        .port = (int)option_number(ctx, "--port",
+                                   dev->command != NULL ? DEV_PORT_FREE : DEV_PORT_DEFAULT),
+        .authenticates = option_is_set(ctx, "--user"),
+        .policy.audit = option_is_set(ctx, "--audit")};
+    while ((user = option_at(ctx, "--user", dev->users.count)) != NULL) {
+        const char *error = dev_users_add(&dev->users, user);
+        if (error != NULL) {
+            return command_usage(ctx, "--user: %s", error);
         }
     }
-    if (optind < argc) {
-        dev->command = argv + optind;
-        dev->settings.port =
-            dev->settings.port == DEV_PORT_DEFAULT ? DEV_PORT_FREE : dev->settings.port;
-    }
-    return CONTINUE;
+    return record_policy_parse(ctx, &dev->settings.policy);
 }
 
 static void block_signals(struct dev *dev)
@@ -299,12 +238,12 @@ static int start(struct dev *dev, struct sr_err *err)
                                                 : status;
 }
 
-int command_dev(int argc, char **argv)
+static int run_dev(struct command_context *ctx)
 {
-    struct dev dev = {.settings.port = DEV_PORT_DEFAULT, .started_ns = sr_clock_monotonic_ns()};
+    struct dev dev = {.started_ns = sr_clock_monotonic_ns()};
     struct sr_err err = {0};
-    int code = parse_options(&dev, argc, argv);
-    if (code != CONTINUE) {
+    int code = read_settings(ctx, &dev);
+    if (code != EXIT_DONE) {
         return code;
     }
     block_signals(&dev);
@@ -313,3 +252,26 @@ int command_dev(int argc, char **argv)
     dev_node_close(&dev.node);
     return code;
 }
+
+const struct command dev_commands[] = {
+    COMMAND(
+        "dev", "-- [COMMAND]...", run_dev, "run a disposable node for development and tests",
+        "Runs one node on 127.0.0.1. Its keys and data are in a new directory under TMPDIR, which "
+        "is removed on exit. Once the node is ready, prints the environment for strongroom, "
+        "libstrongroom, and etcdctl, and runs until Ctrl-C. JSON output is one line with "
+        "environment, directory, admin_url, node_pid, and ready_ms.\n"
+        "With a COMMAND, prints nothing, runs it in that environment, and exits with its exit "
+        "code.",
+        OPTIONS(
+            OPTION("--port N",
+                   "the client port; 0 picks a free one (default: 2379, or a free one if that is "
+                   "in use or there is a COMMAND)",
+                   .max = UINT16_MAX),
+            OPTION("--plaintext", "run `strongroom proxy` on that port, for clients without TLS; "
+                                  "every local user can then act as root"),
+            OPTION("--audit", "enable the audit log; implied by --audit-reads"),
+            OPTION("--user NAME=PREFIX",
+                   "enable authentication, and add a user that may read and write keys with this "
+                   "prefix, with NAME.crt and NAME.key in $STRONGROOM_DEV_DIR; repeatable")),
+        policy_options),
+    {0}};

@@ -8,8 +8,8 @@
 
 #include "base/buf.h"
 #include "client/cli/auth/auth.h"
-#include "client/cli/options.h"
-#include "client/cli/text.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/text.h"
 #include "proto/member.h"
 
 const char *dev_users_add(struct dev_users *users, const char *text)
@@ -21,7 +21,7 @@ const char *dev_users_add(struct dev_users *users, const char *text)
         return "not NAME=PREFIX, with a NAME of a-z, 0-9 and '-'";
     }
     /* The node's directory has files with these names. */
-    bool is_in_use = options_has_word("root ca dev", user.name);
+    bool is_in_use = text_is_one_of("root|ca|dev", user.name);
     for (size_t i = 0; i < users->count; i++) {
         is_in_use |= strcmp(users->items[i].name, user.name) == 0;
     }

@@ -23,9 +23,9 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "client/cli/commands.h"
-#include "client/cli/newfile.h"
+#include "client/cli/core/command.h"
 #include "client/cli/rpc/members.h"
+#include "client/cli/util/newfile.h"
 #include "node/config/config.h"
 #include "node/datadir/destination.h"
 
@@ -33,31 +33,13 @@
 #define PAUSE_MS       200
 
 struct rebuild {
-    struct sr_remote remote;
+    struct sr_remote *remote;
     struct sr_config *config;
     const struct sr_config_member *self;
-    const char *config_path;
     struct sr_destination destination; /* of data_dir */
     bool force;
     struct sr_err err;
 };
-
-static void print_help(void)
-{
-    puts("usage: strongroom rebuild --config FILE [--force] [OPTION]...\n"
-         "\n"
-         "Rebuilds this machine's node from the other members, if its disk is lost or its data\n"
-         "is damaged. The node must be stopped. Asks the other nodes to remove the old member,\n"
-         "and to add a new one with the same name, zone and addresses. Moves the old data\n"
-         "directory aside, and leaves a token with which the next start of strongroomd joins.\n"
-         "\n"
-         "  --config FILE        the node's configuration. It also has the endpoints, authority,\n"
-         "                       certificate and key, unless options or the environment name\n"
-         "                       them\n"
-         "  --force              rebuild it even if the others can lose fewer zones meanwhile\n"
-         "                       (this is logged), or if the old data may be the last copy of\n"
-         "                       something: it is kept aside\n" REMOTE_HELP);
-}
 
 /* ---- The data directory ---- */
 
@@ -148,12 +130,13 @@ static bool is_up(const Member *member)
  * members as they are then, or at the timeout. NULL: nobody answers. */
 static const Members *await_down(struct rebuild *rebuild, const Members *members)
 {
-    uint64_t deadline_ns = sr_clock_monotonic_ns() + rebuild->remote.timeout_ms * UINT64_C(1000000);
+    uint64_t deadline_ns =
+        sr_clock_monotonic_ns() + rebuild->remote->timeout_ms * UINT64_C(1000000);
     while (members != NULL && is_up(members_find(members, rebuild->self->name)) &&
            sr_clock_monotonic_ns() < deadline_ns) {
         (void)sr_clock_sleep(PAUSE_MS, NULL);
-        sr_arena_reset(&rebuild->remote.arena);
-        members = members_fetch(&rebuild->remote, &rebuild->err);
+        sr_arena_reset(&rebuild->remote->arena);
+        members = members_fetch(rebuild->remote, &rebuild->err);
     }
     return members;
 }
@@ -165,14 +148,14 @@ static int check_is_down(struct rebuild *rebuild, const Members *members, const 
         return sr_err_set(&rebuild->err, SR_REJECTED,
                           "%s: the leader still talks to %s (%" PRIx64 "): it runs, perhaps on "
                           "another machine; stop it first",
-                          rebuild->remote.last_endpoint, old->name, old->id);
+                          rebuild->remote->last_endpoint, old->name, old->id);
     }
     return SR_OK;
 }
 
 static int remove_old(struct rebuild *rebuild, const Member *old)
 {
-    int status = members_remove(&rebuild->remote, old, rebuild->force, &rebuild->err);
+    int status = members_remove(rebuild->remote, old, rebuild->force, &rebuild->err);
     return status == SR_OK ? SR_OK : sr_err_prefix(&rebuild->err, "remove the old member");
 }
 
@@ -191,11 +174,11 @@ static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild,
     request.force = rebuild->force;
     const Strongroom__V1__MemberAddResponse *response =
         (const Strongroom__V1__MemberAddResponse *)sr_remote_call(
-            &rebuild->remote, "MemberAdd", REMOTE_CHANGE, &request.base,
+            rebuild->remote, "MemberAdd", REMOTE_CHANGE, &request.base,
             &strongroom__v1__member_add_response__descriptor, NULL, &rebuild->err);
     if (response != NULL && response->member == NULL) {
         sr_err_set(&rebuild->err, SR_INVALID, "%s: an answer without the member",
-                   rebuild->remote.last_endpoint);
+                   rebuild->remote->last_endpoint);
     }
     if (response == NULL || response->member == NULL) {
         sr_err_prefix(&rebuild->err, "add the new member");
@@ -257,22 +240,22 @@ static int rebuild_node(struct rebuild *rebuild)
     if (status != SR_OK) {
         return status;
     }
-    const Members *members = members_fetch(&rebuild->remote, &rebuild->err);
-    if (members != NULL && rebuild->remote.endpoints_guessed &&
+    const Members *members = members_fetch(rebuild->remote, &rebuild->err);
+    if (members != NULL && rebuild->remote->endpoints_guessed &&
         !is_same_cluster(config->cluster.join, members)) {
         sr_err_set(&rebuild->err, SR_REJECTED, "%s: its cluster has none of cluster.join.peers",
-                   rebuild->remote.last_endpoint);
+                   rebuild->remote->last_endpoint);
         members = NULL;
     }
     if (members == NULL) {
-        if (rebuild->remote.endpoints_guessed) {
-            rebuild->remote.hint = "name a member that runs with --endpoints";
+        if (rebuild->remote->endpoints_guessed) {
+            rebuild->remote->hint = "name a member that runs with --endpoints";
         }
         return SR_REJECTED;
     }
-    if (rebuild->remote.endpoints_guessed) { /* the other guesses may be of another cluster */
-        char *confirmed = sr_strdup(rebuild->remote.last_endpoint);
-        sr_remote_redirect(&rebuild->remote, &confirmed, 1);
+    if (rebuild->remote->endpoints_guessed) { /* the other guesses may be of another cluster */
+        char *confirmed = sr_strdup(rebuild->remote->last_endpoint);
+        sr_remote_redirect(rebuild->remote, &confirmed, 1);
         sr_free(confirmed);
     }
     members = rebuild->force ? members : await_down(rebuild, members);
@@ -284,61 +267,34 @@ static int rebuild_node(struct rebuild *rebuild)
 
 /* ---- The command ---- */
 
-/* EXIT_DONE to go on; -1 when help was printed. */
-static int parse_options(int argc, char **argv, struct rebuild *rebuild)
+static int run_rebuild(struct command_context *ctx)
 {
-    static const struct option options[] = {{"config", required_argument, NULL, 'c'},
-                                            {"force", no_argument, NULL, 'f'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            REMOTE_OPTIONS,
-                                            {NULL, 0, NULL, 0}};
-    int option = 0;
-    while ((option = options_read(argc, argv, "c:h", options)) != -1) {
-        int code = sr_remote_option(&rebuild->remote, option, optarg);
-        if (option == 'h') {
-            print_help();
-            return -1;
-        }
-        rebuild->config_path = option == 'c' ? optarg : rebuild->config_path;
-        rebuild->force = rebuild->force || option == 'f';
-        if (option == '?' || code > EXIT_DONE) {
-            return EXIT_USAGE;
-        }
+    static struct rebuild rebuild; /* too large for the stack */
+    rebuild.config = command_config(ctx);
+    rebuild.self = sr_config_self(rebuild.config);
+    rebuild.force = option_is_set(ctx, "--force");
+    ctx->remote.node_config = option_text(ctx, "--node-config", option_text(ctx, "--config", NULL));
+    ctx->remote.is_node_lost = true;
+    rebuild.remote = command_remote(ctx);
+    if (rebuild_node(&rebuild) != SR_OK) {
+        return sr_remote_fail(rebuild.remote, &rebuild.err);
     }
-    if (optind < argc || rebuild->config_path == NULL) {
-        fprintf(stderr, "strongroom rebuild: needs --config FILE; --help has more\n");
-        return EXIT_USAGE;
-    }
+    output_result(NULL, "start strongroomd now: it copies all data from the other members, and "
+                        "becomes a voter once it has caught up\n");
     return EXIT_DONE;
 }
 
-int command_rebuild(int argc, char **argv)
-{
-    static struct rebuild rebuild; /* large */
-    int code = parse_options(argc, argv, &rebuild);
-    if (code != EXIT_DONE) {
-        return code < 0 ? EXIT_DONE : code;
-    }
-    if (sr_config_load(rebuild.config_path, &rebuild.config, &rebuild.err) != SR_OK) {
-        return output_failure("strongroom rebuild", EXIT_USAGE,
-                              "correct the configuration that --config names", "%s",
-                              rebuild.err.text);
-    }
-    rebuild.self = sr_config_self(rebuild.config);
-    if (rebuild.remote.node_config == NULL) {
-        rebuild.remote.node_config = rebuild.config_path;
-    }
-    rebuild.remote.is_node_lost = true;
-    code = sr_remote_open(&rebuild.remote, "strongroom rebuild");
-    if (code == EXIT_DONE && rebuild_node(&rebuild) != SR_OK) {
-        code = sr_remote_fail(&rebuild.remote, &rebuild.err);
-    }
-    if (code == EXIT_DONE) {
-        output_result(
-            NULL, "start strongroomd now: it fetches everything from the others, and votes once it "
-                  "has caught up\n");
-    }
-    sr_remote_close(&rebuild.remote);
-    sr_config_free(rebuild.config);
-    return code;
-}
+const struct command rebuild_commands[] = {
+    COMMAND(
+        "node rebuild", "", run_rebuild,
+        "rebuild a node with a lost or corrupt disk from the other members",
+        "Rebuilds this machine's stopped node from the other members. Removes the old member, adds "
+        "a new one with the same name, zone, and addresses, moves the old data directory aside, "
+        "and leaves a token with which strongroomd joins at its next start. The configuration also "
+        "supplies the connection settings, unless options or the environment do.",
+        config_options,
+        OPTIONS(OPTION("--force",
+                       "rebuild even if that lowers the zone failure tolerance (this is logged), "
+                       "or if the old data, which is kept, may be the last copy of some writes")),
+        REMOTE_OPTIONS),
+    {0}};

@@ -17,7 +17,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "client/cli/output.h"
+#include "client/cli/util/output.h"
 #include "node/net/address.h"
 #include "node/net/blocking.h"
 #include "node/net/tls_bundle.h"

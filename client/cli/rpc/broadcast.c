@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "client/cli/commands.h"
+#include "client/cli/util/output.h"
 #include "proto/limits.h"
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards the list, ids and names */
@@ -166,31 +166,4 @@ void broadcast_close(struct broadcast *broadcast)
         sr_remote_close(&broadcast->calls[i]->remote);
         sr_free(broadcast->calls[i]);
     }
-    sr_remote_close(broadcast->remote);
-}
-
-int broadcast_open(int argc, char **argv, void (*print_help)(void), struct broadcast *broadcast,
-                   char **ret_reason)
-{
-    static const struct option options[] = {{"reason", required_argument, NULL, 'r'},
-                                            {"only", no_argument, NULL, 'y'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            REMOTE_OPTIONS,
-                                            {0}};
-    struct sr_remote *remote = broadcast->remote;
-    int option = 0;
-    while ((option = options_next(argc, argv, options + (ret_reason == NULL), print_help)) != -1) {
-        if (option == 'r' && ret_reason != NULL) {
-            *ret_reason = optarg;
-        } else if (option == 'y') {
-            broadcast->only_endpoints = true;
-        } else if (sr_remote_option(remote, option, optarg) != EXIT_DONE) {
-            return EXIT_USAGE;
-        }
-    }
-    if (optind < argc) {
-        return output_failure(remote->command, EXIT_USAGE, NULL, "unexpected argument: %s",
-                              argv[optind]);
-    }
-    return sr_remote_open(remote, remote->command);
 }

@@ -44,13 +44,6 @@ struct broadcast {
     bool is_truncated;
 };
 
-#define BROADCAST_HELP                                                                             \
-    "  --only               call the endpoints alone, not all members\n" REMOTE_HELP
-
-/* Read the command line, with --reason unless @ret_reason is NULL, and open the remote. Returns the
- * exit code. Close @broadcast in any case. */
-int broadcast_open(int argc, char **argv, void (*print_help)(void), struct broadcast *broadcast,
-                   char **ret_reason);
 /* Returns when all have answered, or their time is over. EXIT_FAILED, which is told: there were too
  * many addresses. */
 int broadcast_call(struct broadcast *broadcast);

@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "base/rfc3339.h"
-#include "client/cli/output.h"
+#include "client/cli/util/output.h"
 
 static int compare_names(const void *a, const void *b)
 {

@@ -7,11 +7,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/secret.h"
 #include "base/shell.h"
-#include "client/cli/commands.h"
-#include "client/cli/input.h"
 #include "client/cli/rpc/node_settings.h"
+#include "client/cli/util/input.h"
+#include "client/cli/util/output.h"
+#include "proto/message.h"
 
 #define DEFAULT_ENDPOINT   "https://127.0.0.1:2379"
 #define DEFAULT_TIMEOUT    "10"
@@ -30,27 +32,17 @@ static int parse_timeout(struct sr_remote *remote, const char *text)
     return EXIT_DONE;
 }
 
-int sr_remote_option(struct sr_remote *remote, int option, const char *value)
+int sr_remote_check_options(struct sr_remote *remote, bool has_password)
 {
-    int setting = option - REMOTE_SETTING;
-    /* etcdctl takes both forms. We must not repeat the password as the name of a file or user. */
-    if (option == REMOTE_PASSWORD || (setting == SETTING_USER && strchr(value, ':') != NULL)) {
-        return output_failure("strongroom", EXIT_USAGE, PASSWORD_HINT,
-                              "a password is refused here: others can see command lines");
+    const char *user = remote->settings[SETTING_USER];
+    const char *timeout = remote->settings[SETTING_TIMEOUT];
+    /* etcdctl accepts both forms. Reject them before an error can repeat the password. */
+    if (has_password || (user != NULL && strchr(user, ':') != NULL)) {
+        return output_failure(
+            "strongroom", EXIT_USAGE, PASSWORD_HINT,
+            "passwords are not accepted on the command line, which other users can see");
     }
-    if (option == REMOTE_PROFILE) {
-        remote->profile = value;
-        return EXIT_DONE;
-    }
-    if (option == REMOTE_NODE) {
-        remote->node_config = value;
-        return EXIT_DONE;
-    }
-    if (setting < 0 || setting >= SETTING_COUNT) {
-        return -1;
-    }
-    remote->settings[setting] = value;
-    return setting == SETTING_TIMEOUT && *value != 0 ? parse_timeout(remote, value) : EXIT_DONE;
+    return timeout != NULL && *timeout != 0 ? parse_timeout(remote, timeout) : EXIT_DONE;
 }
 
 static void clear_endpoints(struct sr_remote *remote)
@@ -203,4 +195,248 @@ struct strongroom_config sr_remote_config(const struct sr_remote *remote)
                                       .zone = getenv("STRONGROOM_ZONE"),
                                       .timeout_ms = remote->timeout_ms,
                                       .own_loop = true};
+}
+
+#define SERVICE "/strongroom.v1.Cluster/"
+/* Between two tries while the cluster is not ready for a change. */
+#define PAUSE_MS 200
+
+/* ---- Failures ---- */
+
+static const char *grpc_code_name(int code)
+{
+    static const char *const names[] = {"OK",
+                                        "CANCELLED",
+                                        "UNKNOWN",
+                                        "INVALID_ARGUMENT",
+                                        "DEADLINE_EXCEEDED",
+                                        "NOT_FOUND",
+                                        "ALREADY_EXISTS",
+                                        "PERMISSION_DENIED",
+                                        "RESOURCE_EXHAUSTED",
+                                        "FAILED_PRECONDITION",
+                                        "ABORTED",
+                                        "OUT_OF_RANGE",
+                                        "UNIMPLEMENTED",
+                                        "INTERNAL",
+                                        "UNAVAILABLE",
+                                        "DATA_LOSS",
+                                        "UNAUTHENTICATED"};
+    return (size_t)code < sizeof(names) / sizeof(names[0]) ? names[code] : "?";
+}
+
+static bool is_error(const struct strongroom_result *result, enum sr_api_error error)
+{
+    return result->grpc_code == (int)sr_api_error_code(error) &&
+           strcmp(result->message, sr_api_error_text(error)) == 0;
+}
+
+/* The library's own advice is for programmers. */
+const char *sr_remote_hint(const struct strongroom_result *result)
+{
+    if (is_error(result, SR_API_ROOT_USER_NOT_FOUND)) {
+        return "create it with `strongroom user add root`, then run `strongroom user grant-role "
+               "root root`";
+    }
+    if (is_error(result, SR_API_ROOT_ROLE_NOT_FOUND)) {
+        return "run `strongroom user grant-role root root`";
+    }
+    switch (result->code) {
+    case STRONGROOM_OUTCOME_UNKNOWN:
+        return "look whether the change is there, before you make it again";
+    case STRONGROOM_RESPONSE_LOST:
+        return "do not make the change again: read what is there now";
+    case STRONGROOM_TIMEOUT:
+        return "see with `strongroom status` whether there is a leader, or raise --timeout";
+    case STRONGROOM_UNAVAILABLE:
+        return result->grpc_code != 0 ? "look at `strongroom status`, and try again"
+                                      : "check that the nodes run, and the settings that "
+                                        "`strongroom profile show` prints";
+    case STRONGROOM_UNAUTHENTICATED:
+        return "check --user and the password; `strongroom user unlock` ends a lockout";
+    case STRONGROOM_DENIED:
+        return "act as somebody who may, with --user or --cert, or ask for the permission";
+    case STRONGROOM_NOT_FOUND:
+        return "check the name or id; a lease may have expired";
+    case STRONGROOM_COMPACTED:
+        return "ask for a later revision";
+    case STRONGROOM_EXPIRED:
+        return "stop the work that depends on it, and get a new lock or lease";
+    case STRONGROOM_REPLACED:
+        return "the new cluster may lack recent writes: check the records, and run this again";
+    case STRONGROOM_INVALID:
+        return "correct the command; --help has more";
+    default:
+        return "remove that cause, and try again; `strongroom status` shows members and alarms";
+    }
+}
+
+int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err)
+{
+    return output_failure(remote->command,
+                          remote->code == STRONGROOM_OUTCOME_UNKNOWN ? EXIT_UNKNOWN : EXIT_FAILED,
+                          remote->hint, "%s", err->text);
+}
+
+/* Whether the same call may be tried at the next endpoint. */
+static bool can_try_next(const struct strongroom_result *result, enum sr_remote_use use)
+{
+    bool is_unavailable =
+        result->code == STRONGROOM_UNAVAILABLE || result->code == STRONGROOM_TIMEOUT;
+    if ((is_unavailable && result->grpc_code == 0) || is_error(result, SR_API_UNHEALTHY) ||
+        is_error(result, SR_API_NOT_FOR_LEARNER) || is_error(result, SR_API_STOPPED)) {
+        return true;
+    }
+    if (use == REMOTE_ANY_CAPABLE) {
+        return result->grpc_code == SR_GRPC_FAILED_PRECONDITION;
+    }
+    return use != REMOTE_CHANGE &&
+           (is_unavailable || result->code == STRONGROOM_PROTOCOL ||
+            result->code == STRONGROOM_OUTCOME_UNKNOWN || result->grpc_code == SR_GRPC_UNAVAILABLE);
+}
+
+static void append_error(struct sr_err *err, const struct sr_remote *remote,
+                         const struct strongroom_result *result)
+{
+    size_t used = strlen(err->text);
+    char code[32] = "";
+    if (result->grpc_code != 0) {
+        snprintf(code, sizeof(code), " (%s)", grpc_code_name(result->grpc_code));
+    }
+    const char *named =
+        result->grpc_code == 0 ? strstr(result->message, remote->last_endpoint) : NULL;
+    snprintf(err->text + used, sizeof(err->text) - used, "%s%s%s%s%s%s", used == 0 ? "" : "; ",
+             named != NULL ? "" : remote->last_endpoint, named != NULL ? "" : ": ",
+             named != NULL ? named : result->message, code,
+             remote->code == STRONGROOM_OUTCOME_UNKNOWN ? " (it may have happened)" : "");
+    err->status = SR_REJECTED;
+}
+
+/* ---- Calls ---- */
+
+static ProtobufCMessage *unpack_response(struct sr_remote *remote,
+                                         const struct strongroom_result *result,
+                                         const ProtobufCMessageDescriptor *descriptor,
+                                         struct sr_err *err)
+{
+    struct sr_err reason = {0};
+    ProtobufCMessage *message =
+        sr_message_unpack(descriptor, &remote->arena, (const uint8_t *)result->packed.data,
+                          result->packed.size, &reason);
+    if (message == NULL) {
+        sr_err_set(err, SR_INVALID, "%s: the answer is not valid: %s", remote->last_endpoint,
+                   reason.text);
+    }
+    return message;
+}
+
+static void pack_request(struct sr_buf *out, const ProtobufCMessage *request)
+{
+    size_t size = protobuf_c_message_get_packed_size(request);
+    protobuf_c_message_pack(request, sr_buf_extend(out, size));
+}
+
+/* Whether the same call will soon work. A cluster that has just started has no record to change
+ * yet. And one that is removing a member does not remove another one meanwhile. Neither call had an
+ * effect. */
+static bool is_transient(const struct strongroom_result *result)
+{
+    return is_error(result, SR_API_MEMBERSHIP_UNKNOWN) ||
+           is_error(result, SR_API_BACKUP_NO_CATALOG) || is_error(result, SR_API_MEMBER_LEAVING) ||
+           is_error(result, SR_API_AUTH_PENDING);
+}
+
+/* One call, and its result. */
+struct call {
+    struct sr_remote *remote;
+    char path[128];
+    enum sr_remote_use use;
+    struct sr_buf packed;
+    const ProtobufCMessageDescriptor *descriptor;
+    enum sr_grpc_code code;
+    bool is_transient;
+    bool outcome_unknown; /* at any endpoint */
+};
+
+/* The caller frees the result. A client that has failed is not used again: it would back off. */
+static const struct strongroom_result *call_endpoint(struct call *call, const char *url)
+{
+    struct sr_remote *remote = call->remote;
+    const struct strongroom_result *result = NULL;
+    if (remote->client == NULL || remote->code != STRONGROOM_OK ||
+        strcmp(remote->client_url, url) != 0) {
+        struct strongroom_config config = sr_remote_config(remote);
+        config.endpoints = url;
+        config.only_endpoints = true;
+        config.silence_ms = remote->timeout_ms;
+        strongroom_close(remote->client);
+        sr_free(remote->client_url);
+        remote->client_url = sr_strdup(url);
+        if (strongroom_open(&config, &remote->client, &result) != STRONGROOM_OK) {
+            return result;
+        }
+        strongroom_result_free(result);
+    }
+    struct strongroom_options options = {.flags = STRONGROOM_FAIL_FAST};
+    options.flags |= call->use == REMOTE_READ ? STRONGROOM_REPEATABLE : 0;
+    (void)strongroom_call(remote->client, call->path, text_of(&call->packed), &options, &result);
+    return result;
+}
+
+static ProtobufCMessage *try_endpoints(struct call *call, struct sr_err *err)
+{
+    struct sr_remote *remote = call->remote;
+    ProtobufCMessage *message = NULL;
+    bool try_next = true;
+    err->text[0] = 0;
+    for (size_t i = 0; i < remote->endpoint_count && try_next; i++) {
+        remote->last_endpoint = remote->endpoints[i];
+        const struct strongroom_result *result = call_endpoint(call, remote->last_endpoint);
+        bool has_response = result->code == STRONGROOM_OK || result->grpc_code != 0;
+        call->code = has_response ? (enum sr_grpc_code)result->grpc_code : SR_GRPC_UNAVAILABLE;
+        call->is_transient = is_transient(result);
+        call->outcome_unknown |= result->code == STRONGROOM_OUTCOME_UNKNOWN;
+        remote->code = result->code;
+        remote->hint = NULL;
+        try_next = false;
+        if (result->code == STRONGROOM_OK) {
+            message = unpack_response(remote, result, call->descriptor, err);
+        } else {
+            append_error(err, remote, result);
+            remote->hint = sr_remote_hint(result);
+            try_next = can_try_next(result, call->use) && !call->is_transient;
+        }
+        strongroom_result_free(result);
+    }
+    return message;
+}
+
+static uint64_t now_ms(void)
+{
+    return sr_clock_monotonic_ns() / 1000000;
+}
+
+ProtobufCMessage *sr_remote_call(struct sr_remote *remote, const char *method,
+                                 enum sr_remote_use use, const ProtobufCMessage *request,
+                                 const ProtobufCMessageDescriptor *response_descriptor,
+                                 enum sr_grpc_code *ret_code, struct sr_err *err)
+{
+    struct call call = {.remote = remote, .use = use, .descriptor = response_descriptor};
+    snprintf(call.path, sizeof(call.path), "%s%s", *method == '/' ? "" : SERVICE, method);
+    pack_request(&call.packed, request);
+    uint64_t deadline_ms = now_ms() + remote->timeout_ms;
+    ProtobufCMessage *message = try_endpoints(&call, err);
+    /* The last try gets all of the timeout, too: cut short, its outcome would be unknown. */
+    while (message == NULL && call.is_transient && now_ms() + PAUSE_MS < deadline_ms) {
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
+        message = try_endpoints(&call, err);
+    }
+    if (message == NULL && call.outcome_unknown) {
+        remote->code = STRONGROOM_OUTCOME_UNKNOWN;
+    }
+    if (ret_code != NULL) {
+        *ret_code = call.code;
+    }
+    sr_buf_wipe(&call.packed);
+    return message;
 }

@@ -6,51 +6,15 @@
 #ifndef SR_CLIENT_CLI_RPC_REMOTE_H
 #define SR_CLIENT_CLI_RPC_REMOTE_H
 
-#include <getopt.h>
 #include <protobuf-c/protobuf-c.h>
 
 #include "base/alloc.h"
 #include "base/err.h"
-#include "client/cli/options.h"
-#include "client/cli/output.h"
-#include "client/cli/settings.h"
+#include "client/cli/util/output.h"
+#include "client/cli/util/settings.h"
 #include "proto/api_error.h"
 
 #define SR_ENDPOINTS_MAX 64
-
-/* What getopt_long returns for these options. A command's own are characters. */
-enum { REMOTE_PROFILE = 0x100, REMOTE_NODE, REMOTE_PASSWORD, REMOTE_SETTING /* + enum setting */ };
-/* For a command's table of options. */
-/* clang-format off */
-#define REMOTE_OPTIONS                                                                             \
-    {"endpoints", required_argument, NULL, REMOTE_SETTING + SETTING_ENDPOINTS},                    \
-    {"cacert", required_argument, NULL, REMOTE_SETTING + SETTING_CA},                              \
-    {"cert", required_argument, NULL, REMOTE_SETTING + SETTING_CERTIFICATE},                       \
-    {"key", required_argument, NULL, REMOTE_SETTING + SETTING_KEY},                                \
-    {"user", required_argument, NULL, REMOTE_SETTING + SETTING_USER},                              \
-    {"password-file", required_argument, NULL, REMOTE_SETTING + SETTING_PASSWORD_FILE},            \
-    {"timeout", required_argument, NULL, REMOTE_SETTING + SETTING_TIMEOUT},                        \
-    {"password", required_argument, NULL, REMOTE_PASSWORD},                                        \
-    {"profile", required_argument, NULL, REMOTE_PROFILE},                                          \
-    {"node-config", required_argument, NULL, REMOTE_NODE},                                         \
-    OUTPUT_OPTIONS
-/* clang-format on */
-/* For its help. */
-#define REMOTE_HELP                                                                                \
-    OUTPUT_HELP                                                                                    \
-    "  --profile PROFILE    take the following from this profile (STRONGROOM_PROFILE)\n"           \
-    "  --node-config FILE   or from this configuration of a node\n"                                \
-    "  --endpoints URL,...  nodes to ask (STRONGROOM_ENDPOINTS; default\n"                         \
-    "                       https://127.0.0.1:2379)\n"                                             \
-    "  --cacert FILE        the authority of the nodes' certificates (STRONGROOM_CACERT)\n"        \
-    "  --cert FILE          our certificate (STRONGROOM_CERT)\n"                                   \
-    "  --key FILE           its private key (STRONGROOM_KEY)\n"                                    \
-    "  --user NAME          log in as this user (STRONGROOM_USER)\n"                               \
-    "  --password-file FILE\n"                                                                     \
-    "                       its first line is the password (STRONGROOM_PASSWORD_FILE).\n"          \
-    "                       Otherwise that is STRONGROOM_PASSWORD, or is typed\n"                  \
-    "  --timeout SECONDS    how long to wait for an answer, 1 to 600 (STRONGROOM_TIMEOUT;\n"       \
-    "                       default 10)\n"
 
 struct sr_remote {
     const char *command;     /* for messages: "strongroom status" */
@@ -73,9 +37,9 @@ struct sr_remote {
     struct sr_arena arena;     /* holds the answers */
 };
 
-/* Take @option if it is one of REMOTE_OPTIONS. -1: it is not. EXIT_USAGE: its value is wrong, which
- * is told on standard error. */
-int sr_remote_option(struct sr_remote *remote, int option, const char *value);
+/* Validates the settings that came from options. Returns EXIT_DONE, or prints an error and returns
+ * EXIT_USAGE. */
+int sr_remote_check_options(struct sr_remote *remote, bool has_password);
 /* Complete the settings, and get the password. EXIT_USAGE: something is missing, which is told on
  * standard error. */
 int sr_remote_open(struct sr_remote *remote, const char *command);

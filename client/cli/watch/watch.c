@@ -4,24 +4,8 @@
  */
 #include <inttypes.h>
 
-#include "client/cli/command.h"
+#include "client/cli/core/command.h"
 #include "client/cli/kv/records.h"
-
-static void print_help(void)
-{
-    fputs("usage: strongroom watch KEY [OPTION]...\n"
-          "\n"
-          "Prints each change once and in order, whichever nodes fail, until it is interrupted.\n"
-          "A line has the revision, put or delete, the key and the value, with tabs between them.\n"
-          "\n"
-          "  --prefix             all keys that begin with KEY\n"
-          "  --from-key           KEY, and all keys after it\n"
-          "  --end KEY            all keys up to this one, which is left out\n"
-          "  --revision N         begin with the changes of this revision\n"
-          "  --previous           also print the value that was there before\n"
-          "  --limit N            exit after N changes\n" REMOTE_HELP,
-          stdout);
-}
 
 static void print_event(const struct strongroom_event *event)
 {
@@ -74,9 +58,14 @@ static int watch_keys(struct command_context *ctx)
     return code == STRONGROOM_OK ? EXIT_DONE : command_fail(ctx);
 }
 
-int command_watch(int argc, char **argv)
-{
-    static const struct action actions[] = {
-        {NULL, 1, 1, "prefix from-key end revision previous limit", watch_keys}, {0}};
-    return command_run(argc, argv, print_help, actions);
-}
+const struct command watch_commands[] = {
+    COMMAND("watch", "KEY", watch_keys, "print changes as they happen",
+            "Prints each change exactly once and in order, even across node failures, until "
+            "interrupted. A line has the revision, put or delete, the key, and the value, "
+            "separated by tabs.",
+            key_range_options,
+            OPTIONS(OPTION("--revision N", "start at this revision", .min = 1, .max = INT64_MAX),
+                    OPTION("--previous", "also print the previous value"),
+                    OPTION("--limit N", "exit after N changes", .min = 1, .max = INT64_MAX)),
+            REMOTE_OPTIONS),
+    {0}};

@@ -3,13 +3,13 @@
  * People edit the file of profiles. A name that is misspelt there is an error: otherwise a command
  * could go to another cluster than was meant.
  */
-#include "client/cli/settings.h"
+#include "client/cli/util/settings.h"
 
 #include <limits.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "client/cli/input.h"
+#include "client/cli/util/input.h"
 
 #define FILE_BYTES_MAX ((size_t)1024 * 1024)
 

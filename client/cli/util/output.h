@@ -8,21 +8,26 @@
 #include <stdio.h>
 
 #include "base/json.h"
-#include "client/cli/text.h"
+#include "client/cli/util/text.h"
 
 #define OUTPUT_COLUMNS_MAX 16
 #define OUTPUT_CELL_BYTES  256
 
-#define OUTPUT_HELP                                                                                \
-    "  -o, --output text|json\n"                                                                   \
-    "                       print for people (default), or JSON for programs\n"                    \
-    "  --json               the same as -o json\n"
+/* Exit codes. Scripts depend on them, and `strongroom --help` describes them. */
+enum {
+    EXIT_DONE,
+    EXIT_FAILED,
+    EXIT_USAGE,
+    EXIT_NOT_FOUND,
+    EXIT_CONFLICT,
+    EXIT_UNKNOWN,
+    EXIT_LOST,
+    EXIT_NO_RESPONSE
+};
 
-/* Choose "text" or "json" for this process. False: @format is neither. */
-bool output_choose(const char *format);
+/* Sets the output format of this process: "text", "json", or "html". */
+void output_choose(const char *format);
 bool output_is_json(void);
-/* Let "html" be chosen, too. */
-void output_offer_html(void);
 bool output_is_html(void);
 /* Whether standard output is a terminal. */
 bool output_is_terminal(void);

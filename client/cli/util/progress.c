@@ -2,7 +2,7 @@
  *
  * A carriage return is all that this asks of a terminal.
  */
-#include "client/cli/progress.h"
+#include "client/cli/util/progress.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -27,6 +27,8 @@ bool text_to_seconds(const char *text, int64_t max, int64_t *ret);
 /* The number of characters to insert, delete, or replace to turn @a into @b (Levenshtein); SIZE_MAX
  * if @b has more than 63. */
 size_t text_distance(const char *a, const char *b);
+/* Returns whether @word is one of @choices, which are written as "a|b|c". */
+bool text_is_one_of(const char *choices, const char *word);
 /* Read all of @text as the hexadecimal id of a lease. False: it is none. */
 bool text_to_lease(const char *text, int64_t *ret);
 

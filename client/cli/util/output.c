@@ -2,7 +2,7 @@
  *
  * The cells of a table are one array, row by row. The titles are its first row.
  */
-#include "client/cli/output.h"
+#include "client/cli/util/output.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -12,7 +12,6 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "client/cli/commands.h"
 
 #define GAP 2 /* between columns */
 
@@ -20,18 +19,11 @@
 
 static bool is_json;
 static bool is_html;
-static bool offers_html;
 
-void output_offer_html(void)
-{
-    offers_html = true;
-}
-
-bool output_choose(const char *format)
+void output_choose(const char *format)
 {
     is_json = strcmp(format, "json") == 0;
-    is_html = offers_html && strcmp(format, "html") == 0;
-    return is_json || is_html || strcmp(format, "text") == 0;
+    is_html = strcmp(format, "html") == 0;
 }
 
 bool output_is_html(void)
@@ -222,12 +214,12 @@ int output_failure(const char *command, int exit_code, const char *hint, const c
     (void)fflush(stdout);
     if (is_json) {
         output_object_to(stderr, json_pack("{ss si ss}", "error", safe.data, "exit_code", exit_code,
-                                           "next", hint));
+                                           "hint", hint));
     } else {
         output_color(stderr, OUTPUT_RED);
         fprintf(stderr, "%s:", command);
         output_color(stderr, OUTPUT_PLAIN);
-        fprintf(stderr, " %s\nnext: %s\n", (const char *)safe.data, hint);
+        fprintf(stderr, " %s\nhint: %s\n", (const char *)safe.data, hint);
     }
     sr_buf_close(&safe);
     return exit_code;

@@ -3,7 +3,7 @@
  * O_EXCL makes the kernel refuse a file that exists, so nobody can put one there between a check
  * and the write.
  */
-#include "client/cli/newfile.h"
+#include "client/cli/util/newfile.h"
 
 #include <errno.h>
 #include <fcntl.h>

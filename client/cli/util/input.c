@@ -2,7 +2,7 @@
  *
  * A password is read byte by byte. So no buffer keeps a copy, and what follows it stays unread.
  */
-#include "client/cli/input.h"
+#include "client/cli/util/input.h"
 
 #include <errno.h>
 #include <fcntl.h>

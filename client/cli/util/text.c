@@ -3,7 +3,7 @@
  * The C library knows which characters are printable, and how wide. It is asked in the locale
  * C.UTF-8, whatever the user's is, so that the output is the same everywhere.
  */
-#include "client/cli/text.h"
+#include "client/cli/util/text.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -189,4 +189,15 @@ const char *text_size(uint64_t bytes, char out[TEXT_SIZE_CHARS])
     }
     snprintf(out, TEXT_SIZE_CHARS, "%.*f %s", unit > 0, size, units[unit]);
     return out;
+}
+
+bool text_is_one_of(const char *choices, const char *word)
+{
+    for (size_t size = 0; *choices != 0; choices += size + (choices[size] == '|')) {
+        size = strcspn(choices, "|");
+        if (size == strlen(word) && memcmp(choices, word, size) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
