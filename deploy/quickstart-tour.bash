@@ -17,7 +17,7 @@ check() {
     local code=0
     note "\$ $3"
     output=$(eval "$3" 2>&1 </dev/null) || code=$?
-    [ -z "$output" ] || sed '/^next: /d; s/^ */   /' <<<"$output"
+    [ -z "$output" ] || sed '/^hint: /d; s/^ */   /' <<<"$output"
     [ "$code" -eq "$1" ] && [[ $output =~ $2 ]] ||
         die "tour: expected exit code $1 and output that matches '$2', but the exit code is $code"
 }
@@ -39,7 +39,7 @@ add_profile() {
 
 # A user with its own certificate and profile, who may read and write the keys with prefix $2.
 add_user() {
-    strongroom pki client "$1" --dir pki
+    strongroom cert create-client "$1" --dir pki
     strongroom user add "$1" --no-password
     strongroom role add "$1"
     strongroom role grant-permission "$1" readwrite "$2" --prefix
@@ -83,7 +83,7 @@ tour_failover() {
     eventually "writes after the failover" has_acknowledged $(($(acknowledged) + writes_per_phase))
     touch tour/stop
     wait
-    strongroom range load/ --keys-only | sort >tour/stored
+    strongroom list load/ --keys-only | sort >tour/stored
     lost=$(sort tour/acknowledged | comm -23 - tour/stored | wc -l)
     eventually "a new leader" leader
     note "n$(leader) is the new leader. Writes acknowledged: $(acknowledged), failed: $(wc -l <tour/failed), lost: $lost."
@@ -95,7 +95,7 @@ tour_failover() {
 
 tour_encryption() {
     step "Take a full backup. Then search all disks and backups for plaintext."
-    check 0 'other-region' 'strongroom snapshot now'
+    check 0 'other-region' 'strongroom backup create'
     compgen -G 'n[123]/data/log/*.seg' >/dev/null && [ -n "$(ls backups)" ] || die "tour: no files to search"
     check 0 '^no match$' "grep -rls -e penicillin -e person/4711 n?/data backups || echo 'no match'"
 }
@@ -123,8 +123,8 @@ tour_restore() {
         wait_until_gone "$i" $stop_within_s || die "tour: n$i does not exit"
     done
     check 0 '' 'rm -r n?/data n?/master.key'
-    check 0 '' 'strongroom keygen --out n1/master.key'
-    check 0 'left out +1 ' "strongroom restore --target other-region --recovery-key recovery.key --at $1 \\
+    check 0 '' 'strongroom key generate master --out n1/master.key'
+    check 0 'left out +1 ' "strongroom backup restore --target other-region --recovery-key recovery.key --at $1 \\
          --config n1/strongroom.yaml 2>&1 | grep 'left out'"
     start_node 1
     eventually "the restored node" is_ready 1

@@ -35,7 +35,7 @@ services:
         for node in n1 n2 n3; do
           test ! -e /keys/$$node/master.key || exit 0
         done
-        strongroom init --name records --out /tmp/new --service localhost \
+        strongroom cluster init --name records --out /tmp/new --service localhost \
           --node n1,a,n1 --node n2,b,n2 --node n3,c,n3 >/dev/null
         for part in operator n1 n2 n3; do
           cp -R /tmp/new/$$part/* /keys/$$part/

@@ -18,7 +18,7 @@ enum sr_key_kind {
 
 static inline const char *sr_key_kind_name(enum sr_key_kind kind)
 {
-    static const char *const names[SR_KEY_KINDS] = {"master", "data", "archive", "recovery"};
+    static const char *const names[SR_KEY_KINDS] = {"master", "data", "backup", "recovery"};
     return names[kind];
 }
 

@@ -29,7 +29,7 @@ ALPN = {"client": ("h2",), "peer": ("strongroom-peer",), "admin": ()}
 
 
 class Issuer:
-    """Makes what `strongroom pki` would not, with the key of a CA of its."""
+    """Makes what `strongroom cert` would not, with the key of a CA of its."""
 
     def __init__(self, pki, directory):
         self.pki, self.dir = pki, directory

@@ -68,10 +68,10 @@ def guarded(cluster):
     return cluster
 
 
-DEEDS = (("drain", "n1"), ("member", "remove", "n1", "--force"),
+DEEDS = (("member", "drain", "n1"), ("member", "remove", "n1", "--force"),
          ("member", "update", "n1", "--peer-address", NOWHERE, "--force"),
          ("member", "add", "n9", "--zone", "a", "--peer-address", "127.0.0.1:2"),
-         ("member", "promote", "n1"), ("snapshot", "now"))
+         ("member", "promote", "n1"), ("backup", "create"))
 ETCD_DEEDS = (("member", "remove", "1"), ("member", "add", "x", "--peer-urls=https://127.0.0.1:3"),
               ("member", "update", "1", f"--peer-urls=https://{NOWHERE}"),
               ("member", "promote", "1"), ("move-leader", "1"), ("compaction", "1"),
@@ -96,7 +96,7 @@ def test_an_application_cannot_stop_or_change_the_cluster(guarded):
     cluster.still_serves()
     # An administrator may do it.
     follower = cluster.followers()[0]
-    cluster.strongroom("drain", follower.name, client="admin")
+    cluster.strongroom("member", "drain", follower.name, client="admin")
     assert follower.wait_exit() == 0
     wait_for(lambda: any("refused: not an administrator" in node.log()
                          for node in cluster.nodes), "the audit to tell of it")

@@ -54,7 +54,7 @@ def test_the_data_of_a_removed_node_can_be_recovered(cluster, liar, tmp_path):
     mark_removed(node.data_dir / "format", 1)  # as its own log says it; what it holds can be read
     old, node.data_dir = node.data_dir, tmp_path / "new"
     node.write_config()
-    report = subprocess.run([STRONGROOM, "recover", "--config", node.config_path, "--survivor",
+    report = subprocess.run([STRONGROOM, "cluster", "recover", "--config", node.config_path, "--from-dir",
                              f"{old}={node.master_key_path}", "--report"], capture_output=True, text=True,
                             timeout=PATIENCE_S, check=False)
     assert report.returncode == 0, report.stderr

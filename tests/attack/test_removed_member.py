@@ -44,7 +44,7 @@ def test_a_removed_member_cannot_open_later_backups(shipping):
     wait_for(lambda: any("rotated the backup secret" in node.log() for node in left),
              "other keys")
     cluster.put("after", "2", nodes=left)
-    cluster.strongroom("snapshot", "now", nodes=left)
+    cluster.strongroom("backup", "create", nodes=left)
     listed = wait_for(lambda: len(found := shipping.list()) >= 2 and found[-1]["proven"] and found,
                       "another snapshot, and its drill", timeout=120)
     keys = sealed_for(shipping)
@@ -60,7 +60,7 @@ def shipped(tmp_path):
 
 
 def signer(shipped):
-    return json.loads(shipped.cluster.strongroom("snapshot", "status", "--json").stdout)
+    return json.loads(shipped.cluster.strongroom("backup", "status", "--json").stdout)
 
 
 def sign_again(node, manifest, sequence, revision):

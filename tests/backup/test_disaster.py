@@ -35,7 +35,7 @@ class Ruins:
         self.journal.promised = early.promised
         with self.journal as journal:
             self.middle_revision = journal.wait_more(100)
-            fleet.cluster.strongroom("snapshot", "now")
+            fleet.cluster.strongroom("backup", "create")
             self.stated_revision = fleet.wait_shipped(journal.wait_more(100))
             journal.wait_more(20)
             fleet.destroy()
@@ -100,7 +100,7 @@ def by_hand(ruins, command, *options):
 
 
 def restore_at(ruins, node, place, at):
-    said = by_hand(ruins, "restore", "--config", node.config_path, "--to", place, "--at", str(at))
+    said = by_hand(ruins, "backup", "restore", "--config", node.config_path, "--to", place, "--at", str(at))
     node.data_dir = place
     node.write_config()
     node.start()
@@ -177,7 +177,7 @@ def test_to_stop_earlier(ruins, tmp_path):
 
 def test_all_of_it_is_as_it_was_signed(ruins):
     """Also by somebody else's tool: there are as many objects as are said to be good."""
-    said = by_hand(ruins, "verify")
+    said = by_hand(ruins, "backup", "verify")
     kinds = [ruins.part(name, 1) for name in ruins.objects if name.endswith(".sra")]
     assert number_in(r"good +(\d+) snapshots", said) == kinds.count("full") > 0
     assert number_in(r"changes in (\d+) pieces: ", said) == kinds.count("incremental") > 0

@@ -95,7 +95,7 @@ def start_with_people(fleet):
 def restore(fleet, revision):
     [node] = fleet.cluster.nodes
     fleet.destroy()
-    fleet.cluster.strongroom("restore", "--target", "far", "--recovery-key", fleet.recovery_key,
+    fleet.cluster.strongroom("backup", "restore", "--target", "far", "--recovery-key", fleet.recovery_key,
                              "--config", node.config_path, "--at", str(revision))
     node.backup = None
     start_with_subjects(fleet.cluster)

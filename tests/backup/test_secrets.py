@@ -99,8 +99,8 @@ class Planted:
         cluster = fleet.cluster
         revision, self.value_bytes = fill(cluster.nodes[0])
         fleet.wait_shipped(revision)
-        cluster.strongroom("snapshot", "now")
-        self.said = "".join(cluster.strongroom("snapshot", word, *form).stdout
+        cluster.strongroom("backup", "create")
+        self.said = "".join(cluster.strongroom("backup", word, *form).stdout
                             for word in ("list", "status") for form in ((), ("--json",)))
         for node in cluster.nodes:
             for page in ("metrics", "status"):

@@ -52,7 +52,7 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     assert erase(cluster, "person/2/")["complete"]
     assert investigate(fleet).keys == set()
     fleet.destroy()
-    cluster.strongroom("restore", "--target", "far", "--recovery-key", fleet.recovery_key,
+    cluster.strongroom("backup", "restore", "--target", "far", "--recovery-key", fleet.recovery_key,
                        "--config", node.config_path, "--at", str(revision))
 
     # Without that place, backups go on, and the cluster says what is wrong before anybody erases.

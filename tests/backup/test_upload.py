@@ -35,7 +35,7 @@ class Shipping:
         self.write_credentials()
         self.cluster = Cluster(path, 1)
         self.node = self.cluster.nodes[0]
-        subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", path / "recovery.pub"],
+        subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", path / "recovery.pub"],
                        check=True, capture_output=True)
         self.configure()
         self.cluster.start()
@@ -83,7 +83,7 @@ class Shipping:
         assert self.cluster.get("key") == value
 
     def command(self, *words):
-        return json.loads(self.cluster.strongroom("snapshot", *words, "--json").stdout)
+        return json.loads(self.cluster.strongroom("backup", *words, "--json").stdout)
 
     def status(self, target="far"):
         return next(one for one in self.command("status")["targets"] if one["name"] == target)
@@ -214,7 +214,7 @@ def test_a_snapshot_that_is_cut(ship):
     before = ship.failures("network", "snapshot")
     ship.faults.plan = plan
     made = ship.catalogue()
-    ship.cluster.strongroom("snapshot", "now", "--for", "50")
+    ship.cluster.strongroom("backup", "create", "--wait-timeout", "50")
     assert not left and ship.catalogue()[-1] > made[-1]
     assert ship.failures("network", "snapshot") > before
     assert ship.client.uploads("far") == []
@@ -234,7 +234,7 @@ def wait_pruned(ship):
     """Make one. The one before it was the last that a drill had restored: both are left."""
     wait_for(lambda: newest_is_proven(ship), "a drill of the one before")
     before = ship.catalogue()[-1]
-    ship.cluster.strongroom("snapshot", "now", "--for", "50")
+    ship.cluster.strongroom("backup", "create", "--wait-timeout", "50")
 
     def two_are_left():
         kept = ship.catalogue()
@@ -266,7 +266,7 @@ def test_an_archive_never_goes_before_its_manifest(ship):
             if request.method == "DELETE" and request.path.endswith(".srm") else None
     ship.faults.plan = plan
     ship.faults.seen.clear()
-    ship.cluster.strongroom("snapshot", "now", "--for", "50")
+    ship.cluster.strongroom("backup", "create", "--wait-timeout", "50")
     wait_for(lambda: any(map(plan, list(ship.faults.seen))), "a manifest to be removed")
     ship.faults.plan = lambda request: None
     assert old not in ship.catalogue()

@@ -2,7 +2,7 @@
 """The clusters that are compared: three nodes each, on this machine, the others frozen while one
 is measured.
 
-All get certificates of the same kind from `strongroom pki`, require client certificates, use TLS
+All get certificates of the same kind from `strongroom cert`, require client certificates, use TLS
 between the nodes, and keep their data in the same file system.
 """
 
@@ -212,10 +212,10 @@ class Etcd(Cluster):
 
     def start(self):
         pki = self.dir / "pki"
-        run(TOOL, "pki", "ca", "--dir", pki, stdout=subprocess.DEVNULL)
-        run(TOOL, "pki", "client", "bench", "--dir", pki, stdout=subprocess.DEVNULL)
+        run(TOOL, "cert", "create-ca", "--dir", pki, stdout=subprocess.DEVNULL)
+        run(TOOL, "cert", "create-client", "bench", "--dir", pki, stdout=subprocess.DEVNULL)
         for i in self.all_nodes():
-            run(TOOL, "pki", "node", f"n{i}", "--dir", pki, "--dns", "localhost",
+            run(TOOL, "cert", "create-node", f"n{i}", "--dir", pki, "--dns", "localhost",
                 "--ip", "127.0.0.1", stdout=subprocess.DEVNULL)
         for i in self.all_nodes():
             self.start_node(i)

@@ -78,7 +78,7 @@ def test_it_skips_an_endpoint_that_is_down(dev):
 
 
 def test_it_verifies_the_node(dev, tmp_path):
-    run(STRONGROOM, "pki", "ca", "--dir", tmp_path / "pki")
+    run(STRONGROOM, "cert", "create-ca", "--dir", tmp_path / "pki")
     with proxy(dev, "--listen=127.0.0.1:0", "--cacert", tmp_path / "pki/ca.crt") as url:
         with pytest.raises(AssertionError, match="curl: "):
             curl_put(f"{url}/v3/kv/put")

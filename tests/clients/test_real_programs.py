@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""kube-apiserver and Vault on a cluster from `strongroom init`, through the loss of its leader."""
+"""kube-apiserver and Vault on a cluster from `strongroom cluster init`, through the loss of its leader."""
 
 import json
 import os
@@ -29,7 +29,7 @@ class Store(Initialized):
 
     def do(self, line):
         words = line.replace("records/", "r/").split()[1:]
-        result = run(*words) if words[0] == "pki" else self.root(*words)
+        result = run(*words) if words[0] == "cert" else self.root(*words)
         assert result.returncode == 0, result.stderr
         return result.stdout
 
@@ -93,7 +93,7 @@ def test_kube_apiserver(stack):  # noqa: F811
 def test_vault_in_ha_mode(stack):  # noqa: F811
     program = install("vault=2.0.1", "vault")
     store = Store(stack)
-    for line in ("pki client vault --dir r/operator", "user add vault --no-password", "role add vault",
+    for line in ("cert create-client vault --dir r/operator", "user add vault --no-password", "role add vault",
                  "role grant-permission vault readwrite /vault/ --prefix", "user grant-role vault vault"):
         store.do(f"strongroom {line}")
     servers = {}

@@ -96,7 +96,7 @@ def test_the_plain_manifests_take_over_the_volumes_at_new_addresses(kube):
 
 def test_a_new_certificate_needs_no_restart(kube):
     kube.run(f"""
-        strongroom pki node n1 --dir records/operator --dns {host("n1")} --dns records.strongroom.svc --dns renewed
+        strongroom cert create-node n1 --dir records/operator --dns {host("n1")} --dns records.strongroom.svc --dns renewed
         kubectl create secret generic records-n1-tls --from-file records/operator/ca.crt --dry-run=client -o yaml \
             --from-file tls.crt=records/operator/n1.crt --from-file tls.key=records/operator/n1.key | kubectl replace -f -""")
     kube.wait(f"curl -fsS {OUTSIDE} --connect-to ::{pods(kube)['n1']['status']['podIP']}: https://renewed:2379/livez")

@@ -61,17 +61,17 @@ class Pki:
 
     def __init__(self, directory):
         self.dir = pathlib.Path(directory)
-        self.make("ca")
+        self.make("create-ca")
 
     def make(self, *words):
-        subprocess.run([STRONGROOM, "pki", words[0], "--dir", self.dir, *words[1:]],
+        subprocess.run([STRONGROOM, "cert", words[0], "--dir", self.dir, *words[1:]],
                        check=True, capture_output=True, text=True)
 
     def node(self, name, address="127.0.0.1"):
-        self.make("node", name, "--ip", address, "--dns", "localhost")
+        self.make("create-node", name, "--ip", address, "--dns", "localhost")
 
     def client(self, name):
-        self.make("client", name)
+        self.make("create-client", name)
 
     def path(self, file):
         return str(self.dir / file)
@@ -143,7 +143,7 @@ class Node:
         self.administrators = None  # cluster.administrators
         self.bootstrap_delay_ms = 0
         cluster.pki.node(name, self.address)
-        subprocess.run([STRONGROOM, "keygen", "--out", self.master_key_path], check=True,
+        subprocess.run([STRONGROOM, "key", "generate", "master", "--out", self.master_key_path], check=True,
                        capture_output=True)
 
     @property

@@ -82,7 +82,7 @@ class Command:
     def fails(self, code, *words, stdin=b"", **env):
         """The error, which must end with what to do next."""
         error = self.run(words, code, stdin, env).stderr.decode()
-        assert error.splitlines()[-1].startswith("next: "), error
+        assert error.splitlines()[-1].startswith("hint: "), error
         return error
 
     @contextlib.contextmanager

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster configured by `strongroom init`."""
+"""A cluster configured by `strongroom cluster init`."""
 
 import os
 import pathlib
@@ -29,7 +29,7 @@ class Initialized:
     def __init__(self, stack, *options):
         self.stack = stack
         self.processes = {}
-        self.made = run("init", "--name=r", "--out=r", *NODES, *options)
+        self.made = run("cluster", "init", "--name=r", "--out=r", *NODES, *options)
         assert self.made.returncode == 0, self.made.stderr
         self.ports = {port: free_port() for port in ("2379", "2380", "2381")}
         self.page_ports = {i: free_port() for i in (1, 2, 3)}

@@ -20,7 +20,7 @@ def configure(node, settings):
 
 
 def reload(node, settings, **options):
-    """What `strongroom reload` says of this node, with these settings."""
+    """What `strongroom cluster reload` says of this node, with these settings."""
     configure(node, settings)
-    [result] = told(node.cluster, "reload", "--only", nodes=[node], **options)
+    [result] = told(node.cluster, "cluster", "reload", "--endpoints-only", nodes=[node], **options)
     return result

@@ -10,7 +10,7 @@ from monitoring.browser import Browser
 
 def test_no_table_is_wider_than_a_laptop_screen(there, tmp_path):  # noqa: F811
     report = tmp_path / "report.html"
-    report.write_text(there.cluster.strongroom("evidence", "--prefix", "person/", "-o", "html", check=False).stdout)
+    report.write_text(there.cluster.strongroom("audit", "report", "--prefix", "person/", "-o", "html", check=False).stdout)
     options = webdriver.ChromeOptions()
     for flag in ("--headless", "--no-sandbox", "--disable-gpu", "--window-size=1280,800"):
         options.add_argument(flag)

@@ -313,7 +313,8 @@ static bool is_stranded(const struct world *world, size_t at)
     return stranded;
 }
 
-/* It takes a person, who removes it (and would add it again, as somebody else: strongroom rebuild).
+/* It takes a person, who removes it (and would add it again, as somebody else: strongroom node
+ * rebuild).
  */
 static void remove_stranded(struct world *world)
 {

@@ -61,8 +61,8 @@ def new_machine(site, name):
     """It has the package, its own keys, and the configuration of n1 under its own name."""
     node = site.boot(name)
     node.run("apt-get install -y /opt/strongroom_*.deb")
-    site.operator.run(f"""cd records; strongroom pki node {name} --dir operator --dns {name}.example
-        cp -r n1 {name}; cd {name}; rm master.key; strongroom keygen --out master.key
+    site.operator.run(f"""cd records; strongroom cert create-node {name} --dir operator --dns {name}.example
+        cp -r n1 {name}; cd {name}; rm master.key; strongroom key generate master --out master.key
         for kind in crt key; do mv ../operator/{name}.$kind tls/node.$kind; done
         sed -i s/n1/{name}/ strongroom.yaml
         scp -r * {name}.example:/etc/strongroom""")

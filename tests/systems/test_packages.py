@@ -87,7 +87,7 @@ def test_sandbox_credential_and_journal(site):
     node.run(f"chmod 600 {KEY}; systemctl restart strongroom; chmod 640 {KEY}")
     node.run(f"cp {CONFIG} good; echo wrong: 1 >>{CONFIG}; ! systemctl restart strongroom; cp good {CONFIG}")
     assert node.unit("ActiveState") == "failed"  # and not about to restart
-    node.run(f"mv {KEY} key; strongroom keygen --out {KEY}; ! systemctl start strongroom; mv key {KEY}")
+    node.run(f"mv {KEY} key; strongroom key generate master --out {KEY}; ! systemctl start strongroom; mv key {KEY}")
     node.run("systemctl reset-failed; systemctl restart strongroom; journalctl --sync")
     assert "failed to lock" not in node.run("journalctl -t strongroomd")
     grave = node.run("journalctl -t strongroomd -p crit")
@@ -116,7 +116,7 @@ def test_reload_and_seal(site):
     node.run(f"until test -S {DATA}/unseal; do sleep 0.1; done; rm {DATA}/sealed; kill -KILL {pid}")
     wait_for(lambda: node.unit("MainPID") not in (pid, "0") and node.unit("ActiveState") == "active", "the restart")
     assert node.unit("StatusText") == "sealed"  # by the mark in the runtime directory
-    node.run(f"strongroom unseal --config {CONFIG}; strongroom member wait n1", **CLIENT)
+    node.run(f"strongroom node unseal --config {CONFIG}; strongroom member wait n1", **CLIENT)
 
 
 def test_debug_reads_the_journal(site):
@@ -180,7 +180,7 @@ def test_keys(site):
     unwrap = f"{pkcs11} open /etc/strongroom/master.wrapped"
     use(f"command: {unwrap} && cat {KEY}", for_token)
     pid = node.unit("MainPID")
-    run(f"{rewrap}; strongroom key rotate data n2; strongroom key wait --for 120")
+    run(f"{rewrap}; strongroom key rotate data n2; strongroom key wait --wait-timeout 120")
     assert node.unit("MainPID") == pid
     use(f"command: cat {KEY} && {unwrap}", for_token)
     run(rewrap)
@@ -207,12 +207,12 @@ def test_users(site):
 
 def test_directory_target(site):
     first = site.nodes[0]
-    words = first.run("strongroom keygen --recovery --out /srv/recovery.pub", "strongroom")
+    words = first.run("strongroom key generate recovery --out /srv/recovery.pub", "strongroom")
     first.run('umask 077; echo "$LINE" >/srv/paper', "strongroom", LINE=re.search("strongroom-recovery-private.*", words)[0])
     first.run(f"{MAKE_DIR} {TARGET}; cp /srv/recovery.pub /var/backups")
     configure(site, "backup",
               f"{{recovery_keys: [/var/backups/recovery.pub], targets: [{{name: vault, url: 'file://{TARGET}'}}]}}")
-    first.run("timeout 60 strongroom snapshot now", **CLIENT)
+    first.run("timeout 60 strongroom backup create", **CLIENT)
 
 
 def test_audit(site):
@@ -220,14 +220,14 @@ def test_audit(site):
     configure(site, "audit", "{enabled: true}")
     wait_for(lambda: "ward/1" in enter("strongroom put ward/1 x >put; strongroom audit search --prefix ward/ || :", node),
              "the audit to begin")
-    signer = re.search(r"SHA256:\w+", enter("strongroom snapshot now; strongroom snapshot status", node))[0]
+    signer = re.search(r"SHA256:\w+", enter("strongroom backup create; strongroom backup status", node))[0]
     follow("audit", node, PREFIX="ward/", MANIFESTS=TARGET, EXPORT="export", FINGERPRINT=signer)
 
 
 def test_erasure(site):
     node = site.nodes[0]
     configure(site, "erasure", "{subjects: ['person/*/']}")
-    enter("strongroom put person/1/notes gout; strongroom snapshot now", node)
+    enter("strongroom put person/1/notes gout; strongroom backup create", node)
     follow("erasure", node, SUBJECT="person/1/", REASON="asked")
     assert "gout" not in enter("! strongroom get person/1/notes", node)
 
@@ -236,7 +236,7 @@ def test_reload(site):
     node = site.nodes[0]
     pid = node.unit("MainPID")
     follow("reload", node, {0: f"echo 'log: {{format: json}}' >>{CONFIG}"})
-    enter("strongroom snapshot now", node)
+    enter("strongroom backup create", node)
     wait_for(lambda: '"msg":' in node.run("journalctl -t strongroomd -n 1"), "the new format")
     node.run(f"sed -i /^log:/d {CONFIG}; systemctl reload strongroom")
     wait_for(lambda: "msg=" in node.run("journalctl -t strongroomd -n 1"), "the old format")
@@ -379,7 +379,7 @@ def test_change_ca_and_revoke(site):
 
     revoke, copy, reload = blocks("revoke")
     as_lost = "strongroom status --cert $LOST --key $PKI/lost.key"
-    first.run(f"strongroom pki client lost --dir $PKI; {as_lost}; {revoke}", **common)
+    first.run(f"strongroom cert create-client lost --dir $PKI; {as_lost}; {revoke}", **common)
     on_nodes(rf"{copy}; sed -i '\|tls/ca.crt|a\    crl: {tls}/ca.crl' {CONFIG}")
     first.run(f"{reload}; strongroom status; ! {as_lost}", **common)
 

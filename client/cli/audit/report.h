@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The parts of `strongroom evidence`. Each question has a function that asks the cluster and fills
- * an answer. Answers are JSON (docs/compliance.md), and the page is made of that alone.
+ * The parts of `strongroom audit report`. Each question has a function that asks the cluster and
+ * fills an answer. Answers are JSON (docs/compliance.md), and the page is made of that alone.
  */
 #ifndef SR_CLIENT_CLI_AUDIT_REPORT_H
 #define SR_CLIENT_CLI_AUDIT_REPORT_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What `strongroom evidence` says of who gets in: by certificate, and by role.
+ * What `strongroom audit report` says of who gets in: by certificate, and by role.
  */
 #include <string.h>
 

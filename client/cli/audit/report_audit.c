@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What `strongroom evidence` takes from the audit log. One pass verifies it and serves all topics.
+ * What `strongroom audit report` takes from the audit log. One pass verifies it and serves all
+ * topics.
  */
 #include <ctype.h>
 #include <inttypes.h>
@@ -120,7 +121,7 @@ void report_add_audit_entries(struct report *report, enum report_topic topic)
     if (query.key != NULL) {
         add_option(&command, query.is_prefix ? " --prefix" : " --key", query.key);
     } else if (query.operation != NULL) {
-        add_option(&command, query.only_denied ? " --refused --operation" : " --operation",
+        add_option(&command, query.only_denied ? " --denied --operation" : " --operation",
                    query.operation);
     }
     if (query.since_ms != 0) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What `strongroom evidence` says of keys: which ones open what, their age, and those of subjects.
+ * What `strongroom audit report` says of keys: which ones open what, their age, and those of
+ * subjects.
  */
 #include <inttypes.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What `strongroom evidence` says of losses: of a zone, and of the whole cluster.
+ * What `strongroom audit report` says of losses: of a zone, and of the whole cluster.
  */
 #include <string.h>
 
@@ -69,8 +69,8 @@ void report_restore_tests(struct report *report)
     report_add_finding(
         report, REPORT_OK,
         "In a test, the cluster fetches a backup, restores it and compares the state. "
-        "Whether people still have a recovery key, only strongroom drill shows.");
-    json_t *rows = report_add_table(report, "Restore tests", "strongroom snapshot list");
+        "Whether people still have a recovery key, only strongroom backup test shows.");
+    json_t *rows = report_add_table(report, "Restore tests", "strongroom backup list");
     for (size_t i = 0; i < status->n_targets; i++) {
         add_target(report, rows, status->catalog, status->targets[i]);
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds an answer of `strongroom evidence`. A call that fails is a finding, so that no answer is
- * "ok" for lack of knowledge.
+ * Builds an answer of `strongroom audit report`. A call that fails is a finding, so that no answer
+ * is "ok" for lack of knowledge.
  */
 #include <stdarg.h>
 #include <string.h>

@@ -129,7 +129,7 @@ static int create_backup(struct command_context *ctx)
 {
     Strongroom__V1__BackupCreateRequest request = STRONGROOM__V1__BACKUP_CREATE_REQUEST__INIT;
     const Strongroom__V1__BackupCreateResponse *response =
-        command_call(ctx, "BackupCreate", REMOTE_ANY_CAPABLE, &request.base,
+        command_call(ctx, "/strongroom.v1.Backup/Create", REMOTE_ANY_CAPABLE, &request.base,
                      &strongroom__v1__backup_create_response__descriptor);
     bool no_wait = option_is_set(ctx, "--no-wait");
     struct expected expected = {0};
@@ -168,7 +168,7 @@ static int remove_target(struct command_context *ctx)
     Strongroom__V1__BackupRemoveTargetRequest request =
         STRONGROOM__V1__BACKUP_REMOVE_TARGET_REQUEST__INIT;
     request.target = ctx->args[0];
-    command_call(ctx, "BackupRemoveTarget", REMOTE_CHANGE, &request.base,
+    command_call(ctx, "/strongroom.v1.Backup/RemoveTarget", REMOTE_CHANGE, &request.base,
                  &strongroom__v1__backup_remove_target_response__descriptor);
     output_result(json_pack("{ss ss}", "done", "removed", "name", request.target), "%s: removed\n",
                   request.target);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Prints the backup catalogue on standard output, for `strongroom snapshot`.
+ * Prints the backup catalogue on standard output, for `strongroom backup`.
  */
 #ifndef SR_CLIENT_CLI_BACKUP_PRINT_H
 #define SR_CLIENT_CLI_BACKUP_PRINT_H

@@ -135,12 +135,12 @@ static int report_outcome(struct restore_test *restore_test,
     int status = upload_result(restore_test, result);
     (void)fflush(stdout);
     if (!result->body.success) {
-        output_failure("strongroom drill", EXIT_FAILED,
-                       "ship a new snapshot with `strongroom snapshot now`, and drill again",
+        output_failure("strongroom backup test", EXIT_FAILED,
+                       "ship a new snapshot with `strongroom backup create`, and drill again",
                        "IT CANNOT BE RESTORED: %s", result->reason);
     }
     if (status != SR_OK) {
-        output_failure("strongroom drill", EXIT_FAILED,
+        output_failure("strongroom backup test", EXIT_FAILED,
                        "get the right to write there, or say --no-proof", "%s",
                        restore_test->err.text);
     }
@@ -152,7 +152,7 @@ static int restore_backup(struct restore_test *restore_test, struct sr_restore_t
     char host[64] = "";
     (void)gethostname(host, sizeof(host) - 1);
     char tester[sizeof(host) + 32];
-    (void)snprintf(tester, sizeof(tester), "strongroom drill on %s", host);
+    (void)snprintf(tester, sizeof(tester), "strongroom backup test on %s", host);
     char work[PATH_MAX];
     if (snprintf(work, sizeof(work), "%s/strongroom-restore-test-XXXXXX", restore_test->work) >=
             (int)sizeof(work) ||

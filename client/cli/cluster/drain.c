@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom drain and strongroom move-leader: two steps before work on a machine. Both need one
- * certain node: the member that drains, or the leader. So they call it at its own client URLs.
+ * strongroom member drain and strongroom move-leader: two steps before work on a machine. Both need
+ * one certain node: the member that drains, or the leader. So they call it at its own client URLs.
  */
 #include <inttypes.h>
 #include <stdbool.h>

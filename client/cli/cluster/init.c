@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom init writes the configuration, keys and certificates of a new cluster.
+ * strongroom cluster init writes the configuration, keys and certificates of a new cluster.
  */
 #include <arpa/inet.h>
 #include <limits.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The files that strongroom init writes for a planned cluster.
+ * The files that strongroom cluster init writes for a planned cluster.
  */
 #include <arpa/inet.h>
 #include <errno.h>

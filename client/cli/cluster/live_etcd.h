@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Fetches the snapshot of an etcd that runs, for `strongroom import --endpoints`. The snapshot is
- * in the clear, so it goes into a file in memory.
+ * Fetches the snapshot of an etcd that runs, for `strongroom cluster import-etcd --endpoints`. The
+ * snapshot is in the clear, so it goes into a file in memory.
  */
 #ifndef SR_CLIENT_CLI_CLUSTER_LIVE_ETCD_H
 #define SR_CLIENT_CLI_CLUSTER_LIVE_ETCD_H

@@ -44,7 +44,7 @@ static BIO *open_pem(const char *path, struct sr_err *err)
     BIO *bio = BIO_new_file(path, "r");
     if (bio == NULL) {
         sr_err_set(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO,
-                   "%s: %s; `strongroom pki ca` makes one", path, strerror(errno));
+                   "%s: %s; `strongroom cert create-ca` makes one", path, strerror(errno));
     }
     return bio;
 }

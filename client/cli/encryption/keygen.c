@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom keygen makes a master key (KEK) for one node. It writes the key to a file that only
- * its owner may read. So the key never passes through a terminal, a pipe or an argument.
+ * strongroom key generate master makes a master key (KEK) for one node. It writes the key to a file
+ * that only its owner may read. So the key never passes through a terminal, a pipe or an argument.
  *
- * strongroom keygen --recovery makes a recovery key. The public half goes into a file, for the
+ * strongroom key generate recovery makes a recovery key. The public half goes into a file, for the
  * nodes. The private half is printed once, for people, and is stored nowhere.
  */
 #include <errno.h>

@@ -31,7 +31,7 @@ static int get_record(struct command_context *ctx)
         strongroom_get(client, command_arg(ctx, 0), &ctx->options, command_result(ctx));
     if (code == STRONGROOM_NOT_FOUND) {
         return output_failure(ctx->command, EXIT_NOT_FOUND,
-                              "`strongroom range PREFIX --keys-only` lists the keys",
+                              "`strongroom list PREFIX --keys-only` lists the keys",
                               "no record has this key");
     }
     if (code != STRONGROOM_OK) {

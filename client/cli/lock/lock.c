@@ -72,7 +72,7 @@ static void on_acquired(void *arg, const struct strongroom_result *result)
                            "somebody holds the lock");
     } else if (result->count > 0) {
         holder->exit_code =
-            output_failure(ctx->command, EXIT_CONFLICT, "wait for longer, with --for",
+            output_failure(ctx->command, EXIT_CONFLICT, "wait for longer, with --wait-timeout",
                            "we did not get the lock in time");
     } else {
         holder->exit_code = output_failed_call(ctx->command, result, sr_remote_hint(result));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What `strongroom debug` collects. Each function appends to @out, and what it has appended is
+ * What `strongroom node debug` collects. Each function appends to @out, and what it has appended is
  * worth keeping even if it fails. They are for a process with one thread.
  */
 #ifndef SR_CLIENT_CLI_MAINTENANCE_DEBUG_H

@@ -156,7 +156,7 @@ int broadcast_call(struct broadcast *broadcast)
     return !broadcast->is_truncated
                ? EXIT_DONE
                : output_failure(broadcast->remote->command, EXIT_FAILED,
-                                "give all nodes as --endpoints, with --only",
+                                "give all nodes as --endpoints, with --endpoints-only",
                                 "the answers name too many addresses: some were NOT CALLED");
 }
 

@@ -51,7 +51,7 @@ static int watch_keys(struct command_context *ctx)
     }
     if (code == STRONGROOM_COMPACTED) {
         return output_failure(ctx->command, EXIT_FAILED,
-                              "read the records anew with `strongroom range`, and watch from there",
+                              "read the records anew with `strongroom list`, and watch from there",
                               "the history is compacted: it begins at revision %" PRId64,
                               ctx->result->revision);
     }

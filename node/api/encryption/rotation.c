@@ -111,10 +111,10 @@ void api_key_rotate(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
     const char *kind = ((const Strongroom__V1__KeyRotateRequest *)message)->kind;
     if (strcmp(kind, "data") == 0) {
         start_rotation(api, call, SR_DATA_KEY);
-    } else if (strcmp(kind, "archive") == 0) {
+    } else if (strcmp(kind, "backup") == 0) {
         start_rotation(api, call, SR_BACKUP_SECRET_KEY);
     } else {
-        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: kind: must be data or archive");
+        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: kind: must be data or backup");
     }
 }
 

@@ -62,7 +62,7 @@ def test_an_entry_says_who_what_and_when(audited, tmp_path):
                              "revision": revision, "keys": [{"use": "put", "key": "person/ann-smith"}]}.items()
     assert entry["address"].startswith("127.0.0.1:")
     assert entry in search(audited, "--user", "app", "--since", entry["time"], "--until", entry["time"])
-    for other in (("--user", "bob"), ("--key", "person/ann"), ("--prefix", "person/b"), ("--refused",),
+    for other in (("--user", "bob"), ("--key", "person/ann"), ("--prefix", "person/b"), ("--denied",),
                   ("--since", "2200-01-01T00:00:00Z"), ("--until", "2000-01-01T00:00:00Z")):
         assert entry not in search(audited, *other)
     audited.strongroom("audit", "export", tmp_path / "export")
@@ -174,7 +174,7 @@ def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
         counts = search(audited, "--user", "flood", "--operation", "audit.left_out")
         return sum(int(entry["detail"].split()[0].split("=")[1]) for entry in counts)
     wait_for(lambda: recorded + left_out() == 400, "the count of the others")
-    assert len(search(audited, "--user", "app", "--operation", "delete_range", "--refused")) == 2
+    assert len(search(audited, "--user", "app", "--operation", "delete_range", "--denied")) == 2
     page = Page(audited)
     page.says("logins", "attention", "Some refusals were only counted.")
     assert page["Refusals that were only counted"] == search(audited, "--operation", "audit.left_out")
@@ -199,7 +199,7 @@ def test_a_full_disk_refuses_audited_reads_but_not_the_way_out(audited):
     audited.etcdctl("del", "person/ann-smith")
     audited.etcdctl("compact", str(audited.revision()))
     assert search(audited, "--operation", "compaction")[0]["outcome"] == "ok"
-    audited.strongroom("audit", "adopt")
+    audited.strongroom("audit", "apply-policy")
     wait_for(lambda: status(audited)["log"]["first"] > 1, "pruning")
 
 
@@ -228,10 +228,10 @@ def test_files_that_disagree_and_pruning(cluster, tmp_path):
     assert len(search(cluster, "--operation", "audit.extend")) == 2
 
     head = told(cluster, "audit", "export", early)[0]
-    assert told(cluster, "audit", "adopt", nodes=[third])[0]["policy"]["reads"] == ["b/"]
+    assert told(cluster, "audit", "apply-policy", nodes=[third])[0]["policy"]["reads"] == ["b/"]
     wait_for(lambda: status(cluster)["log"]["first"] > head["last"], "pruning")
     restart(third)
-    cluster.strongroom("audit", "adopt")
+    cluster.strongroom("audit", "apply-policy")
     cluster.put("b/1", "no entry")
     assert search(cluster)[-1].items() >= {"operation": "audit.replace", "certificate": "app", "detail": "enabled=0"}.items()
     signer = verify(cluster)[2]["signed_by"]

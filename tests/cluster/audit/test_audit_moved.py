@@ -58,7 +58,7 @@ def audit(cluster, *words):
     """Run the command again if a move interrupts it, as it advises."""
     def attempt():
         result = cluster.strongroom("audit", *words, check=False)
-        assert result.returncode == 0 or "next: run it again" in result.stderr, result.stderr
+        assert result.returncode == 0 or "hint: run it again" in result.stderr, result.stderr
         return result if result.returncode == 0 else None
     return wait_for(attempt, "a pause between two moves")
 
@@ -140,7 +140,7 @@ def test_a_move_waits_for_every_target_and_segments_expire(there):
     cluster.nodes.append(leader)  # the files must still name all founders
     configure(cluster.nodes, budget_bytes=1 << 30, retention="1s")
     cluster.forget(leader)
-    cluster.strongroom("reload", "--only")
-    cluster.strongroom("audit", "adopt")
+    cluster.strongroom("cluster", "reload", "--endpoints-only")
+    cluster.strongroom("audit", "apply-policy")
     wait_for(lambda: not segments(there.target) and not segments(there.second), "the segments to expire")
     wait_for(lambda: status(cluster)["log"]["moved"] == 0, "the status to show no moved entries")

@@ -72,7 +72,7 @@ def test_through_chaos_and_a_restore(there, record_property):
     late_read = next(entry for entry in search(cluster, export) if "the-last" in str(entry))
     assert int(first) <= late_read["entry"] <= int(last)
 
-    cluster.strongroom("verify", "--from", there.url, "--recovery-key", there.key)
+    cluster.strongroom("backup", "verify", "--from", there.url, "--recovery-key", there.key)
     restored = there.restore()
     assert restored.returncode == 0, restored.stderr
     cluster.nodes[0].audit = None  # the policy comes back, too

@@ -71,7 +71,7 @@ def test_disks_and_backups_need_the_keys_that_it_names(there, page):
         page.says("encryption", "attention", f"master key of {node.name} is on its machine")
     assert len({row["fingerprint"] for row in rows.values()}) == 4
     assert page.code == 4
-    there.cluster.strongroom("drill", "--from", there.url, "--recovery-key", there.key)
+    there.cluster.strongroom("backup", "test", "--from", there.url, "--recovery-key", there.key)
 
 
 def test_the_log_has_its_heads(there, page):
@@ -103,7 +103,7 @@ def test_the_proven_backup_is_at_the_target(there, page):
     assert page.answers["restores"]["verdict"] == "ok" and row["locked_until"] is None
     assert row["bytes"] in [path.stat().st_size for path in there.target.glob(f"*/full/*-{row['revision']}.*")]
     assert (round(seconds(row["proven"]) * 1000), row["took_ms"]) in [
-        (one["drilled_ms"], one["drill_duration_ms"]) for one in told(there.cluster, "snapshot", "list")[0]]
+        (one["drilled_ms"], one["drill_duration_ms"]) for one in told(there.cluster, "backup", "list")[0]]
     assert there.middle < seconds(row["restorable_until"]) < time.time()
 
 
@@ -111,7 +111,7 @@ def test_only_the_keys_that_were_changed_are_new(there, page):
     active = [row for row in page["Keys"] if row["state"] == "active" and row["key"] != "recovery"]
     assert len(active) == 9
     for row in active:
-        is_new = row["key"] == "archive" or (row["member"], row["key"]) == (there.nodes[0].name, "master")
+        is_new = row["key"] == "backup" or (row["member"], row["key"]) == (there.nodes[0].name, "master")
         assert there.began < seconds(row["since"]) and (seconds(row["since"]) > there.middle) == is_new, row
     assert "keys.rewrap" in [row["operation"] for row in page["Changes of keys, and refused calls"]]
     assert len(page["Changes of the archive secret"]) == 1
@@ -182,7 +182,7 @@ def test_people_get_the_same_and_no_markup_of_a_client(there, page):
     tags, texts = set(), []
     parser = html.parser.HTMLParser()
     parser.handle_starttag, parser.handle_data = lambda tag, _: tags.add(tag), texts.append
-    made = {form: there.cluster.strongroom("evidence", "--record", RECORD, "-o", form, check=False).stdout
+    made = {form: there.cluster.strongroom("audit", "report", "--record", RECORD, "-o", form, check=False).stdout
             for form in ("html", "text")}
     parser.feed(made["html"])
     assert "script" not in tags and "table" in tags

@@ -18,7 +18,7 @@ from harness.faults import inject as faults
 from harness.runbook import Runbook
 
 DAY_S = 86400
-GOOD_FOR = 825  # days, of what strongroom pki makes
+GOOD_FOR = 825  # days, of what strongroom cert makes
 DAYS = 3000  # of new ones: good by the clocks of the nodes and by ours
 
 
@@ -50,8 +50,8 @@ def make_again(cluster, name, *, key_waits_s=0):
     fresh.mkdir()
     for file in ("ca.crt", "ca.key"):
         shutil.copy(cluster.pki.path(file), fresh)
-    kind = ["client", name] if name == "app" else ["node", name, "--ip", "127.0.0.1"]
-    subprocess.run([STRONGROOM, "pki", *kind, "--dir", fresh, "--days", str(DAYS)], check=True,
+    kind = ["create-client", name] if name == "app" else ["create-node", name, "--ip", "127.0.0.1"]
+    subprocess.run([STRONGROOM, "cert", *kind, "--dir", fresh, "--days", str(DAYS)], check=True,
                    capture_output=True)
     for kind in ("crt", "key"):
         (fresh / f"{name}.{kind}").replace(cluster.pki.path(f"{name}.{kind}"))
@@ -62,7 +62,7 @@ def test_a_new_certificate_for_a_day_needs_no_renewal(one_node):
     node = one_node.nodes[0]
     for kind in ("crt", "key"):
         (one_node.pki.dir / f"n1.{kind}").unlink()
-    one_node.pki.make("node", "n1", "--ip", "127.0.0.1", "--days", "1")
+    one_node.pki.make("create-node", "n1", "--ip", "127.0.0.1", "--days", "1")
     one_node.start()
     wait_for(lambda: "certificate_lifetime_seconds" in admin(node, "/metrics")[1], "the metrics")
     expires, lifetime = map(int, re.findall(r'_seconds\{port="peer",certificate="own"\} (\d+)', admin(node, "/metrics")[1]))

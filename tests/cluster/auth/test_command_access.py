@@ -84,12 +84,12 @@ def test_profiles(sr, tmp_path):
     assert sr("profile", "list", **bare).decode().split()[3:] == ["staging", "yes", live]
     assert sr.json("profile", "show", **bare)[0]["cacert"].startswith("/")
     astray = {**bare, "STRONGROOM_ENDPOINTS": dead}
-    for words in (["range"], ["member", "list"], ["move-leader", "n1"]):
+    for words in (["list"], ["member", "list"], ["cluster", "move-leader", "n1"]):
         sr.json(*words, **bare)
         assert dead in sr.fails(1, *words, **astray)
         sr(*words, "--endpoints", live, **astray)
         sr(*words, "--profile", "staging", **astray)
     sr("profile", "delete", "staging", **bare)
-    assert "no profile staging" in sr.fails(2, "range", "--profile", "staging", **bare)
+    assert "no profile staging" in sr.fails(2, "list", "--profile", "staging", **bare)
     (tmp_path / ".config/strongroom/profiles.json").write_text('{"profiles": {"a": {"endpoint": "x"}}}')
-    assert "profile a: endpoint: there is no such setting" in sr.fails(2, "range", **bare)
+    assert "profile a: endpoint: there is no such setting" in sr.fails(2, "list", **bare)

@@ -123,7 +123,7 @@ def test_every_way_is_authorized_and_audited(guarded, prefix):
     node, = guarded.nodes
     if prefix not in node.audit["read_prefixes"]:
         configure([node], read_prefixes=[*node.audit["read_prefixes"], prefix])
-        guarded.strongroom("reload")
+        guarded.strongroom("cluster", "reload")
     spans = {}
     with node.channel() as app, guarded.channel(node.client_port, "ops") as ops:
         assert not error_of(app, "Lease/LeaseGrant", m.LeaseGrantRequest(ID=LEASE, TTL=600))
@@ -139,7 +139,7 @@ def test_every_way_is_authorized_and_audited(guarded, prefix):
             spans[mark["keys"][0]["key"].removeprefix("mark/")] = range(first + 1, mark["entry"])
             first = mark["entry"]
     naming = {entry["entry"] for entry in search(guarded, "--prefix", prefix) if entry["user"] == "app"}
-    denied = {entry["entry"] for entry in search(guarded, "--user", "ops", "--refused")}
+    denied = {entry["entry"] for entry in search(guarded, "--user", "ops", "--denied")}
     for way in ways(prefix.encode()):
         assert naming.intersection(spans[way.name]) and denied.intersection(spans[way.name]), way.name
 
@@ -175,10 +175,10 @@ def test_files_of_records_are_authorized_and_audited(guarded, words, use):
 # The arguments that create a new cluster, and the entries about person/1/a that it then has. They are authorized by the
 # recovery key (test_restore.py) and by the role `export` (the table above).
 NEW_CLUSTERS = {
-    "import": (["import", "--from", "{path}/snapshot"], ["import"]),
-    "restore": (["restore", "--at", "{revision}"], ["put", "restore"]),
-    "restore to before an erasure": (["restore", "--at", "{revision}"], ["put", "restore", "restore.delete"]),
-    "restore without the keys": (["restore", "--at", "{revision}", "--drop-keyless"], ["put", "restore", "restore.delete"]),
+    "import": (["cluster", "import-etcd", "--from", "{path}/snapshot"], ["import"]),
+    "restore": (["backup", "restore", "--at", "{revision}"], ["put", "restore"]),
+    "restore to before an erasure": (["backup", "restore", "--at", "{revision}"], ["put", "restore", "restore.delete"]),
+    "restore without the keys": (["backup", "restore", "--at", "{revision}", "--drop-keyless"], ["put", "restore", "restore.delete"]),
 }
 
 

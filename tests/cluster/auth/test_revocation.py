@@ -109,7 +109,7 @@ def test_a_snapshot_to_a_revoked_member_is_cut_off(lagging):  # noqa: F811
     for node in others:
         reload(node, {})
     wait_for(lambda: cluster.can_read(follower), "the snapshot")
-    [result] = told(cluster, "reload", "--only", nodes=[follower])  # it has started anew meanwhile
+    [result] = told(cluster, "cluster", "reload", "--endpoints-only", nodes=[follower])  # it has started anew meanwhile
     assert (result["changed"], result["needs_restart"]) == ([], ["client.threads"])
 
 

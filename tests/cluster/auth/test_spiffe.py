@@ -56,8 +56,8 @@ def test_the_identity_of_a_certificate(cluster):
 
 
 def test_it_names_an_administrator(cluster):
-    cluster.strongroom("reload", client="operator")
-    assert "cluster.administrators" in cluster.strongroom("reload", client="billing", check=False).stdout
+    cluster.strongroom("cluster", "reload", client="operator")
+    assert "cluster.administrators" in cluster.strongroom("cluster", "reload", client="billing", check=False).stdout
 
 
 def test_request_ids_are_kept_per_identity(cluster):

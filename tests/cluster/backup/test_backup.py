@@ -120,7 +120,7 @@ def test_changes_follow_and_are_told_of(shipping):
         assert 'strongroom_backup_lag_revisions{target="far",type="incremental"} ' in metrics
         assert 'strongroom_backup_failures_total{target="far",type="full",reason="network"} 0' \
             in metrics
-    status = cluster.strongroom("snapshot", "status").stdout
+    status = cluster.strongroom("backup", "status").stdout
     assert "signed by: SHA256:" in status and "behind: 0 revisions, 0.0 s" in status
 
 
@@ -131,13 +131,13 @@ def test_now(shipping):
     there.wait_snapshots(1)
     for node in cluster.nodes:  # whoever is asked, the leader too
         made = len(there.list())
-        said = cluster.strongroom("snapshot", "now", "--for", "120", nodes=[node]).stdout
+        said = cluster.strongroom("backup", "create", "--wait-timeout", "120", nodes=[node]).stdout
         found = there.list()
         assert len(found) == made + 1
         assert said == f"far: snapshot {found[-1]['sequence']}, " \
                        f"revision {found[-1]['revision']}\n"
-    assert "B  " in cluster.strongroom("snapshot", "list").stdout
-    assert there.command("now", "--no-wait") == {"done": "asked", "target": "far"}
+    assert "B  " in cluster.strongroom("backup", "list").stdout
+    assert there.command("create", "--no-wait") == {"done": "asked", "target": "far"}
 
 
 def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
@@ -147,11 +147,11 @@ def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
     cluster.start()
     there.wait_snapshots(1)
     there.target.rename(away)
-    asked = cluster.strongroom("snapshot", "now", "--for", "1", check=False)
+    asked = cluster.strongroom("backup", "create", "--wait-timeout", "1", check=False)
     assert asked.returncode == 1
     failure = wait_for(lambda: there.status()["snapshots"].get("failure"), "the failure to be told")
     assert str(there.target) in failure
-    assert "warning: far: " in cluster.strongroom("snapshot", "now", "--for", "1", check=False).stderr
+    assert "warning: far: " in cluster.strongroom("backup", "create", "--wait-timeout", "1", check=False).stderr
     away.rename(there.target)
     there.wait_snapshots(2)
     assert there.status()["snapshots"]["failure"] == ""
@@ -165,7 +165,7 @@ def test_what_need_not_be_kept_goes(shipping):
     cluster.start()
     there.wait_snapshots(1)
     for _ in range(3):
-        assert there.command("now")["target"] == "far"
+        assert there.command("create")["target"] == "far"
     wait_for(lambda: len(there.list()) == 2, "two snapshots to be left")
     listed = [one["sequence"] for one in there.list()]
 
@@ -181,7 +181,7 @@ def test_a_target_that_is_no_more_is_forgotten(shipping):
     cluster = there.cluster
 
     def forget(target):
-        return cluster.strongroom("snapshot", "forget", target, "--json", check=False)
+        return cluster.strongroom("backup", "remove-target", target, "--json", check=False)
 
     cluster.start()
     there.wait_snapshots(1)
@@ -217,7 +217,7 @@ def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
     cluster.start()
     there.wait_snapshots(1)
     cluster.put("key", "value")
-    cluster.strongroom("snapshot", "now")
+    cluster.strongroom("backup", "create")
     for node in cluster.nodes:
         node.kill()
     lost, = {path.relative_to(there.target).parts[0] for path in pictures(there)}
@@ -229,16 +229,16 @@ def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
     cluster.start()
     there.wait_snapshots(1)
     for _ in range(3):
-        cluster.strongroom("snapshot", "now")
+        cluster.strongroom("backup", "create")
     after = pictures(there)
     assert all(after.get(path) == data for path, data in before.items())
     status = there.status()
     assert status["displaced"]
     wait_metric(there, 'prefix_conflict{target="far",type="full"} 1')
     assert any("using a separate prefix" in node.log() for node in cluster.nodes)
-    assert "backups signed by another key" in cluster.strongroom("snapshot", "status").stdout
+    assert "backups signed by another key" in cluster.strongroom("backup", "status").stdout
     for place in lost, status["place"]:
-        subprocess.run([STRONGROOM, "verify", "--from", f"file://{there.target}", "--cluster", place],
+        subprocess.run([STRONGROOM, "backup", "verify", "--from", f"file://{there.target}", "--cluster", place],
                        check=True, capture_output=True)
 
 
@@ -250,7 +250,7 @@ def test_what_was_deleted_is_told_and_shipped_again(shipping):
         path.unlink()
     found = there.wait_snapshots(2)
     assert found[0]["missing_ms"] > 0 and found[-1]["missing_ms"] == 0
-    assert "MISSING: 1 of them" in there.cluster.strongroom("snapshot", "status").stdout
+    assert "MISSING: 1 of them" in there.cluster.strongroom("backup", "status").stdout
     wait_metric(there, 'full_missing{target="far",type="full"} 1')
 
 

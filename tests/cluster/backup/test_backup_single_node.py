@@ -3,7 +3,7 @@
 
 
 def test_a_follower_ships_alone(cluster, tmp_path):
-    cluster.strongroom("keygen", "--recovery", "--out", tmp_path / "recovery.pub")
+    cluster.strongroom("key", "generate", "recovery", "--out", tmp_path / "recovery.pub")
     (tmp_path / "target").mkdir()
     node = cluster.followers()[-1]
     assert node.stop() == 0
@@ -12,4 +12,4 @@ def test_a_follower_ships_alone(cluster, tmp_path):
     node.write_config()
     node.start()
     cluster.wait_ready()
-    assert "far: snapshot" in cluster.strongroom("snapshot", "now", "--timeout=40").stdout
+    assert "far: snapshot" in cluster.strongroom("backup", "create", "--timeout=40").stdout

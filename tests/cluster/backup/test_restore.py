@@ -142,7 +142,7 @@ def test_a_restore_stops_where_it_is_told_to(shipped):
     assert result.returncode == 2 and "a revision, or a time such as" in result.stderr
     for parallel in ("0", "33", "all", ""):
         result = shipped.restore("--parallel", parallel)
-        assert result.returncode == 2 and "this must be a number from 1 to 32" in result.stderr
+        assert result.returncode == 2 and "must be a number from 1 to 32" in result.stderr
     assert not node.data_dir.exists()
 
     places = {}
@@ -169,7 +169,7 @@ def test_it_goes_on_after_an_interruption(shipped):
             stub.Put(rpc_pb2.PutRequest(key=f"large/{i}".encode(), value=os.urandom(1000000)),
                      timeout=60)
     revision = shipped.wait_shipped()
-    cluster.strongroom("snapshot", "now")
+    cluster.strongroom("backup", "create")
     wait_for(lambda: len(list(shipped.target.glob("*/full/*.srm"))) >= 2, "a large snapshot",
              timeout=120)
     wait_equal(cluster.nodes)
@@ -216,7 +216,7 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
         assert not node.data_dir.exists() and not (work / "new").exists()
 
     other = shipped.path / "other.key"
-    made = subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", shipped.path / "x.pub"],
+    made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", shipped.path / "x.pub"],
                           check=True, capture_output=True, text=True)
     other.touch(mode=0o600)
     other.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group())
@@ -269,7 +269,7 @@ def test_all_that_is_there_is_verified(shipped):
     def verify(*options, key=shipped.key, url=shipped.url):
         keys = ["--recovery-key", key] if key else []
         return subprocess.run([str(word) for word in (
-            STRONGROOM, "verify", "--from", url, *keys, *options)],
+            STRONGROOM, "backup", "verify", "--from", url, *keys, *options)],
             capture_output=True, text=True, timeout=PATIENCE_S, check=False)
 
     result = verify()
@@ -289,9 +289,9 @@ def test_all_that_is_there_is_verified(shipped):
     archive.write_bytes(good)
     assert verify("--known", 1000000).returncode == 1
     for words, code, sentence in (
-            (("--known", "0"), 2, "--known 0: this must be a number from 1 to"),
-            (("--parallel", "33"), 2, "--parallel 33: this must be a number from 1 to 32"),
-            (("more",), 2, "takes only options"),
+            (("--known", "0"), 2, "--known 0: must be a number from 1 to"),
+            (("--parallel", "33"), 2, "--parallel 33: must be a number from 1 to 32"),
+            (("more",), 2, "too many arguments"),
             (("--cluster", "00000000000000aa"), 1, "there are no backups of cluster 00000000000000aa"),
             (("--signed-by", "SHA256:" + "ab" * 32), 1, "NOT ALL IS AS IT SHOULD BE")):
         result = verify(*words)

@@ -63,7 +63,7 @@ def service_dir(directory):
 
 
 def check(node):
-    return subprocess.run([STRONGROOM, "check", "--config", node.config_path], check=True,
+    return subprocess.run([STRONGROOM, "node", "check", "--config", node.config_path], check=True,
                           capture_output=True, text=True)
 
 
@@ -155,7 +155,7 @@ def test_rebuild_fills_the_disk_that_a_link_leads_to(shipped, mounts, path):
     for other in others:  # whichever is asked: it has to have heard of that from the leader
         wait_for(lambda other=other: know_it(cluster.members(nodes=[other])),
                  f"{other.name} to know that it is down")
-    output = subprocess.run([STRONGROOM, "rebuild", "--config", node.config_path], check=True,
+    output = subprocess.run([STRONGROOM, "node", "rebuild", "--config", node.config_path], check=True,
                             capture_output=True, text=True).stdout
     aside = [entry for entry in disk.iterdir() if entry.name.startswith("before.")]
     assert len(aside) == 1 and (aside[0] / "format").exists()

@@ -20,7 +20,7 @@ class Drilling(Shipping):
     def __init__(self, path, **section):
         super().__init__(path, **section)
         public = path / "elsewhere.pub"
-        made = subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", public], check=True,
+        made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
                               capture_output=True, text=True)
         self.private = path / "elsewhere.key"
         self.private.touch(mode=0o600)
@@ -32,7 +32,7 @@ class Drilling(Shipping):
         self.configure()
 
     def drill(self, *words, code=0):
-        done = subprocess.run([STRONGROOM, "drill", "--from", f"file://{self.target}",
+        done = subprocess.run([STRONGROOM, "backup", "test", "--from", f"file://{self.target}",
                                "--recovery-key", self.private, "--work", self.work, *words],
                               capture_output=True, text=True, timeout=120, check=False)
         assert done.returncode == code, done.stdout + done.stderr
@@ -93,12 +93,12 @@ def test_each_snapshot_is_restored_and_that_is_told(drilling):
     for i in range(20):
         cluster.put(f"planted-name-{i}", "planted-value" * 200)
     there.wait_snapshots(1)
-    cluster.strongroom("snapshot", "now")
+    cluster.strongroom("backup", "create")
     first = there.wait_drilled()
     assert first["proven"] and first["drill_failure"] == ""
     assert len(list(there.target.glob(f"*/restore-tests/{first['sequence']:010}.srp"))) == 1
     assert f"drill: snapshot {first['sequence']} was restored 20" \
-        in cluster.strongroom("snapshot", "status").stdout
+        in cluster.strongroom("backup", "status").stdout
     for node in cluster.nodes:  # it is in the record: all of them tell
         wait_for(lambda node=node: there.told(node)["restore_test"].get("sequence") == first["sequence"],
                  "the result to be told by all")
@@ -110,7 +110,7 @@ def test_each_snapshot_is_restored_and_that_is_told(drilling):
         check_alerts(metrics)
     wait_for(lambda: all(not (node.data_dir / "restore-test").exists() for node in cluster.nodes),
              "what was restored to be gone")
-    cluster.strongroom("snapshot", "now")  # and the next one
+    cluster.strongroom("backup", "create")  # and the next one
     second = there.wait_drilled()
     assert second["proven"] and second["sequence"] > first["sequence"]
 
@@ -130,7 +130,7 @@ def test_a_flipped_bit_is_found_and_published(drilling):
     bad = there.wait_drilled()
     assert not bad["proven"] and "edited" in bad["drill_failure"]
     assert f"snapshot {bad['sequence']} COULD NOT BE RESTORED" \
-        in cluster.strongroom("snapshot", "status").stdout
+        in cluster.strongroom("backup", "status").stdout
     node = cluster.nodes[0]
     wait_for(lambda: 'strongroom_restore_test_last_successful{target="far"} 0\n'
              in there.page(node, "metrics"), "the metric that wakes somebody up")
@@ -138,7 +138,7 @@ def test_a_flipped_bit_is_found_and_published(drilling):
     page = Page(cluster, nodes=[node])
     page.says("restores", "attention", f"The last restore test at far failed: {bad['drill_failure']}")
     page.says("restores", "attention", "No restore from far was proven")
-    cluster.strongroom("snapshot", "now")
+    cluster.strongroom("backup", "create")
     good = wait_for(lambda: (found := there.list()[-1])["proven"] and found, "a good one",
                     timeout=120)
     assert good["sequence"] > bad["sequence"]
@@ -162,7 +162,7 @@ def test_the_evidence_tells_of_a_failure_after_a_proof_and_of_its_loss(drilling)
     assert there.wait_drilled()["proven"] and Page(cluster).answers["restores"]["verdict"] == "ok"
     [proven] = there.target.glob("*/full/*.sra")
 
-    cluster.strongroom("snapshot", "now")
+    cluster.strongroom("backup", "create")
     there.flip()
     there.drill(code=1)
     look_again()
@@ -185,10 +185,10 @@ def test_a_machine_with_nothing_but_the_recovery_key(drilling):
         cluster.put(f"record-{i}", "value")
     revision = cluster.revision()
     wait_for(lambda: there.status()["changes"].get("revision") == revision, "all to be shipped")
-    said = there.drill("--no-proof").stdout
+    said = there.drill("--no-upload").stdout
     assert f"up to revision {revision}\n" in said and "as was signed" in said
-    assert findings(there.drill("--no-proof", "-o", "json"))["restored"]["revision"] == revision
-    verified = findings(cluster.strongroom("verify", "--from", f"file://{there.target}", "--json"))
+    assert findings(there.drill("--no-upload", "-o", "json"))["restored"]["revision"] == revision
+    verified = findings(cluster.strongroom("backup", "verify", "--from", f"file://{there.target}", "--json"))
     assert verified["verified"]["snapshots"] > 0 and "fault" not in verified
     assert not list(there.target.glob("*/restore-tests/*"))
     fingerprint = there.command("status", nodes=there.running())["fingerprint"]
@@ -210,7 +210,7 @@ def test_what_cannot_be_looked_at_is_no_result(drilling):
     there.wait_snapshots(1)
     stranger = there.drill("--signed-by", "SHA256:" + "0" * 64, code=1)
     assert "foreign" in stranger.stderr
-    made = subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", there.work / "other.pub"],
+    made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", there.work / "other.pub"],
                           check=True, capture_output=True, text=True)
     (there.work / "other.pub").unlink()
     own = there.private.read_text()

@@ -17,10 +17,20 @@ def output(*argv, **options):
     return result.stdout
 
 
-def commands():
-    names = re.findall(r"^  ([a-z-]+)  ", output(STRONGROOM, "--help"), re.M)
-    assert "get" in names and "restore" in names
-    return names
+def children(*words):
+    """The commands that the help of a group lists."""
+    sections = re.findall(r"^(?:Records|Security|Operations|Tools|Commands):\n((?:  .*\n)+)",
+                          output(STRONGROOM, *words, "--help"), re.M)
+    return re.findall(r"^  ([a-z-]+)", "".join(sections), re.M)
+
+
+def commands(*words):
+    """All groups and commands from this one down, as lists of words."""
+    return [list(words), *(command for name in children(*words) for command in commands(*words, name))]
+
+
+def options(*words):
+    return set(re.findall(r"^  (--[a-z0-9-]+)", output(STRONGROOM, "help", *words), re.M))
 
 
 def candidates(*words):
@@ -38,24 +48,34 @@ def prefix(tmp_path_factory):
 
 def test_a_man_page_has_all_of_the_help(prefix):
     def letters(text):
-        return re.sub(r"^[A-Z][A-Z ]+$|usage:|[\s`]", "", text, flags=re.M)
+        return re.sub(r"^[A-Z][A-Z ]+$|^[A-Z][a-z]+( status)?:$|usage:|[\s`]", "", text, flags=re.M)
 
     env = {"PATH": os.environ["PATH"], "LC_ALL": "C.UTF-8", "MANWIDTH": "80"}
-    for words in [[], *([name] for name in commands())]:
+    for words in commands():
         name = "-".join(["strongroom", *words])
         assert (prefix / f"share/man/man1/{name}.1").exists()
-        if "STRONGROOM_SOAK" in os.environ or words in ([], ["txn"], ["lock"], ["restore"], ["profile"]):
+        if "STRONGROOM_SOAK" in os.environ or words in ([], ["txn"], ["lock"], ["backup", "restore"], ["profile"]):
             page = output("man", "--warnings", "-M", prefix / "share/man", name, env=env)
             assert letters(output(STRONGROOM, *words, "--help")) in letters(page), page
 
 
 def test_each_option_is_completed():
-    assert candidates("") == set(commands())
-    for name in commands():
-        listed = set(re.findall(r"^  (?:-\w, )?(--[a-z0-9-]+)", output(STRONGROOM, "help", name), re.M))
-        assert listed <= candidates(name, "--"), name
+    assert ["get"] in commands() and ["key", "generate", "recovery"] in commands()
+    for words in commands():
+        if names := children(*words):
+            assert candidates(*words, "") == set(names)
+        else:
+            assert options(*words) == candidates(*words, "--"), words
     assert candidates("member", "add", "--z") == {"--zone"} and not candidates("member", "list", "--z")
     assert candidates("role", "grant-permission", "carer", "") == {"read", "write", "readwrite"}
+
+
+def test_each_option_that_the_code_reads_is_defined():
+    """Options are looked up by name, so a misspelled one would silently appear to be unset."""
+    source = "".join(path.read_text() for path in (ROOT / "client/cli").rglob("*.c"))
+    read = set(re.findall(r'\boption_(?:is_set|text|number|at)\(\s*[\w>-]+,\s*"([^"]*)"', source))
+    defined = set(re.findall(r'(?:OPTION\(|\.key =)\s*"(--[\w-]+)', source)) | options("key", "wait")
+    assert "--config" in read and read <= defined
 
 
 def test_the_exit_codes_are_documented():
@@ -63,7 +83,7 @@ def test_the_exit_codes_are_documented():
     assert codes and codes == re.findall(r"^\| (\d) \| (.*) \|", (ROOT / "docs/command.md").read_text(), re.M)
 
 
-TYPED = [("move-l", "move-leader"), ("lease --endpoints a:1 kee", "keep-alive"), ("get a --rev", "--revision"),
+TYPED = [("cluster move-l", "move-leader"), ("lease --endpoints a:1 kee", "keep-alive"), ("get a --rev", "--revision"),
          ("status -o j", "json"), ("status --output=j", "--output=json"), ("profile use s", "staging"),
          ("put a --file pro", "profiles"), ("import pro", "profiles")]
 

@@ -115,7 +115,7 @@ def test_members_come_and_go_and_are_drained(cluster):
         client.wait_reads_at(node)
         client.watch("k")
         with Repeating(lambda: client.get("k")):
-            cluster.strongroom("drain", node.name, "--force")
+            cluster.strongroom("member", "drain", node.name, "--force")
         wait_for(lambda: not is_from(client.get("k"), node), "reads to leave")
         client.put("k", "after")
         assert client.values(1) == ["after"]

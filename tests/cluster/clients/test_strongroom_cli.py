@@ -58,24 +58,24 @@ def test_endpoints_are_tried_in_turn(shared):
 def test_move_leader(shared):
     leader = shared.wait_leader()
     target = shared.followers()[0]
-    assert shared.strongroom("move-leader", target.name).stdout == f"{target.name} leads\n"
+    assert shared.strongroom("cluster", "move-leader", target.name).stdout == f"{target.name} leads\n"
     wait_for(lambda: shared.leader() is target, "the new leader")
-    assert "leads already" in shared.strongroom("move-leader", target.name).stdout
+    assert "leads already" in shared.strongroom("cluster", "move-leader", target.name).stdout
     member_id = shared.members()["members"][leader.name]["id"]
-    shared.strongroom("move-leader", member_id)
+    shared.strongroom("cluster", "move-leader", member_id)
     wait_for(lambda: shared.leader() is leader, "the old leader")
 
 
 @pytest.mark.parametrize("words, says", [
-    (["status", "extra"], "unexpected argument"),
+    (["status", "extra"], "too many arguments"),
     (["status", "--timeout", "0"], "not a number of seconds"),
     (["status", "--endpoints", "http://127.0.0.1:1"], "not an https:// address"),
-    (["member"], "list, add, remove"),
-    (["member", "add", "n9"], "--zone and --peer-address"),
-    (["member", "remove"], "name one member"),
-    (["member", "list", "--zone", "a"], "it does not take this option"),
-    (["drain"], "name one member"),
-    (["move-leader", "n1", "--force"], "there is no --force"),
+    (["member"], "missing command"),
+    (["member", "add", "n9"], "missing option: --zone"),
+    (["member", "remove"], "missing argument: NAME|ID"),
+    (["member", "list", "--zone", "a"], "unknown option: --zone"),
+    (["member", "drain"], "missing argument: NAME|ID"),
+    (["cluster", "move-leader", "n1", "--force"], "unknown option: --force"),
 ])
 def test_usage(shared, words, says):
     result = shared.strongroom(*words, check=False)
@@ -83,7 +83,7 @@ def test_usage(shared, words, says):
     assert says in result.stderr
 
 
-@pytest.mark.parametrize("words", [["status"], ["member"], ["drain"], ["move-leader"]])
+@pytest.mark.parametrize("words", [["status"], ["member", "list"], ["member", "drain"], ["cluster", "move-leader"]])
 def test_help(shared, words):
     result = shared.strongroom(*words, "--help")
     assert result.stdout.startswith(f"usage: strongroom {words[0]}")
@@ -190,7 +190,7 @@ def test_nobody_is_called_so(shared):
 def test_drain(cluster):
     cluster.wait_caught_up()
     leader = cluster.wait_leader()
-    result = cluster.strongroom("drain", leader.name)
+    result = cluster.strongroom("member", "drain", leader.name)
     assert result.stdout == f"{leader.name} is draining\n"
     assert leader.process.wait(timeout=60) == 0
     leader.process = None
@@ -216,7 +216,7 @@ def test_rebuild_where_a_disk_is_mounted(cluster):
         member = cluster.members(others)["members"][node.name]
         wait_for(lambda: not cluster.members(others)["members"][node.name]["up"],
                  "it to be seen down")
-        result = cluster.strongroom("rebuild", "--config", node.config_path, nodes=others)
+        result = cluster.strongroom("node", "rebuild", "--config", node.config_path, nodes=others)
         aside = pathlib.Path(re.search(r"^moved .* to (.*)$", result.stdout, re.M).group(1))
         assert aside.is_relative_to(mounted.mountpoint) and (aside / "format").exists()
         assert cluster.members(others)["members"][node.name]["id"] != member["id"]
@@ -247,7 +247,7 @@ def test_drain_means_one_member(cluster):
 
 
 def test_a_read_that_fails_has_not_happened(shared, starting):
-    result = shared.strongroom("snapshot", "list", *starting(0)[1], "--timeout", "1", check=False)
+    result = shared.strongroom("backup", "list", *starting(0)[1], "--timeout", "1", check=False)
     assert result.returncode == 1 and "may have happened" not in result.stderr
 
 
@@ -282,7 +282,7 @@ def test_a_node_that_has_joined_finds_its_cluster(cluster):
     sr("put", "a", "b", "--node-config", node.config_path, **bare)
     [shown] = sr.json("profile", "show", "--node-config", node.config_path, **bare)
     assert sorted(shown["endpoints"].split(",")) == sorted(one.endpoint for one in cluster.nodes)
-    rebuild = ("rebuild", "--config", node.config_path, "--force")
+    rebuild = ("node", "rebuild", "--config", node.config_path, "--force")
     sr(*rebuild, **bare)
 
     # Without its directory, it tries its own client port at the hosts of its peers.

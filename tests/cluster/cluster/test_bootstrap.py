@@ -136,7 +136,7 @@ def test_editing_the_member_list_does_not_grow_a_cluster(one_node):
 
     # The advice works from this state.
     assert added[0].stop() == 0
-    one_node.strongroom("rebuild", "--config", added[0].config_path, "--force", nodes=[first])
+    one_node.strongroom("node", "rebuild", "--config", added[0].config_path, "--force", nodes=[first])
     assert added[0].run_once("--check").returncode == 0
     added[0].start()
     one_node.strongroom("member", "wait", "n2", nodes=[first])
@@ -179,7 +179,7 @@ def test_a_node_that_waits_can_be_sealed_and_unsealed(new):
     wait_unready(node, "missing")
     node.process.send_signal(signal.SIGUSR2)
     wait_for((node.data_dir / "unseal").exists, "the seal")
-    subprocess.run([STRONGROOM, "unseal", "--config", node.config_path], check=True, timeout=60)
+    subprocess.run([STRONGROOM, "node", "unseal", "--config", node.config_path], check=True, timeout=60)
     wait_unready(node, "missing")
     for other in new.nodes[1:]:
         other.start()

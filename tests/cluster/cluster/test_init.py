@@ -16,7 +16,7 @@ from harness.cluster import STRONGROOM, STRONGROOMD, Cluster, Pki, free_port
 from harness.faults.inject import give_clocks, set_clock
 from harness.process import is_sanitized
 
-INIT = ["init", "--name=r", "--out=r", "--node=a,a,a", "--node=b,b,b"]
+INIT = ["cluster", "init", "--name=r", "--out=r", "--node=a,a,a", "--node=b,b,b"]
 
 
 @pytest.fixture(autouse=True)
@@ -75,7 +75,7 @@ def test_init_with_ipv6_and_backups_passes_the_check(tmp_path):
 def test_init_asks_at_a_terminal():
     keyboard, terminal = os.openpty()
     os.write(keyboard, b"No Name\nr\na,a,a\nb,b,b:1\nb,b,b\nc,c,c\n\n")
-    made = subprocess.run([STRONGROOM, "init"], stdin=terminal, capture_output=True, text=True, timeout=60)
+    made = subprocess.run([STRONGROOM, "cluster", "init"], stdin=terminal, capture_output=True, text=True, timeout=60)
     os.close(keyboard)
     os.close(terminal)
     assert made.returncode == 0 and made.stderr.count("Name of") == 2 and "no port" in made.stderr
@@ -99,13 +99,13 @@ def test_a_failed_init_leaves_nothing(word, reason):
     assert made.returncode in (1, 2) and reason in made.stderr and not os.listdir()
 
 
-def test_keygen_o_names_a_file_or_a_format():
-    assert json.loads(run("keygen", "-o", "json", "-o", "a").stdout) == {"file": "a"}
-    assert run("keygen", "--output", "b").returncode == 2 and os.listdir() == ["a"]
+def test_key_generate_does_not_mistake_a_format_for_a_file():
+    assert json.loads(run("key", "generate", "master", "-o", "json", "--out", "a").stdout) == {"file": "a"}
+    assert run("key", "generate", "master", "--output", "b").returncode == 2 and os.listdir() == ["a"]
 
 
 def test_init_never_overwrites(tmp_path):
-    words = ["init", "--name=r", f"--out={tmp_path}/r", *(f"--node={n},{n},{n}" for n in "abc")]
+    words = ["cluster", "init", "--name=r", f"--out={tmp_path}/r", *(f"--node={n},{n},{n}" for n in "abc")]
     assert run(*words).returncode == 0
     keys = {p: p.read_bytes() for p in tmp_path.glob("r/a/**/*.key")}
     assert {p.name for p in keys} == {"master.key", "node.key"}
@@ -114,7 +114,7 @@ def test_init_never_overwrites(tmp_path):
 
 
 def test_check_disk(tmp_path):
-    assert json.loads(run("check", "disk", tmp_path, "--json").stdout)["p50_ms"] > 0
+    assert json.loads(run("node", "check-disk", tmp_path, "--json").stdout)["p50_ms"] > 0
     assert not os.listdir(tmp_path)
 
 

@@ -83,7 +83,7 @@ def test_a_new_member_catches_up_with_a_leader_that_is_no_founder(settled):
         node.start()
         cluster.strongroom("member", "wait", name)
         cluster.wait_ready()
-        cluster.strongroom("move-leader", name)
+        cluster.strongroom("cluster", "move-leader", name)
     cluster.still_serves()
 
 
@@ -196,12 +196,12 @@ def test_what_would_cost_a_zone_is_refused(settled):
 
     first.kill()
     wait_for(lambda: not cluster.members([second])["members"][first.name]["up"], "it to be seen down")
-    for verb in (["drain"], ["member", "remove"]):
+    for verb in (["member", "drain"], ["member", "remove"]):
         result = cluster.strongroom(*verb, second.name, nodes=[third], check=False)
         assert result.returncode == 1 and "FAILED_PRECONDITION" in result.stderr, result.stderr
     cluster.check_alive()
     # It can be forced, which is noted with who did it.
-    assert told(cluster, "drain", second.name, "--force", nodes=[third])[0]["done"] == "draining"
+    assert told(cluster, "member", "drain", second.name, "--force", nodes=[third])[0]["done"] == "draining"
     assert second.wait_exit() == 0
     assert 'actor="app"' in second.log() and "rule overridden" in second.log()
     first.start()

@@ -172,7 +172,7 @@ def test_what_cannot_be_read_is_said(ruins):
 
 
 def check(node, *options):
-    return subprocess.run([STRONGROOM, "check", "--config", node.config_path, *options],
+    return subprocess.run([STRONGROOM, "node", "check", "--config", node.config_path, *options],
                           capture_output=True, text=True, timeout=PATIENCE_S, check=False)
 
 

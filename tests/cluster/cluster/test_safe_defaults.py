@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster from `strongroom init` is safe from its first call, and its status page opens as documented."""
+"""A cluster from `strongroom cluster init` is safe from its first call, and its status page opens as documented."""
 
 import json
 import pathlib
@@ -15,7 +15,7 @@ from harness.initialized import NODES, Initialized, openssl, run
 
 def test_a_new_cluster_authenticates_and_audits_from_its_first_call(stack):
     cluster = Initialized(stack, "--audit-reads=person/", "--subjects=person/*/")
-    assert run("pki", "client", "app", "--dir=r/operator").returncode == 0
+    assert run("cert", "create-client", "app", "--dir=r/operator").returncode == 0
     cluster.start_all()
     # The client retries until the first moment at which the cluster serves.
     assert "user name is empty" in cluster.call("r/operator/app", "put", "a", "b").stderr
@@ -56,5 +56,5 @@ def test_an_existing_intermediate_ca_issues_the_certificates(stack, algorithm):
     assert not any(key in path.read_text() for path in pathlib.Path("r").rglob("*") if path.is_file())
     cluster.start_all()
     assert cluster.root("put", "a", "b").returncode == 0
-    leaf = run("init", "--name=r", "--out=s", *NODES, "--ca-cert=r/operator/root.crt", "--ca-key=r/operator/root.key")
+    leaf = run("cluster", "init", "--name=r", "--out=s", *NODES, "--ca-cert=r/operator/root.crt", "--ca-key=r/operator/root.key")
     assert "not a CA" in leaf.stderr and not pathlib.Path("s").exists()

@@ -37,7 +37,7 @@ def test_a_stranded_node_is_rebuilt(cluster):
     assert away.stop() == 0
 
     endpoints = ",".join(node.endpoint for node in present)
-    cluster.strongroom("rebuild", "--config", away.config_path, "--endpoints", endpoints,
+    cluster.strongroom("node", "rebuild", "--config", away.config_path, "--endpoints", endpoints,
                        nodes=present)
     away.start()
     cluster.strongroom("member", "wait", away.name, nodes=present)

@@ -92,7 +92,7 @@ def test_a_node_that_aborts_leaves_no_core(one_node, core_dir):
 
 def test_a_command_with_a_recovery_key_leaves_no_core(one_node, core_dir):
     node = one_node.nodes[0]
-    made = subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", one_node.dir / "public"],
+    made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", one_node.dir / "public"],
                           check=True, capture_output=True, text=True)
     key = one_node.dir / "private"
     key.touch(mode=0o600)
@@ -101,7 +101,7 @@ def test_a_command_with_a_recovery_key_leaves_no_core(one_node, core_dir):
     # A target that never answers.
     with socket.create_server(("127.0.0.1", 0)) as server:
         with subprocess.Popen(
-                [*UNLIMITED, core_dir, STRONGROOM, "restore", "--from", "s3://bucket/prefix",
+                [*UNLIMITED, core_dir, STRONGROOM, "backup", "restore", "--from", "s3://bucket/prefix",
                  "--endpoint", f"http://127.0.0.1:{server.getsockname()[1]}", "--recovery-key",
                  key, "--config", node.config_path], stderr=subprocess.DEVNULL,
                 env={**os.environ, "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"}) as it:

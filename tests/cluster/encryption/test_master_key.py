@@ -108,9 +108,9 @@ def test_a_command_that_misbehaves_changes_nothing(one_node):
 
     script.write_text(good)
     assert node.stop() == 0
-    one_node.strongroom("check", "--config", node.config_path)
+    one_node.strongroom("node", "check", "--config", node.config_path)
     survivor = node.data_dir.rename(node.dir / "survivor")
-    one_node.strongroom("recover", "--config", node.config_path, "--survivor", f"{survivor}=command:A=b {good}",
+    one_node.strongroom("cluster", "recover", "--config", node.config_path, "--from-dir", f"{survivor}=command:A=b {good}",
                         "--i-know-they-are-gone")
     one_node.start()
     assert one_node.get("kept") == "yes"

@@ -26,7 +26,7 @@ def test_only_keyed_hashes_are_published(there):  # noqa: F811
     put(node, b"person/1/hiv", b"positive")
     there.wait_shipped()
     wait_for(lambda: list(there.target.rglob("*.srp")), "a restore test result")
-    shown = there.cluster.strongroom("snapshot", "list", "--json").stdout
+    shown = there.cluster.strongroom("backup", "list", "--json").stdout
     there.end()
     restored = there.restore()
     assert re.search("state hash +[0-9a-f]{64}", restored.stdout), restored.stderr

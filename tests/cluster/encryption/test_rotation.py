@@ -45,7 +45,7 @@ def assert_whole(cluster, records, load=None):
     """After a crash of all, so that each reads its disk with the keys that are left."""
     cluster.close()
     for node in cluster.nodes:
-        cluster.strongroom("check", "--config", node.config_path)
+        cluster.strongroom("node", "check", "--config", node.config_path)
     cluster.start()
     for node in cluster.nodes:
         with contextlib.closing(connect(node)) as client:
@@ -124,7 +124,7 @@ def test_planned_stops_wait_for_the_restart_lock(three):
     rotating, drained, terminated = three.nodes
     start(three)
     fill(three, 2)
-    three.strongroom("drain", drained.name)
+    three.strongroom("member", "drain", drained.name)
     assert drained.wait_exit() == 0
     three.strongroom("key", "rotate", "data", rotating.name, nodes=[rotating])
     wait_for(lambda: f"{drained.name} holds the restart lock" in rotating.log(), "the rotation to wait")
@@ -157,7 +157,7 @@ def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three
     node.start()
     wait_for(lambda: "cannot safely restart" in former(node).get("obstacle", ""), "the node to wait")
     assert former(node)["state"] == "waiting" and "re-encrypted state installed" not in node.log()
-    assert "cannot safely restart" in three.strongroom("key", "wait", node.name, "--for", "1", check=False).stderr
+    assert "cannot safely restart" in three.strongroom("key", "wait", node.name, "--wait-timeout", "1", check=False).stderr
     three.strongroom("key", "rotate", "data", node.name)  # its copy is of no use now
 
     hidden = node.master_key_path.rename(node.dir / "hidden")
@@ -236,11 +236,11 @@ def test_a_seal_wipes_both_keys_and_the_change_goes_on_afterwards(one_node):
     needles = search.node_keys(node)
     assert {"data 1", "data 2", "names 1", "names 2"} <= set(search.in_memory(node.process.pid, needles))
     reload(node, {"cluster.sealers": ["app"]})
-    one_node.strongroom("seal", "--reason", "a test")
+    one_node.strongroom("cluster", "seal", "--reason", "a test")
     wait_for(lambda: not search.in_memory(node.process.pid, needles), "the keys to be wiped")
     node.encryption = None
     node.write_config()
-    one_node.strongroom("unseal", "--config", node.config_path)
+    one_node.strongroom("node", "unseal", "--config", node.config_path)
     wait_destroyed(one_node)
     assert_whole(one_node, records)
 
@@ -250,7 +250,7 @@ def test_only_administrators_manage_keys(one_node):
     node.administrators = ["app"]
     start(one_node)
     one_node.pki.client("guest")
-    for words in (["list"], ["rewrap"], ["rotate", "data"], ["rotate", "archive"]):
+    for words in (["list"], ["rewrap"], ["rotate", "data"], ["rotate", "backup"]):
         assert "PERMISSION_DENIED" in one_node.strongroom("key", *words, client="guest", check=False).stderr
 
 
@@ -259,7 +259,7 @@ def test_a_restore_follows_the_archive_secrets(one_node):
     target, public, private = (one_node.dir / name for name in ("target", "public", "private"))
     target.mkdir()
     private.touch(mode=0o600)
-    made = one_node.strongroom("keygen", "--recovery", "--out", public).stdout
+    made = one_node.strongroom("key", "generate", "recovery", "--out", public).stdout
     private.write_text(re.search("^strongroom-recovery-private-1 .*", made, re.M)[0])
     node.backup = {"recovery_keys": [public], "jitter": "0", "incremental_interval": "500ms", "restore_test": {"enabled": "false"},
                     "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}]}
@@ -267,30 +267,30 @@ def test_a_restore_follows_the_archive_secrets(one_node):
     audited.configure([node])
     start(one_node)
     assert [key["source"] for key in keys(one_node, "recovery")] == [str(public)]
-    first, = wait_for(lambda: keys(one_node, "archive"), "the first secret")
+    first, = wait_for(lambda: keys(one_node, "backup"), "the first secret")
     one_node.put("k", "first")
     revision = one_node.revision()
-    one_node.strongroom("snapshot", "now")
+    one_node.strongroom("backup", "create")
 
-    one_node.strongroom("key", "rotate", "archive")
-    second, old = keys(one_node, "archive")
+    one_node.strongroom("key", "rotate", "backup")
+    second, old = keys(one_node, "backup")
     assert (old["state"], old["fingerprint"]) == ("retired", first["fingerprint"])
     assert second["fingerprint"] != first["fingerprint"] and second["due_ms"] > second["created_ms"] > 0
-    wait_for(lambda: one_node.put("k", "last") or time.sleep(0.4) or len(keys(one_node, "archive")) > 2,
+    wait_for(lambda: one_node.put("k", "last") or time.sleep(0.4) or len(keys(one_node, "backup")) > 2,
              "the secret to be used up")
-    one_node.strongroom("snapshot", "now")
-    newest = keys(one_node, "archive")[0]["fingerprint"]
-    one_node.strongroom("keygen", "--recovery", "--out", another := one_node.dir / "another")
+    one_node.strongroom("backup", "create")
+    newest = keys(one_node, "backup")[0]["fingerprint"]
+    one_node.strongroom("key", "generate", "recovery", "--out", another := one_node.dir / "another")
     reload(node, {"backup.recovery_keys": [public, another], "encryption.backup_secret.max_age": "0"})
     assert len({key["fingerprint"] for key in keys(one_node, "recovery")}) == 2
-    assert keys(one_node, "archive")[0]["due_ms"] == 0
+    assert keys(one_node, "backup")[0]["due_ms"] == 0
 
     node.backup = None
     node.write_config()
     for words, value in (([], "last"), (["--signed-by", newest, "--at", str(revision)], "first")):
         node.kill()
         shutil.rmtree(node.data_dir)
-        one_node.strongroom("restore", "--from", f"file://{target}", "--recovery-key", private,
+        one_node.strongroom("backup", "restore", "--from", f"file://{target}", "--recovery-key", private,
                             "--config", node.config_path, *words)
         one_node.start()
         assert one_node.get("k") == value

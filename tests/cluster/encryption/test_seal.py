@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""strongroom seal and unseal."""
+"""strongroom cluster seal and unseal."""
 
 import os
 import shutil
@@ -119,7 +119,7 @@ def test_it_needs_no_majority_and_names_whom_it_has_not_reached(three):
     hung, dead, last = three.nodes
     hung.process.send_signal(signal.SIGSTOP)
     dead.kill()
-    with Command(three).start("seal", "--timeout", "600", "--user", "root") as command:
+    with Command(three).start("cluster", "seal", "--timeout", "600", "--user", "root") as command:
         wait_sealed(last)  # while the first endpoint hangs
         hung.kill()
         output, errors = command.communicate()
@@ -160,7 +160,7 @@ def test_a_member_that_lies_cannot_confirm_for_another(tmp_path):
             return server
 
         servers = [pose(liar.client_port, 1), pose(liar.peer_port, victim["id"])]
-        result = cluster.strongroom("seal", nodes=[honest], check=False)
+        result = cluster.strongroom("cluster", "seal", nodes=[honest], check=False)
         for server in servers:
             server.stop(0)
         assert "n2: sealed" in result.stdout and "n2: NOT CONFIRMED" in result.stdout and result.returncode == 1
@@ -172,14 +172,14 @@ def test_it_is_a_permission_of_its_own(one_node):
     one_node.start()
 
     def seals(client):
-        [result] = told(one_node, "seal", client=client, check=False)
+        [result] = told(one_node, "cluster", "seal", client=client, check=False)
         assert result["sealed"] or "cluster.sealers" in result["error"]
         return result["sealed"]
 
     assert not seals("app") and not seals("n1")
     reload(node, {"cluster.administrators": ["app"], "cluster.sealers": ["officer"]})
     assert not seals("app") and not seals("n1")
-    assert one_node.strongroom("reload", client="officer", check=False).returncode == 1
+    assert one_node.strongroom("cluster", "reload", client="officer", check=False).returncode == 1
     assert seals("officer")
     configure(node, {"cluster.administrators": ["app"]})
     unseal(node)
@@ -203,16 +203,16 @@ def test_it_stays_sealed_until_an_unseal_works(one_node):
         wait_sealed(node)
 
     def fails():
-        return Command(one_node).fails(1, "unseal", "--config", node.config_path)
+        return Command(one_node).fails(1, "node", "unseal", "--config", node.config_path)
 
     away = node.master_key_path.rename(node.dir / "away")
     assert str(node.master_key_path) in fails()
-    one_node.strongroom("keygen", "--out", node.master_key_path)
+    one_node.strongroom("key", "generate", "master", "--out", node.master_key_path)
     assert "stays sealed" in fails()
     away.replace(node.master_key_path)
     node.config_path.write_text(node.config_path.read_text().replace(
         f"file: {node.master_key_path}", f"command: until test -e {away}; do sleep 0.1; done; false"))
-    with Command(one_node).start("unseal", "--config", node.config_path) as command:
+    with Command(one_node).start("node", "unseal", "--config", node.config_path) as command:
         wait_for(lambda: is_sealed(node, "unsealing"), "it to say that it may have keys")
         away.touch()
         assert command.wait() == 1
@@ -222,7 +222,7 @@ def test_it_stays_sealed_until_an_unseal_works(one_node):
     wait_for(lambda: 'msg="sealed"' in node.log().partition("in use")[2], "a new seal")
     assert not search.in_memory(node.process.pid, secrets)
     for was_sealed in (True, False):
-        assert told(one_node, "unseal", "--config", node.config_path)[0]["was_sealed"] == was_sealed
+        assert told(one_node, "node", "unseal", "--config", node.config_path)[0]["was_sealed"] == was_sealed
     assert node.stop() == 0
     one_node.start()
     assert one_node.get("record") == RECORD
@@ -232,7 +232,7 @@ def test_under_systemd_after_an_upgrade_with_a_target_that_hangs(one_node, monke
     [node] = one_node.nodes
     binary = shutil.copy(STRONGROOMD, node.dir)
     monkeypatch.setattr("cluster.STRONGROOMD", Path(binary))
-    one_node.strongroom("keygen", "--recovery", "--out", node.dir / "recovery")
+    one_node.strongroom("key", "generate", "recovery", "--out", node.dir / "recovery")
     node.backup = {"recovery_keys": [node.dir / "recovery"], "targets": [
         {"name": "far", "url": "s3://bucket/x", "region": "far", "credentials_command": "sleep 600"}]}
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
@@ -259,7 +259,7 @@ def test_with_a_disk_that_hangs(one_node):
             workload.wait_writes(20)
             volume.freeze()
             try:
-                one_node.strongroom("seal")
+                one_node.strongroom("cluster", "seal")
                 [wiper] = children(node)  # it shares the old memory
                 wait_for(lambda: not open_ports(node), "closed connections")
                 wait_for(lambda: not search.in_memory(wiper, key), "the key to be wiped")

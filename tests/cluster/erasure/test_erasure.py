@@ -56,7 +56,7 @@ def live_a_year(there, count):
         assert answer.succeeded
         revision = answer.header.revision
         states[revision] = records(node)
-        there.cluster.strongroom("snapshot", "now")
+        there.cluster.strongroom("backup", "create")
         wait_for(lambda: list(there.target.glob(f"*/full/*-{revision}.srm")), "its backup")
     return states
 
@@ -119,7 +119,7 @@ def test_a_year_of_backups_is_noise_for_her_alone(there, record_property):
         after.read_node(node)
     after.read_target(there.target)
     assert backups.items() <= listing(there.target).items(), "no backup has changed"
-    cluster.strongroom("verify", "--from", there.url, "--recovery-key", there.key)
+    cluster.strongroom("backup", "verify", "--from", there.url, "--recovery-key", there.key)
     for revision, state in states.items():
         done = restore_anew(there, "--at", str(revision), "--bump", "0")
         assert "1 records of erased subjects, and 0" in done.stdout, done.stderr
@@ -136,7 +136,7 @@ def test_a_year_of_backups_is_noise_for_her_alone(there, record_property):
 
 
 def fingerprint(cluster):
-    return json.loads(cluster.strongroom("snapshot", "status", "--json").stdout)["fingerprint"]
+    return json.loads(cluster.strongroom("backup", "status", "--json").stdout)["fingerprint"]
 
 
 def test_the_keys_at_the_target_and_a_restored_cluster(there):
@@ -183,7 +183,7 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     second.unlink()
     first.write_bytes(old_keys)  # they would bring her back
     assert "nor a newer one" in restore_anew(there, "--at", str(early)).stderr
-    assert "subject keys" in cluster.strongroom("verify", "--from", there.url, check=False).stdout
+    assert "subject keys" in cluster.strongroom("backup", "verify", "--from", there.url, check=False).stdout
     assert "4 whose keys are lost" in restore_anew(there, "--drop-keyless").stdout
     assert "3 whose keys are lost" in restore_anew(there, "--stale-keys", "--drop-keyless").stdout
     assert "do not decrypt 3 records" in restore_anew(there, "--stale-keys").stderr
@@ -216,7 +216,7 @@ def test_the_keys_follow_a_new_recovery_key(there):
     early = there.wait_shipped()
     put(node, b"person/2/notes", b"two")
     cluster.close()
-    made = cluster.strongroom("keygen", "--recovery", "--out", there.path / "newer.pub")
+    made = cluster.strongroom("key", "generate", "recovery", "--out", there.path / "newer.pub")
     newer.touch(0o600)
     newer.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout)[0])
     for other in cluster.nodes[1:]:
@@ -230,7 +230,7 @@ def test_the_keys_follow_a_new_recovery_key(there):
     node.backup["recovery_keys"] = [there.path / "newer.pub"]
     start_with_subjects(cluster)
     erase(cluster, "person/3/")
-    cluster.strongroom("snapshot", "now")
+    cluster.strongroom("backup", "create")
     cluster.close()
     assert "--keys-recovery-key" in restore_anew(there, "--at", str(early)).stderr
     assert restore_anew(there, "--at", str(early), "--keys-recovery-key", newer).returncode == 0
@@ -261,7 +261,7 @@ def test_a_cluster_that_was_set_back_takes_nobodys_key(there):
         put(node, b"ward/1", b"")
     assert node.stop() == 0
     cluster.start()
-    cluster.strongroom("snapshot", "now")
+    cluster.strongroom("backup", "create")
     assert Investigator(there.key).read_target(there.target).opens(b"person/tuesday/")
     assert status(node).record.completed == 0
 
@@ -276,7 +276,7 @@ def test_erasures_while_keys_change(there):
     old = set(search.data_keys(node))
     with concurrent.futures.ThreadPoolExecutor() as pool:
         changes = pool.submit(lambda: [cluster.strongroom("key", "rotate", kind)
-                                       for kind in ("data", "archive")])
+                                       for kind in ("data", "backup")])
         for number in range(8):
             while cluster.strongroom("erase", f"person/{number}/", "--reason", "x", "--yes", "--wait",
                                      str(number % 2), check=False).stdout == "":

@@ -79,7 +79,7 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(there, node, tmp_path
     exported = (tmp_path / "etcd.db").read_bytes()
     assert b"person/2/notes" in exported and b"person/1/" not in exported
     assert "hidden person/1/: 1 records" in cluster.strongroom("erase", "--status").stdout
-    assert "grace period: 1." in cluster.strongroom("evidence", check=False).stdout
+    assert "grace period: 1." in cluster.strongroom("audit", "report", check=False).stdout
 
     assert not erase(cluster, HER, "--cancel")["hidden"]
     assert records(node) == records(node, revision=before) == EVERYONE
@@ -182,7 +182,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
     wait_for(lambda: status(node).holders[0].destroyed == 1, "the first erasure")
     put(node, b"person/1/old", b"legacy value")
     old = put(node, b"person/1/old", b"legacy value, too")
-    cluster.strongroom("snapshot", "now")
+    cluster.strongroom("backup", "create")
     assert node.stop() == 0
     needles = {"value": b"legacy value"}
     assert Investigator(there.key).read_node(node).finds(needles)
@@ -197,7 +197,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
     assert full and all(one["target"] == "far" and one["expires_ms"] > time.time() * 1000 for one in full)
 
     def verdict():
-        report = json.loads(cluster.strongroom("evidence", "-o", "json", check=False).stdout)
+        report = json.loads(cluster.strongroom("audit", "report", "-o", "json", check=False).stdout)
         return json.dumps(next(one for one in report["answers"] if one["id"] == "erasure")["findings"])
     assert "The last backup with such values expires by 2" in verdict()
     assert "MAY HOLD READABLE VALUES" in cluster.strongroom("erase", "--status").stdout
@@ -215,7 +215,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
 
     def have_expired():
         put(node, b"ward/1", b"v")
-        cluster.strongroom("snapshot", "now")
+        cluster.strongroom("backup", "create")
         return not status(node).readable_backups
     wait_for(have_expired, "the old backups to expire")
     assert "recovery key" not in verdict()
@@ -237,7 +237,7 @@ def test_values_that_were_put_again_and_compacted_leave_the_log_too(there):
     start_with_subjects(cluster)
     wait_for(lambda: len(status(node).record.patterns) == 2, "the second pattern")
     cluster.etcdctl("compact", str(put(node, b"person/1/old", b"encrypted by subject")))
-    cluster.strongroom("snapshot", "now")
+    cluster.strongroom("backup", "create")
 
     told = erase(cluster, HER)
     assert told["complete"] and not told["compacted"]
@@ -251,12 +251,12 @@ def test_a_restore_to_before_the_pattern_keeps_track_of_older_values(there):
     node.write_config()
     cluster.start()
     old = put(node, b"person/1/old", b"legacy value")
-    cluster.strongroom("snapshot", "now")
+    cluster.strongroom("backup", "create")
     for _ in range(3):
         put(node, b"ward/1", b"v")
     assert node.stop() == 0
     start_with_subjects(cluster)
-    cluster.strongroom("snapshot", "now")
+    cluster.strongroom("backup", "create")
     wait_for(lambda: list(there.target.glob("subjects/*/*.srk")), "the upload of the keys")
 
     assert restore_anew(there, "--at", str(old), "--bump", "0").returncode == 0

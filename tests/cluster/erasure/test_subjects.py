@@ -179,7 +179,7 @@ def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
     first, second, third = cluster.nodes
     wait_complete(first, len(gone))
     assert second.stop() == 0
-    cluster.strongroom("rebuild", "--config", second.config_path)
+    cluster.strongroom("node", "rebuild", "--config", second.config_path)
     second.start()
     cluster.wait_ready()
     cluster.wait_caught_up()
@@ -197,7 +197,7 @@ def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
     assert is_whole(there.start())
     first.kill()
     first.data_dir.rename(first.dir / "restored")
-    cluster.strongroom("recover", "--config", first.config_path, "--survivor",
+    cluster.strongroom("cluster", "recover", "--config", first.config_path, "--from-dir",
                        f"{first.dir}/old={first.master_key_path}", "--i-know-they-are-gone")
     assert is_whole(there.start())
     wait_for(lambda: status(first).record.former_clusters, "the record to be its own")

@@ -38,13 +38,13 @@ def test_a_pipe_gets_the_value_alone(sr, tmp_path):
 
 def test_ranges(sr):
     sr("import", "-", stdin=lines_of([("z/a", "1\t\n"), ("z/b", "2"), ("z/c", "3"), ("z0", "4")]))
-    assert sr("range", "z/") == b"z/a\t1\\t\\n\nz/b\t2\nz/c\t3\n"
-    assert sr("range", "z/", "--limit", "2", "--keys-only") == b"z/a\nz/b\n"
-    assert sr("get", "z/", "--prefix") == sr("range", "z/")
-    assert sr("range", "z/b", "--end", "z/c") == b"z/b\t2\n"
-    assert sr("range", "z/c", "--from-key", "--count") == b"2\n"
+    assert sr("list", "z/") == b"z/a\t1\\t\\n\nz/b\t2\nz/c\t3\n"
+    assert sr("list", "z/", "--limit", "2", "--keys-only") == b"z/a\nz/b\n"
+    assert sr("get", "z/", "--prefix") == sr("list", "z/")
+    assert sr("list", "z/b", "--end", "z/c") == b"z/b\t2\n"
+    assert sr("list", "z/c", "--from-key", "--count") == b"2\n"
     assert sr.json("del", "z/", "--prefix")[0]["deleted"] == 3
-    assert sr("range", "z/") == b"" and sr("range").endswith(b"z0\t4\n")
+    assert sr("list", "z/") == b"" and sr("list").endswith(b"z0\t4\n")
 
 
 def test_deleting_many_records_needs_confirmation(sr):
@@ -56,7 +56,7 @@ def test_deleting_many_records_needs_confirmation(sr):
             terminal.expect("Delete 12 records?")
             terminal.type(answer)
             terminal.finish(code)
-        assert sr("range", "many/", "--count") == left
+        assert sr("list", "many/", "--count") == left
     sr("import", "-", stdin=lines_of((f"many/{i}", "") for i in range(101)))
     assert sr.json("del", "many/", "--prefix", "--yes")[0]["deleted"] == 101
 
@@ -72,19 +72,19 @@ def test_enabling_authentication_says_how_to_create_root(sr):
 
 def test_a_terminal_gets_a_table(sr):
     sr("txn", "put", "t/日本", "a", "put", "t/longer", "b" * 500)
-    plain = sr.shown("range", "t/", NO_COLOR="1")
+    plain = sr.shown("list", "t/", NO_COLOR="1")
     assert [line[:11] for line in plain.replace("日本", "wide").splitlines()] == [
         "KEY       V", "t/longer  1", "t/wide    1"]
     assert "... (500 bytes)" in plain
-    coloured = sr.shown("range", "t/")
-    assert coloured != plain == re.sub(r"\x1b\[\d+m", "", coloured) == sr.shown("range", "t/", TERM="dumb")
+    coloured = sr.shown("list", "t/")
+    assert coloured != plain == re.sub(r"\x1b\[\d+m", "", coloured) == sr.shown("list", "t/", TERM="dumb")
 
 
 def test_records_do_not_command_a_terminal(sr):
     lease = sr("lease", "grant", "600").strip()
     key = "evil\x9b\u202e"
     [put] = sr.json("put", key, "--lease", lease, stdin=ALL_BYTES + key.encode())
-    for words in (["get", key], ["range", key], ["txn", "get", key], ["export", key], ["lease", "get", lease],
+    for words in (["get", key], ["list", key], ["txn", "get", key], ["export", key], ["lease", "get", lease],
                   ["watch", key, "--limit", "1", "--revision", str(put["revision"])]):
         for form in ("text", "json"):
             shown = re.sub(r"\r +\r", "", sr.shown(*words, "-o", form, NO_COLOR="1"))
@@ -104,16 +104,16 @@ def test_txn(sr):
 
 
 @pytest.mark.parametrize("words, says", [
-    (["get"], "too few"), (["get", "a", "--from-key"], "does not take"), (["get", "a", "--what"], "--what"),
-    (["get", "a", "-o", "xml"], "no such format"), (["get", "a", "--revision", "1x"], "--revision"),
-    (["del", "", "--prefix"], "empty"), (["del", "a", "--prefix", "--from-key"], "exclude"),
-    (["put", "a", "b", "--repeat", "12"], "--repeat"), (["put", "a", "b", "--fence"], "strongroom lock"),
+    (["get"], "missing argument: KEY"), (["get", "a", "--from-key"], "unknown option: --from-key"), (["get", "a", "--what"], "--what"),
+    (["get", "a", "-o", "xml"], "must be one of text|json"), (["get", "a", "--revision", "1x"], "--revision"),
+    (["del", "", "--prefix"], "empty"), (["del", "a", "--prefix", "--from-key"], "mutually exclusive"),
+    (["put", "a", "b", "--request-id", "12"], "--request-id"), (["put", "a", "b", "--fence"], "strongroom lock"),
     (["put", "a", "--file", "/dev/zero"], "more than"), (["put", "a", "b", "--lease", ""], "--lease"),
-    (["lease"], "say grant, renew"), (["txn", "put", "a", "b", "put", "c"], "word 4, put: too few"),
+    (["lease"], "keep-alive"), (["txn", "put", "a", "b", "put", "c"], "word 4, put: too few"),
     (["txn", "put", "a", "b", "if", "value", "a", "=", "b"], "order"), (["txn"], "empty"),
     (["txn", *["get", "a"] * 129], "128"), (["import"], "FILE"), (["import", "/dev/zero"], "10 MiB"),
-    (["stauts"], "did you mean `strongroom status`?"), (["backup"], "did you mean `strongroom snapshot`?"),
-    (["lease", "revok"], "did you mean `revoke`?"), (["del", "a", "--prefx"], "did you mean `--prefix`?"),
+    (["stauts"], "did you mean `strongroom status`?"), (["backup"], "did you mean `strongroom backup`?"),
+    (["lease", "revok"], "did you mean `strongroom lease revoke`?"), (["del", "a", "--prefx"], "did you mean `--prefix`?"),
     (["lease", "grant", "1w"], "DURATION"), (["lease", "grant", "h"], "DURATION"), (["get", "a", "--limit", "1"], "--prefix"),
 ])
 def test_mistakes(sr, words, says):
@@ -212,13 +212,13 @@ def test_export_and_import(sr, tmp_path):
 
 def test_the_later_line_wins(sr):
     sr("import", "-", stdin=lines_of([("d/0", "a"), *((f"d/{i % 150}", str(i)) for i in range(600))]))
-    assert sorted(int(record["value"]) for record in sr.json("range", "d/")) == list(range(450, 600))
+    assert sorted(int(record["value"]) for record in sr.json("list", "d/")) == list(range(450, 600))
 
 
 def test_a_slow_pipe_is_not_waited_for(sr):
     with sr.start("import", "-") as process:
         process.stdin.write(lines_of([("slow", "x")]))
-        wait_for(lambda: sr("range", "slow"), "the first record")
+        wait_for(lambda: sr("list", "slow"), "the first record")
         _, error = process.communicate(b"{", PATIENCE_S)
         assert process.returncode == 1 and b"line 2" in error and b"before it are written" in error
 
@@ -232,4 +232,4 @@ def test_a_bad_file_changes_nothing(sr, tmp_path, line, says):
     (tmp_path / "file").write_bytes(lines_of((f"bad/{i}", "") for i in range(300)) + line.encode())
     error = sr.fails(2, "import", tmp_path / "file").partition("line 301: ")[2]
     assert says in error and "secret" not in error
-    assert sr("range", "bad/") == b""
+    assert sr("list", "bad/") == b""

@@ -30,19 +30,19 @@ def test_the_command_runs_as_without_us(sr):
         terminal.expect("got it")
         terminal.type("\x03")
         terminal.finish(130)
-    assert sr("range", "a/") == b""
+    assert sr("list", "a/") == b""
 
 
 def test_records_below_the_name_are_no_holder(sr):
     sr("put", "person/1/name", "Ann")
     for option in (["--try"], []):
         assert "record below it" in sr.fails(2, "lock", "person/1", *option, "--", "true")
-    wait_for(lambda: sr("range", "person/1/", "--count") == b"1\n", "the candidates' keys to go")
+    wait_for(lambda: sr("list", "person/1/", "--count") == b"1\n", "the candidates' keys to go")
 
 
 def test_one_at_a_time(sr):
     def queue_has(count):
-        wait_for(lambda: int(sr("range", "b/", "--count")) == count, "the queue")
+        wait_for(lambda: int(sr("list", "b/", "--count")) == count, "the queue")
 
     lock = ("lock", "b", "--ttl", "600")
     with sr.start(*lock, *HOLD) as first:
@@ -50,7 +50,7 @@ def test_one_at_a_time(sr):
         fence = {"STRONGROOM_LOCK_TOKEN": token, "STRONGROOM_LOCK_KEY": key}
         sr("put", "fenced", "held", "--fence", **fence)
         sr.fails(4, *lock, "--try", *HOLD)
-        sr.fails(4, *lock, "--for", "1", *HOLD)
+        sr.fails(4, *lock, "--wait-timeout", "1", *HOLD)
         queue_has(1)
         with sr.start(*lock, *HOLD) as impatient, sr.start(*lock, *HOLD) as second:
             queue_has(3)
@@ -141,10 +141,10 @@ def test_an_outage_is_not_reported_as_a_held_lock(cluster):
     with command.start("lock", "i", "--ttl", "600", *HOLD) as holder:
         next_line(holder)
         with command.start("lock", "i", "--ttl", "2", "--", "echo", "runs") as standby:
-            wait_for(lambda: int(command("range", "i/", "--count")) == 2, "the queue")
+            wait_for(lambda: int(command("list", "i/", "--count")) == 2, "the queue")
             for node in cluster.nodes[1:]:
                 node.kill()
-            command.fails(1, "lock", "free", "--for", "3", "--", "true")  # outlasts the standby's lease
+            command.fails(1, "lock", "free", "--wait-timeout", "3", "--", "true")  # outlasts the standby's lease
             for node in cluster.nodes[1:]:
                 node.start()
             cluster.wait_ready()

@@ -46,7 +46,7 @@ def test_the_audit_log_and_the_keys_survive_a_jump_and_a_restart(node):
     start(cluster)
     audited.wait_on(cluster)
     cluster.put("person/1", "v")
-    wait_for(lambda: keys(cluster, "archive"), "the key that signs prune records")
+    wait_for(lambda: keys(cluster, "backup"), "the key that signs prune records")
 
     def state():
         return audited.status(cluster)["log"]["first"], [key["id"] for key in keys(cluster, "data")]
@@ -90,7 +90,7 @@ def test_backups_survive_a_jump(node):
     cluster = node.cluster
     target, public = cluster.dir / "target", cluster.dir / "recovery.pub"
     target.mkdir()
-    cluster.strongroom("keygen", "--recovery", "--out", public)
+    cluster.strongroom("key", "generate", "recovery", "--out", public)
     node.backup = {"recovery_keys": [public], "jitter": "0", "full_interval": "1d", "restore_test": {"enabled": "false"},
                     "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}],
                     "retention": {"last": 1, "daily": 1, "monthly": 0, "yearly": 0, "incremental_days": 0}}
@@ -99,12 +99,12 @@ def test_backups_survive_a_jump(node):
     start(cluster)
 
     def listed():
-        return [one["sequence"] for one in json.loads(cluster.strongroom("snapshot", "list", "--json").stdout)]
+        return [one["sequence"] for one in json.loads(cluster.strongroom("backup", "list", "--json").stdout)]
 
     def back_up():
         """Pruning follows a backup, and ends before the next one starts."""
         for _ in range(2):
-            cluster.strongroom("snapshot", "now")
+            cluster.strongroom("backup", "create")
 
     first = wait_for(listed, "the first backup")[-1]
     set_clock(node, noon_s + JUMP_S)

@@ -19,7 +19,7 @@ MAY_TRACE = int(re.search(r"CapEff:\s*(\w+)", pathlib.Path("/proc/self/status").
 
 def collect(node, name, *options):
     """The parts by name, and the names of those that are missing."""
-    lines = told(node.cluster, "debug", "--config", node.config_path, "--log", node.log_path,
+    lines = told(node.cluster, "node", "debug", "--config", node.config_path, "--log", node.log_path,
                  "--out", node.dir / name, *options)
     with tarfile.open(lines[-1]["file"]) as archive:
         parts = {one.name.partition("/")[2]: archive.extractfile(one).read().decode() for one in archive}
@@ -33,7 +33,7 @@ def collect(node, name, *options):
 
 def start_with_secrets(cluster, log_format, has_tls):
     node = cluster.nodes[0]
-    cluster.strongroom("keygen", "--recovery", "--out", node.dir / "recovery.pub")
+    cluster.strongroom("key", "generate", "recovery", "--out", node.dir / "recovery.pub")
     credentials = node.dir / "credentials"
     credentials.write_text("[default]\naws_access_key_id = plantedid\naws_secret_access_key = plantedkey\n")
     credentials.chmod(0o600)

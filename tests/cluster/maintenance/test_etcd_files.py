@@ -79,11 +79,11 @@ def test_users_move_in_with_their_passwords(one_node, tmp_path):
         add_users(etcd.etcdctl)
         etcd.etcdctl("auth", "enable")
         etcd.etcdctl("--user", "root:of all", "snapshot", "save", tmp_path / "snapshot")
-    [made] = told(one_node, "import", "--from", tmp_path / "snapshot", "--config", node.config_path)
+    [made] = told(one_node, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path)
     assert (made["type"], made["versions"]) == ("made", 1)
     first_id = node.stored_cluster_id()
     node.data_dir.rename(node.dir / "first")
-    told(one_node, "import", "--from", tmp_path / "snapshot", "--config", node.config_path)
+    told(one_node, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path)
     assert node.stored_cluster_id() != first_id
     node.start()
     wait_for(lambda: one_node.etcdctl("--user", "ann:password", "get", "a/1",
@@ -107,7 +107,7 @@ def test_imported_values_are_encrypted_by_subject(there):  # noqa: F811
         etcd.etcdctl("snapshot", "save", there.path / "snapshot")
     node.subjects = [PATTERN]
     node.write_config()
-    told(cluster, "import", "--from", there.path / "snapshot", "--config", node.config_path)
+    told(cluster, "cluster", "import-etcd", "--from", there.path / "snapshot", "--config", node.config_path)
     cluster.start()
     Command(cluster)("import", "-", stdin=b'{"key": "person/1/b", "value": "third-secret"}')
     assert records(node, revision=2) == {b"person/1/a": b"first-secret"}
@@ -174,7 +174,7 @@ def test_an_etcd_moves_in(one_node, tmp_path):
         write_history(etcd.channel, seed=1)
         grant_leases(etcd.channel)
         etcd.etcdctl("snapshot", "save", tmp_path / "snapshot")
-        made = one_node.strongroom("import", "--from", tmp_path / "snapshot", "--config",
+        made = one_node.strongroom("cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config",
                                    node.config_path)
         assert "start strongroomd" in made.stdout
         one_node.start()
@@ -229,7 +229,7 @@ def test_a_live_etcd_moves_in_and_out_again(one_node, tmp_path):
         add_users(etcd.etcdctl)
         etcd.etcdctl("auth", "enable")
         first = hash_as_root(etcd.channel)
-        command = ("import", "--config", node.config_path, "--endpoints",
+        command = ("cluster", "import-etcd", "--config", node.config_path, "--endpoints",
                    f"127.0.0.1:{free_port()},http://127.0.0.1:{etcd.port}")
         refused = one_node.strongroom(*command, check=False)
         assert "user name is empty" in refused.stderr and not node.data_dir.exists()
@@ -256,7 +256,7 @@ def test_a_live_etcd_moves_in_over_tls(one_node, tmp_path):
               "--cert-file", pki.path("n1.crt"), "--key-file", pki.path("n1.key"),
               also_at=f"https://127.0.0.1:{port}") as etcd:
         etcd.etcdctl("put", "a/1", "note")
-        command = ("import", "--config", node.config_path, "--endpoints", f"127.0.0.1:{port}",
+        command = ("cluster", "import-etcd", "--config", node.config_path, "--endpoints", f"127.0.0.1:{port}",
                    "--cert", pki.path("app.crt"), "--key", pki.path("app.key"))
         assert "certificate" in one_node.strongroom(*command, check=False).stderr
         one_node.strongroom(*command, "--cacert", pki.path("ca.crt"))
@@ -268,7 +268,7 @@ def test_what_cannot_move_in_is_refused(one_node, tmp_path):
     node = one_node.nodes[0]
 
     def refuse(file):
-        result = one_node.strongroom("import", "--from", file, "--config", node.config_path,
+        result = one_node.strongroom("cluster", "import-etcd", "--from", file, "--config", node.config_path,
                                      check=False)
         assert result.returncode == 1 and not node.data_dir.exists()
         return result.stderr

@@ -35,8 +35,8 @@ def test_settings_take_effect(node):
     result = reload(node, {"log.format": "json", "client.threads": 1, "cluster.administrators": ["app"]})
     assert result["changed"] == ["cluster.members.zone", "cluster.administrators", "log.format"]
     assert result["needs_restart"] == ["client.threads"]
-    assert "cluster.administrators" in cluster.strongroom("reload", client="n1", check=False).stdout
-    assert told(cluster, "reload")[0]["needs_restart"] == ["client.threads"]
+    assert "cluster.administrators" in cluster.strongroom("cluster", "reload", client="n1", check=False).stdout
+    assert told(cluster, "cluster", "reload")[0]["needs_restart"] == ["client.threads"]
     wait_for(lambda: '"msg":"reloaded"' in node.log(), "a line in JSON")
     wait_for(lambda: cluster.members()["members"]["n1"]["zone"] == "moved", "the new zone")
     assert 'zone="moved"' in admin(node, "/metrics")[1]
@@ -92,7 +92,7 @@ def test_targets_schedules_and_recovery_keys(node):
     assert reload(node, offsite(node, "b"))["changed"] == ["backup.recovery_keys"]
     wait_for(lambda: shipped("b") > 1, "a backup for the new key")
     reload(node, offsite(node, "b", times=["03:17"]))
-    assert "03:17" in cluster.strongroom("snapshot", "status").stdout
+    assert "03:17" in cluster.strongroom("backup", "status").stdout
     assert 'target="b"' in admin(node, "/metrics")[1]
     reload(node, {})
     assert 'target="b"' not in admin(node, "/metrics")[1]
@@ -111,7 +111,7 @@ def test_reloads_under_load(node):
                              "storage.scrub_bytes_per_second": i << 20, "log.level": ("info", "warn")[i % 2]})
             node.process.send_signal(signal.SIGHUP)
             assert admin(node, "/metrics")[0] == admin(node, "/status")[0] == 200
-            node.cluster.strongroom("reload")
+            node.cluster.strongroom("cluster", "reload")
             workload.wait_writes(20)
     assert not workload.last_errors
     workload.check_end(node)

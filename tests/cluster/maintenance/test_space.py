@@ -170,7 +170,7 @@ def test_an_audit_log_over_its_budget_throttles_only_its_heavy_readers(one_node)
 
     def reload(**settings):
         audited.configure([node], **settings)
-        one_node.strongroom("reload")
+        one_node.strongroom("cluster", "reload")
 
     wait_for(lambda: flood_is_rejected(10), "the reader to be throttled")
     assert put(node, "person/1", b"1") is None and get(node, "person/1") == b"1"
@@ -181,7 +181,7 @@ def test_an_audit_log_over_its_budget_throttles_only_its_heavy_readers(one_node)
     reload(budget_bytes=MIB)
     wait_for(lambda: flood_is_rejected(10), "the reader to be throttled again")
     reload(budget_bytes=MIB, retention="1s")
-    one_node.strongroom("audit", "adopt")
+    one_node.strongroom("audit", "apply-policy")
     wait_for(lambda: metric(node, "audit_bytes") < MIB // 4, "pruning")
     assert not flood_is_rejected(10)
 

@@ -101,7 +101,7 @@ def test_keys_that_root_gives_to_a_group_are_taken(one_node):
 
 def new_kek(node):
     path = node.dir / "other-kek"
-    subprocess.run([STRONGROOM, "keygen", "--out", path], check=True, capture_output=True)
+    subprocess.run([STRONGROOM, "key", "generate", "master", "--out", path], check=True, capture_output=True)
     return path
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The page of `strongroom evidence`, for the tests that bring a cluster into a state that it must tell."""
+"""The page of `strongroom audit report`, for the tests that bring a cluster into a state that it must tell."""
 
 import json
 import struct
@@ -12,7 +12,7 @@ VERDICTS = ("ok", "unknown", "attention")  # from good to bad
 
 class Page:
     def __init__(self, cluster, *words, **options):
-        done = cluster.strongroom("evidence", "--json", *words, check=False, **options)
+        done = cluster.strongroom("audit", "report", "--json", *words, check=False, **options)
         assert done.stdout, done.stderr
         self.code = done.returncode
         self.report = json.loads(done.stdout)

@@ -55,13 +55,13 @@ def there(tmp_path_factory):
         assert VALUE in as_ann(cluster, "get", RECORD).stdout
         assert as_ann(cluster, "get", RECORD, password="wrong").returncode != 0
         change_master_key(cluster.nodes[0])
-        cluster.strongroom("key", "rotate", "archive")
+        cluster.strongroom("key", "rotate", "backup")
         erasing.erase(cluster, "person/2/")
         cluster.pki.client("lost")
         cluster.pki.make("revoke", cluster.pki.path("lost.crt"))
         reload(cluster.nodes[0], {"client.tls.crl": cluster.pki.path("ca.crl")})
         made.wait_shipped()
-        wait_for(lambda: any(one["proven"] for one in told(cluster, "snapshot", "list")[0]), "a restore test")
+        wait_for(lambda: any(one["proven"] for one in told(cluster, "backup", "list")[0]), "a restore test")
         yield made
     finally:
         cluster.close()

@@ -29,7 +29,7 @@ class Fleet:
         self.s3, self.path = s3, pathlib.Path(path)
         self.cluster = Cluster(path, 3, election_timeout_ms=election_timeout_ms)
         public = self.path / "recovery.pub"
-        made = subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", public], check=True,
+        made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
                               capture_output=True, text=True)
         private = re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group()
         self.recovery_key = self.secret("recovery.key", private + "\n")
@@ -57,7 +57,7 @@ class Fleet:
 
     def status(self):
         """Of the target, as people are told."""
-        text = self.cluster.strongroom("snapshot", "status", "--json").stdout
+        text = self.cluster.strongroom("backup", "status", "--json").stdout
         return json.loads(text)["targets"][0]
 
     def shipped_revision(self):

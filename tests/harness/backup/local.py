@@ -20,7 +20,7 @@ class Shipping:
         self.target.mkdir()
         self.cluster = Cluster(path, 3)
         public = path / "recovery.pub"
-        subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", public], check=True,
+        subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
                        capture_output=True)
         self.section = {"recovery_keys": [public], "jitter": "0", "incremental_interval": "500ms",
                         "claim_timeout": "2s", **section,
@@ -39,7 +39,7 @@ class Shipping:
         return self.cluster.nodes
 
     def command(self, *words, **options):
-        return json.loads(self.cluster.strongroom("snapshot", *words, "--json", **options).stdout)
+        return json.loads(self.cluster.strongroom("backup", *words, "--json", **options).stdout)
 
     def running(self):
         return [node for node in self.cluster.nodes if node.process is not None]
@@ -88,7 +88,7 @@ def shipping(tmp_path):
 def offsite(node, *names, **more):
     key = node.dir / "recovery"
     if not key.exists():
-        node.cluster.strongroom("keygen", "--recovery", "--out", key)
+        node.cluster.strongroom("key", "generate", "recovery", "--out", key)
     for name in names:
         (node.dir / name).mkdir(exist_ok=True)
     return {"backup": {"recovery_keys": [key], "jitter": "0", "claim_timeout": "2s", **more, "targets": [

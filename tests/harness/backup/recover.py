@@ -13,8 +13,8 @@ def add(cluster, node, *options, nodes):
 
 def recover(cluster, node, survivors, *options):
     named = [word for survivor in survivors
-             for word in ("--survivor", f"{survivor.data_dir}={survivor.master_key_path}")]
-    return subprocess.run([STRONGROOM, "recover", "--config", node.config_path, *named, *options],
+             for word in ("--from-dir", f"{survivor.data_dir}={survivor.master_key_path}")]
+    return subprocess.run([STRONGROOM, "cluster", "recover", "--config", node.config_path, *named, *options],
                           capture_output=True, text=True, timeout=PATIENCE_S, check=False)
 
 

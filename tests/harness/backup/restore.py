@@ -30,7 +30,7 @@ class Shipped:
         self.key = path / "recovery.key"
         self.cluster = Cluster(path, 3)
         public = path / "recovery.pub"
-        made = subprocess.run([STRONGROOM, "keygen", "--recovery", "--out", public], check=True,
+        made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
                               capture_output=True, text=True)
         private = re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group()
         self.key.touch(mode=0o600)
@@ -55,7 +55,7 @@ class Shipped:
         revision = self.revision()
 
         def reached():
-            text = self.cluster.strongroom("snapshot", "status", "--json").stdout
+            text = self.cluster.strongroom("backup", "status", "--json").stdout
             target = json.loads(text)["targets"][0]
             return max(target[kind].get("revision", 0)
                        for kind in ("snapshots", "changes")) >= revision
@@ -71,7 +71,7 @@ class Shipped:
     def words(self, *options, key=None):
         node = self.cluster.nodes[0]
         return [str(word) for word in
-                (STRONGROOM, "restore", "--from", self.url, "--recovery-key", key or self.key,
+                (STRONGROOM, "backup", "restore", "--from", self.url, "--recovery-key", key or self.key,
                  "--config", node.config_path, *options)]
 
     def restore(self, *options, **others):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Issues the certificates and revocation lists that real CAs issue, and `strongroom pki` does not."""
+"""Issues the certificates and revocation lists that real CAs issue, and `strongroom cert` does not."""
 
 import datetime
 import ipaddress

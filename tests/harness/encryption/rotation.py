@@ -29,7 +29,7 @@ def change_master_key(node, between=None):
 
 
 def wait_destroyed(cluster):
-    assert "refused" not in cluster.strongroom("key", "wait", "--for", str(PATIENCE_S - 5)).stdout
+    assert "refused" not in cluster.strongroom("key", "wait", "--wait-timeout", str(PATIENCE_S - 5)).stdout
 
 
 def change_data_keys(cluster):

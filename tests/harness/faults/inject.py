@@ -169,7 +169,7 @@ def lose_disk(cluster, chooser):
         go_on()
         others = [other for other in cluster.nodes if other is not node]
         node.kill()
-        wait_for(lambda: cluster.strongroom("rebuild", "--config", node.config_path, "--force",
+        wait_for(lambda: cluster.strongroom("node", "rebuild", "--config", node.config_path, "--force",
                                             nodes=others, check=False).returncode == 0,
                  "it to be rebuilt")
         node.start()

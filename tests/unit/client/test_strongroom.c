@@ -82,15 +82,15 @@ static int teardown(void **state)
     return system(command);
 }
 
-/* ---- keygen ---- */
+/* ---- key generate master ---- */
 
 static void test_keygen(void **state)
 {
     (void)state;
     char first[128];
     char second[128];
-    assert_int_equal(run("keygen --out a"), 0);
-    assert_int_equal(run("keygen --out b"), 0);
+    assert_int_equal(run("key generate master --out a"), 0);
+    assert_int_equal(run("key generate master --out b"), 0);
     assert_int_equal(mode_of("a"), 0400);
     assert_int_equal(read_file("a", first, sizeof(first)), 65);
     assert_int_equal(read_file("b", second, sizeof(second)), 65);
@@ -103,8 +103,8 @@ static void test_keygen_never_prints_the_key(void **state)
 {
     (void)state;
     char key[128];
-    assert_int_equal(run("keygen"), 0);
-    read_file("kek", key, sizeof(key));
+    assert_int_equal(run("key generate master"), 0);
+    read_file("master.key", key, sizeof(key));
     key[16] = 0; /* even a piece of it */
     assert_null(strstr(output, key));
 }
@@ -114,17 +114,17 @@ static void test_keygen_never_overwrites(void **state)
     (void)state;
     char before[128] = {0};
     char after[128] = {0};
-    assert_int_equal(run("keygen --out a"), 0);
+    assert_int_equal(run("key generate master --out a"), 0);
     read_file("a", before, sizeof(before));
-    assert_int_equal(run("keygen --out a"), 1);
+    assert_int_equal(run("key generate master --out a"), 1);
     assert_non_null(strstr(output, "a: exists already, and is not overwritten"));
     read_file("a", after, sizeof(after));
     assert_string_equal(before, after);
-    assert_int_equal(run("keygen --out no/such/a"), 1);
+    assert_int_equal(run("key generate master --out no/such/a"), 1);
     assert_non_null(strstr(output, "No such file or directory"));
 }
 
-/* ---- keygen --recovery ---- */
+/* ---- key generate recovery ---- */
 
 static void test_recovery_keys_come_in_halves(void **state)
 {
@@ -133,7 +133,7 @@ static void test_recovery_keys_come_in_halves(void **state)
     struct sr_recovery_public public_half;
     struct sr_err err = {0};
     char file[512] = {0};
-    assert_int_equal(run("keygen --recovery --out r.pub"), 0);
+    assert_int_equal(run("key generate recovery --out r.pub"), 0);
     assert_int_equal(mode_of("r.pub"), 0444);
     char *line = strstr(output, "strongroom-recovery-private-1 ");
     assert_non_null(line);
@@ -149,7 +149,7 @@ static void test_recovery_keys_come_in_halves(void **state)
     assert_true(size < sizeof(first));
     (void)snprintf(first, sizeof(first), "%.*s", (int)size, line);
     assert_null(strstr(file, first + strlen("strongroom-recovery-private-1 ")));
-    assert_int_equal(run("keygen --recovery"), 0);
+    assert_int_equal(run("key generate recovery"), 0);
     assert_int_equal(mode_of("recovery.pub"), 0444);
     assert_non_null(strstr(output, "strongroom-recovery-private-1 "));
     assert_null(strstr(output, first)); /* another one */
@@ -159,15 +159,15 @@ static void test_a_recovery_key_that_is_not_seen_is_not_made(void **state)
 {
     (void)state;
     struct stat status;
-    assert_int_equal(run("keygen --recovery --out r.pub >/dev/full"), 1);
+    assert_int_equal(run("key generate recovery --out r.pub >/dev/full"), 1);
     assert_int_equal(stat(in_dir("r.pub"), &status), -1);
-    assert_int_equal(run("keygen --recovery --out r.pub"), 0);
-    assert_int_equal(run("keygen --recovery --out r.pub"), 1);
+    assert_int_equal(run("key generate recovery --out r.pub"), 0);
+    assert_int_equal(run("key generate recovery --out r.pub"), 1);
     assert_non_null(strstr(output, "r.pub: exists already, and is not overwritten"));
     assert_null(strstr(output, "strongroom-recovery-private-1"));
 }
 
-/* ---- pki ---- */
+/* ---- cert ---- */
 
 static X509 *certificate(const char *name)
 {
@@ -198,12 +198,13 @@ static bool is_valid(const char *name, const char *ca, int purpose)
     return valid;
 }
 
-static void test_pki_chain(void **state)
+static void test_cert_chain(void **state)
 {
     (void)state;
-    assert_int_equal(run("pki ca --dir pki"), 0);
-    assert_int_equal(run("pki node n1 --dir pki --dns localhost --ip 127.0.0.1 --ip ::1"), 0);
-    assert_int_equal(run("pki --dir pki client alice"), 0);
+    assert_int_equal(run("cert create-ca --dir pki"), 0);
+    assert_int_equal(run("cert create-node n1 --dir pki --dns localhost --ip 127.0.0.1 --ip ::1"),
+                     0);
+    assert_int_equal(run("cert --dir pki create-client alice"), 0);
     assert_int_equal(mode_of("pki"), 0700);
     assert_int_equal(mode_of("pki/ca.key"), 0600);
     assert_int_equal(mode_of("pki/n1.key"), 0600);
@@ -212,16 +213,17 @@ static void test_pki_chain(void **state)
     assert_true(is_valid("pki/alice.crt", "pki/ca.crt", X509_PURPOSE_SSL_CLIENT));
     assert_false(is_valid("pki/alice.crt", "pki/ca.crt", X509_PURPOSE_SSL_SERVER));
 
-    assert_int_equal(run("pki ca --dir other"), 0);
+    assert_int_equal(run("cert create-ca --dir other"), 0);
     assert_false(is_valid("pki/n1.crt", "other/ca.crt", X509_PURPOSE_SSL_SERVER));
 }
 
-static void test_pki_names(void **state)
+static void test_cert_names(void **state)
 {
     (void)state;
-    assert_int_equal(run("pki ca --dir pki"), 0);
-    assert_int_equal(run("pki node n1 --dir pki --dns db.example --ip 10.1.2.3 --ip fd00::1"), 0);
-    assert_int_equal(run("pki client alice@home --dir pki"), 0);
+    assert_int_equal(run("cert create-ca --dir pki"), 0);
+    assert_int_equal(
+        run("cert create-node n1 --dir pki --dns db.example --ip 10.1.2.3 --ip fd00::1"), 0);
+    assert_int_equal(run("cert create-client alice@home --dir pki"), 0);
     X509 *node = certificate("pki/n1.crt");
     unsigned strict = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT;
     assert_int_equal(X509_check_host(node, "n1", 0, strict, NULL), 1);
@@ -241,11 +243,11 @@ static void test_pki_names(void **state)
     X509_free(client);
 }
 
-static void test_pki_days(void **state)
+static void test_cert_days(void **state)
 {
     (void)state;
-    assert_int_equal(run("pki ca --dir pki"), 0);
-    assert_int_equal(run("pki client alice --dir pki --days 3"), 0);
+    assert_int_equal(run("cert create-ca --dir pki"), 0);
+    assert_int_equal(run("cert create-client alice --dir pki --days 3"), 0);
     X509 *client = certificate("pki/alice.crt");
     int days = 0;
     int seconds = 0;
@@ -256,38 +258,38 @@ static void test_pki_days(void **state)
     X509_free(client);
 }
 
-static void test_pki_never_overwrites(void **state)
+static void test_cert_never_overwrites(void **state)
 {
     (void)state;
     char before[2048] = {0};
     char after[2048] = {0};
-    assert_int_equal(run("pki ca --dir pki"), 0);
+    assert_int_equal(run("cert create-ca --dir pki"), 0);
     read_file("pki/ca.crt", before, sizeof(before) - 1);
-    assert_int_equal(run("pki ca --dir pki"), 1);
+    assert_int_equal(run("cert create-ca --dir pki"), 1);
     assert_non_null(strstr(output, "exists already"));
     read_file("pki/ca.crt", after, sizeof(after) - 1);
     assert_string_equal(before, after);
 
     /* A key without its certificate: neither is touched, no certificate appears. */
-    assert_int_equal(run("pki client alice --dir pki"), 0);
+    assert_int_equal(run("cert create-client alice --dir pki"), 0);
     assert_int_equal(unlink(in_dir("pki/alice.crt")), 0);
-    assert_int_equal(run("pki client alice --dir pki"), 1);
+    assert_int_equal(run("cert create-client alice --dir pki"), 1);
     assert_int_equal(access(in_dir("pki/alice.crt"), F_OK), -1);
     assert_int_equal(access(in_dir("pki/alice.key"), F_OK), 0);
 }
 
-static void test_pki_wants_its_authority(void **state)
+static void test_cert_wants_its_authority(void **state)
 {
     (void)state;
-    assert_int_equal(run("pki node n1 --dir pki"), 1);
-    assert_non_null(strstr(output, "`strongroom pki ca` makes one"));
-    assert_int_equal(run("pki ca --dir pki"), 0);
+    assert_int_equal(run("cert create-node n1 --dir pki"), 1);
+    assert_non_null(strstr(output, "`strongroom cert create-ca` makes one"));
+    assert_int_equal(run("cert create-ca --dir pki"), 0);
     assert_int_equal(chmod(in_dir("pki/ca.key"), 0644), 0);
-    assert_int_equal(run("pki node n1 --dir pki"), 1);
+    assert_int_equal(run("cert create-node n1 --dir pki"), 1);
     assert_non_null(strstr(output, "others than its owner may read it"));
-    assert_int_equal(run("pki ca --dir other"), 0);
+    assert_int_equal(run("cert create-ca --dir other"), 0);
     assert_int_equal(rename(in_dir("other/ca.key"), in_dir("pki/ca.key")), 0);
-    assert_int_equal(run("pki node n1 --dir pki"), 1);
+    assert_int_equal(run("cert create-node n1 --dir pki"), 1);
     assert_non_null(strstr(output, "are not a certificate and its key"));
     assert_int_equal(access(in_dir("pki/n1.key"), F_OK), -1);
 }
@@ -300,23 +302,23 @@ static void test_usage(void **state)
     static const char *const wrong[] = {
         "",
         "keygn",
-        "keygen a",
-        "keygen --colour red",
+        "key generate master a",
+        "key generate master --colour red",
         "version 2",
-        "pki",
-        "pki ca",
-        "pki ca extra --dir pki",
-        "pki node --dir pki",
-        "pki node N1 --dir pki",
-        "pki node -- -n1 --dir pki",
-        "pki node ca --dir pki",
-        "pki node n1 --dir pki --dns 'a,DNS:b'",
-        "pki node n1 --dir pki --days 0",
-        "pki node n1 --dir pki --days 3x",
-        "pki node n1 --dir pki --days 4294967297",
-        "pki client 'a/b' --dir pki",
-        "pki client alice --dir pki --ip 127.0.0.1",
-        "pki ca --dir pki --dns a",
+        "cert",
+        "cert create-ca",
+        "cert create-ca extra --dir pki",
+        "cert create-node --dir pki",
+        "cert create-node N1 --dir pki",
+        "cert create-node -- -n1 --dir pki",
+        "cert create-node ca --dir pki",
+        "cert create-node n1 --dir pki --dns 'a,DNS:b'",
+        "cert create-node n1 --dir pki --days 0",
+        "cert create-node n1 --dir pki --days 3x",
+        "cert create-node n1 --dir pki --days 4294967297",
+        "cert create-client 'a/b' --dir pki",
+        "cert create-client alice --dir pki --ip 127.0.0.1",
+        "cert create-ca --dir pki --dns a",
     };
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         int code = run("%s", wrong[i]);
@@ -325,15 +327,15 @@ static void test_usage(void **state)
         }
     }
     assert_int_equal(access(in_dir("pki"), F_OK), -1); /* nothing was made */
-    assert_int_equal(run("pki ca --dir pki"), 0);
-    assert_int_equal(run("pki node n1 --dir pki --ip 1.2.3"), 1);
+    assert_int_equal(run("cert create-ca --dir pki"), 0);
+    assert_int_equal(run("cert create-node n1 --dir pki --ip 1.2.3"), 1);
     assert_non_null(strstr(output, "1.2.3: not an IP address"));
 }
 
 static void test_help_and_version(void **state)
 {
     (void)state;
-    static const char *const helps[] = {"--help", "keygen --help", "pki --help"};
+    static const char *const helps[] = {"--help", "key generate master --help", "cert --help"};
     for (size_t i = 0; i < sizeof(helps) / sizeof(helps[0]); i++) {
         assert_int_equal(run("%s", helps[i]), 0);
         assert_memory_equal(output, "usage: strongroom", strlen("usage: strongroom"));
@@ -351,11 +353,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_recovery_keys_come_in_halves, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_recovery_key_that_is_not_seen_is_not_made, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_pki_chain, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_pki_names, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_pki_days, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_pki_never_overwrites, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_pki_wants_its_authority, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cert_chain, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cert_names, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cert_days, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cert_never_overwrites, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cert_wants_its_authority, setup, teardown),
         cmocka_unit_test_setup_teardown(test_usage, setup, teardown),
         cmocka_unit_test_setup_teardown(test_help_and_version, setup, teardown),
     };

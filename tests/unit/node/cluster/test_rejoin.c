@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What `strongroom rebuild` leaves, as the node finds it.
+ * What `strongroom node rebuild` leaves, as the node finds it.
  */
 #include "tests/unit/cmocka.h"
 
