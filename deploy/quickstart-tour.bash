@@ -124,8 +124,8 @@ tour_restore() {
     done
     check 0 '' 'rm -r n?/data n?/master.key'
     check 0 '' 'strongroom key generate master --out n1/master.key'
-    check 0 'left out +1 ' "strongroom backup restore --target other-region --recovery-key recovery.key --at $1 \\
-         --config n1/strongroom.yaml 2>&1 | grep 'left out'"
+    check 0 'skipped +1 ' "strongroom backup restore --target other-region --recovery-key recovery.key --at $1 \\
+         --config n1/strongroom.yaml 2>&1 | grep 'skipped'"
     start_node 1
     eventually "the restored node" is_ready 1
     note "n1 is running again."

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom completion. The script of each shell only asks `strongroom completion --words WORD...`
- * what may stand in place of the last word. The answer is made of the help: lines of
- * "CANDIDATE<tab>MEANING", or the line ":files". No cluster is asked.
+ * Implements shell completion. Each shell's script only runs `strongroom completion --words
+ * WORD...`, which prints the candidates for the last word: lines of "CANDIDATE<tab>DESCRIPTION", or
+ * the line ":files". It never contacts a cluster.
  */
 #include <ctype.h>
 #include <string.h>

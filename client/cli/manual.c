@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom manual: turns the help of each command into a page in the macros of man(7).
+ * Implements the hidden command `strongroom manual`, which renders each help as a man(7) page.
  */
 #include <ctype.h>
 #include <limits.h>
@@ -9,8 +9,8 @@
 
 #include "client/cli/commands.h"
 
-/* Write @text as a line. What stands between backticks is bold. In a @is_syntax, what is typed as
- * it stands is bold, and what is to be replaced is in italics. */
+/* Writes @text as one line, with text in backticks in bold. If @is_syntax, literal words are bold
+ * and placeholders are italic. */
 static void put_line(FILE *out, const char *text, bool is_syntax)
 {
     char font = 'R';

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom profile: edits the file of profiles. A change locks its directory, and replaces the
- * file in one step.
+ * Implements `strongroom profile`. A change locks the directory of the profiles file, and replaces
+ * the file atomically.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -17,11 +17,11 @@
 #include "client/cli/rpc/node_settings.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-#define FILE_HINT       "mend the file, or name another one in STRONGROOM_PROFILES"
+#define FILE_HINT       "fix the file, or set STRONGROOM_PROFILES to another one"
 
 /* ---- Changes ---- */
 
-/* Make the directory of the file, and lock it. Returns its descriptor, or -1. */
+/* Creates and locks the directory of the file. Returns its descriptor, or -1. */
 static int lock_directory(struct sr_err *err)
 {
     char path[PATH_MAX] = "";
@@ -36,10 +36,10 @@ static int lock_directory(struct sr_err *err)
     }
     int fd = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
-        (void)sr_err_errno(err, SR_IO, errno, "make the directory of %s", settings_path());
+        (void)sr_err_errno(err, SR_IO, errno, "create the directory of %s", settings_path());
         return -1;
     }
-    (void)flock(fd, LOCK_EX); /* not every file system can */
+    (void)flock(fd, LOCK_EX); /* not every file system supports it */
     return fd;
 }
 
@@ -54,7 +54,7 @@ static int save_file(const json_t *file, struct sr_err *err)
     return status;
 }
 
-/* @edit returns an exit code, and tells its own failure. */
+/* @edit returns an exit code, and prints its own errors. */
 static int change_file(struct command_context *ctx,
                        int (*edit)(struct command_context *ctx, json_t *file), const char *done)
 {
@@ -75,7 +75,7 @@ static int change_file(struct command_context *ctx,
     return code;
 }
 
-/* A path is made absolute. Its links are kept, since new certificates often come by them. */
+/* Makes a path absolute without resolving symlinks, which are often used to renew certificates. */
 static json_t *setting_json(enum setting setting, const char *value)
 {
     char cwd[PATH_MAX];
@@ -89,10 +89,11 @@ static int edit_settings(struct command_context *ctx, json_t *file)
     const char *name = ctx->args[0];
     json_t *profiles = json_object_get(file, "profiles");
     if (*name == 0 || name[strspn(name, NAME_CHARACTERS)] != 0) {
-        return command_usage(ctx, "a name has letters, digits, dots, dashes and underscores");
+        return command_usage(
+            ctx, "a name may contain only letters, digits, dots, dashes, and underscores");
     }
     if (ctx->remote.node_config != NULL) {
-        return command_usage(ctx, "a profile cannot keep --node-config");
+        return command_usage(ctx, "a profile cannot store --node-config");
     }
     json_object_update_missing_new(profiles, json_pack("{s{}}", name));
     json_t *profile = json_object_get(profiles, name);
@@ -114,15 +115,15 @@ static int edit_settings(struct command_context *ctx, json_t *file)
 
 static int report_unknown(const struct command_context *ctx)
 {
-    return output_failure(ctx->command, EXIT_NOT_FOUND, "`strongroom profile list` has the names",
-                          "there is no profile %s", ctx->args[0]);
+    return output_failure(ctx->command, EXIT_NOT_FOUND,
+                          "`strongroom profile list` prints the names", "there is no profile %s",
+                          ctx->args[0]);
 }
 
 static void warn_if_set(const char *variable)
 {
     if (getenv(variable) != NULL) {
-        fprintf(stderr, "strongroom profile use: %s goes before this profile: unset it\n",
-                variable);
+        fprintf(stderr, "strongroom profile use: %s overrides this profile: unset it\n", variable);
     }
 }
 
@@ -152,7 +153,7 @@ static int edit_delete(struct command_context *ctx, json_t *file)
 
 static int set_profile(struct command_context *ctx)
 {
-    return change_file(ctx, edit_settings, "is saved");
+    return change_file(ctx, edit_settings, "saved");
 }
 
 static int use_profile(struct command_context *ctx)
@@ -162,7 +163,7 @@ static int use_profile(struct command_context *ctx)
 
 static int delete_profile(struct command_context *ctx)
 {
-    return change_file(ctx, edit_delete, "is deleted");
+    return change_file(ctx, edit_delete, "deleted");
 }
 
 /* ---- list, show ---- */

@@ -58,7 +58,7 @@ def test_the_data_of_a_removed_node_can_be_recovered(cluster, liar, tmp_path):
                              f"{old}={node.master_key_path}", "--report"], capture_output=True, text=True,
                             timeout=PATIENCE_S, check=False)
     assert report.returncode == 0, report.stderr
-    assert "most is in" in report.stdout
+    assert "most recent is" in report.stdout
     node.data_dir = old
     node.write_config()
     again = node.run_once()

@@ -35,7 +35,7 @@ def test_a_removed_member_cannot_open_later_backups(shipping):
     cluster = shipping.cluster
     cluster.wait_ready()
     cluster.put("before", "1")
-    wait_for(lambda: (found := shipping.list()) and found[0]["proven"], "a snapshot", timeout=120)
+    wait_for(lambda: (found := shipping.list()) and found[0]["test_passed"], "a snapshot", timeout=120)
     cluster.wait_caught_up()
     gone = cluster.followers()[0]
     cluster.strongroom("member", "remove", gone.name, "--force")
@@ -45,7 +45,7 @@ def test_a_removed_member_cannot_open_later_backups(shipping):
              "other keys")
     cluster.put("after", "2", nodes=left)
     cluster.strongroom("backup", "create", nodes=left)
-    listed = wait_for(lambda: len(found := shipping.list()) >= 2 and found[-1]["proven"] and found,
+    listed = wait_for(lambda: len(found := shipping.list()) >= 2 and found[-1]["test_passed"] and found,
                       "another snapshot, and its drill", timeout=120)
     keys = sealed_for(shipping)
     assert len(keys) >= 2 and keys[0] != keys[-1], listed
@@ -83,7 +83,7 @@ def test_a_removed_member_cannot_sign_later_backups(shipped, tmp_path):
     mark.write_bytes(as_member)
     cluster.nodes = [node for node in cluster.nodes if node is not gone]
     present = wait_for(lambda: (now := signer(shipped)["fingerprint"]) != old and now, "a new key")
-    assert signer(shipped)["former_fingerprints"] == [old]
+    assert signer(shipped)["retired_fingerprints"] == [old]
     cluster.put("after", "2")
     after = shipped.wait_shipped()
 

@@ -133,7 +133,7 @@ def test_the_runbook(ruins, record_property):
     restored = number_in(r"revision (\d+), written at", book.output)
     assert number_in(r"up to +revision (\d+)", book.output) == restored
     assert ruins.stated_revision <= restored
-    state_hash = re.search(r"state hash +([0-9a-f]{64}), as the manifest says", book.output)
+    state_hash = re.search(r"state hash +([0-9a-f]{64}), matches the manifest", book.output)
     assert any(bytes.fromhex(state_hash.group(1)) in manifest for manifest in ruins.manifests)
     lost = [entry for entry in journal.promised if entry[0] > restored]
     age = ruins.end - min((journal.heard[entry[0]] for entry in lost), default=ruins.end)
@@ -179,8 +179,8 @@ def test_all_of_it_is_as_it_was_signed(ruins):
     """Also by somebody else's tool: there are as many objects as are said to be good."""
     said = by_hand(ruins, "backup", "verify")
     kinds = [ruins.part(name, 1) for name in ruins.objects if name.endswith(".sra")]
-    assert number_in(r"good +(\d+) snapshots", said) == kinds.count("full") > 0
-    assert number_in(r"changes in (\d+) pieces: ", said) == kinds.count("incremental") > 0
+    assert number_in(r"good +(\d+) full", said) == kinds.count("full") > 0
+    assert number_in(r"and (\d+) incremental backups: ", said) == kinds.count("incremental") > 0
 
 
 def test_the_journal_sees_what_is_wrong():

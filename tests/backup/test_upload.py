@@ -131,13 +131,13 @@ def survives(ship, reason, harm, cure):
     before = ship.failures(reason)
     ship.serves()
     wait_for(lambda: ship.failures(reason) > before, f"failures by {reason}")
-    assert "s3://far/db" in ship.status()["changes"]["failure"]
+    assert "s3://far/db" in ship.status()["incremental"]["failure"]
     ship.serves()
     wait_for(lambda: ship.shipped("vault"), "the other target to have everything")
     assert not ship.shipped()
     cure()
     wait_for(ship.shipped, "all to be shipped")
-    assert ship.status()["changes"]["failure"] == ""
+    assert ship.status()["incremental"]["failure"] == ""
     assert SECRET_KEY not in ship.node.log()
 
 
@@ -227,7 +227,7 @@ def sequences(names):
 
 
 def newest_is_proven(ship):
-    return next(one for one in reversed(ship.command("list")) if one["target"] == "far")["proven"]
+    return next(one for one in reversed(ship.command("list")) if one["target"] == "far")["test_passed"]
 
 
 def wait_pruned(ship):

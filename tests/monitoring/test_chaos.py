@@ -140,7 +140,7 @@ def there(tmp_path):
         for node in made.nodes:
             stack.callback(node.disk.thaw)
         made.cluster.start()
-        wait_for(lambda: any(each["proven"] for each in made.list()), "a proven snapshot", timeout=120)
+        wait_for(lambda: any(each["test_passed"] for each in made.list()), "a proven snapshot", timeout=120)
         yield made
 
 

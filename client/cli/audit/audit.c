@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The actions of `strongroom audit`.
+ * Implements `strongroom audit`: search, export, verify, status, and apply-policy.
  */
 
 #include <errno.h>
@@ -36,29 +36,29 @@ static int audit_fail(const struct audit *audit)
     const char *hint = NULL;
     switch (audit->err.status) {
     case SR_CORRUPT:
-        hint = "keep this copy as it is, and compare it with others: docs/operations/audit.md";
+        hint = "preserve this copy, and compare it with others: see docs/operations/audit.md";
         break;
     case SR_NOT_FOUND:
-        hint = audit->log.moved.target_count > 0 ? "check --from, and run it again"
+        hint = audit->log.moved.target_count > 0 ? "check --from, and try again"
                                                  : "set audit.enabled in the configuration";
         break;
     case SR_KEY:
         hint = "add --recovery-key for a key that was in use when these entries were moved";
         break;
     case SR_AGAIN:
-        hint = "run it again";
+        hint = "try again";
         break;
     case SR_REJECTED:
         hint = audit->remote->hint != NULL ? audit->remote->hint
-                                           : "look at `strongroom status`, and try again";
+                                           : "check `strongroom status`, and try again";
         break;
     default:
-        hint = "check the path, its permissions, and the room on its disk";
+        hint = "check the path, its permissions, and the free space on its disk";
     }
     return output_failure(audit->command, EXIT_FAILED, hint, "%s", audit->err.text);
 }
 
-/* Print for people what @copy has, and return the same for programs. */
+/* Prints a summary of @copy as text, and returns it as JSON. */
 static json_t *print_copy(const struct sr_audit_copy *copy)
 {
     const struct sr_audit_checkpoint *checkpoint = &copy->checkpoint;
@@ -95,20 +95,20 @@ static json_t *print_copy(const struct sr_audit_copy *copy)
 
 static void print_policy(const char *title, const json_t *policy)
 {
-    const json_t *list = json_object_get(policy, "reads");
+    const json_t *list = json_object_get(policy, "read_prefixes");
     size_t size = json_dumpb(list, NULL, 0, 0);
     char *reads = sr_zalloc(size + 1);
     (void)json_dumpb(list, reads, size, 0);
     if (json_is_true(json_object_get(policy, "enabled"))) {
-        output_result(NULL, "%s: on, kept for %g days, with reads of %s\n", title,
+        output_result(NULL, "%s: enabled, retained for %g days, read prefixes %s\n", title,
                       json_number_value(json_object_get(policy, "retention_ms")) / 86400000, reads);
     } else {
-        output_result(NULL, "%s: off\n", title);
+        output_result(NULL, "%s: disabled\n", title);
     }
     sr_free(reads);
 }
 
-/* ---- Who has signed ---- */
+/* ---- Signers ---- */
 
 static bool is_signed_by(const struct sr_audit_checkpoint *checkpoint,
                          const uint8_t key[SR_SIGNING_BYTES])
@@ -118,7 +118,7 @@ static bool is_signed_by(const struct sr_audit_checkpoint *checkpoint,
     return sr_audit_checkpoint_is_signed_by(checkpoint, fingerprint);
 }
 
-/* Why the signer of the file @copy is not to be trusted. NULL: nothing speaks against it. */
+/* Returns why the signer of the file @copy is not trusted, or NULL. */
 static const char *check_signer_trust(const struct audit *audit, const struct sr_audit_copy *copy)
 {
     const struct audit_log *log = &audit->log;
@@ -130,25 +130,26 @@ static const char *check_signer_trust(const struct audit *audit, const struct sr
     }
     if (signs_manifests && checkpoint->head.number > log->newest_anchor &&
         !sr_audit_checkpoint_is_signed_by(checkpoint, log->newest_signer)) {
-        return "it is newer than the manifests, and its signer was replaced before them";
+        return "it is newer than the manifests, but its signer had already been retired";
     }
     if (audit->signed_by != NULL) {
         return sr_audit_checkpoint_is_signed_by(checkpoint, audit->signed_by)
                    ? NULL
-                   : "its signer is not that of --signed-by, nor a successor";
+                   : "its signer is neither the key of --signed-by nor a successor";
     }
     if (last->is_current) {
         return is_signed_by(&last->checkpoint, checkpoint->signer)
                    ? NULL
                    : "these nodes never signed with its key; after a restore, use --signed-by";
     }
-    output_warning("anybody can have made %s: compare its signer, or use --signed-by", copy->name);
+    output_warning("the origin of %s is not authenticated: compare its signer, or use --signed-by",
+                   copy->name);
     return log->signers.size == 0 || signs_manifests
                ? NULL
-               : "its signer is not that of the manifests, nor a successor";
+               : "its signer is neither the signer of the manifests nor a successor";
 }
 
-/* TLS has shown who the nodes are. A file can come from anybody. Files come first. */
+/* Checks the signers of files, which come first in the list. TLS authenticates the nodes. */
 static int check_signers(struct audit *audit)
 {
     const struct audit_log *log = &audit->log;
@@ -174,7 +175,7 @@ static int check_signers(struct audit *audit)
 
 /* ---- Moved entries ---- */
 
-/* Include the entries at the targets of --from, or warn that they are left out. */
+/* Includes the entries at the --from targets, or warns that they are omitted. */
 static int cover_moved(struct audit *audit, const char *action)
 {
     struct audit_log *log = &audit->log;
@@ -261,8 +262,8 @@ static int audit_export(struct audit *audit)
     FILE *file = fd < 0 ? NULL : fdopen(fd, "wb");
     if (file == NULL) {
         return output_failure(audit->command, EXIT_FAILED,
-                              "name a new file, in a directory that you may write to",
-                              "create %s: %s", path, strerror(errno));
+                              "specify a new file in a writable directory", "create %s: %s", path,
+                              strerror(errno));
     }
     int status = sr_audit_export_write(
         file, (struct sr_bytes){log->checkpoint.data, log->checkpoint.size}, err);
@@ -285,7 +286,7 @@ static int audit_verify(struct audit *audit)
     int status = SR_OK;
     for (int i = 0; status == SR_OK && i < audit->file_count; i++) {
         status = audit_log_add_file(log, audit->files[i], &audit->err);
-        /* Nodes must still have what a file has. Another file may just be older. */
+        /* Nodes must still have the entries of a file, whereas another file may be older. */
         struct sr_audit_anchor head = {.time_ms = UINT64_MAX};
         if (status == SR_OK && audit->with_nodes) {
             head.link = log->copies[i]->checkpoint.head;
@@ -303,15 +304,15 @@ static int audit_verify(struct audit *audit)
     for (size_t i = 0; i < log->count; i++) {
         json_array_append_new(copies, print_copy(log->copies[i]));
     }
-    output_result(json_pack("{sb so sO*}", "whole", json_array_size(log->unreachable) == 0,
+    output_result(json_pack("{sb so sO*}", "intact", json_array_size(log->unreachable) == 0,
                             "copies", copies, "not_verified", log->unreachable),
-                  "the audit log is whole in %s\n",
+                  "the audit log is intact in %s\n",
                   log->count == 1 ? "this copy"
                                   : "these copies, and they agree where they overlap");
     int code = EXIT_DONE;
     for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
         code = output_failure(
-            audit->command, EXIT_FAILED, "read that member's log, start it, and verify again",
+            audit->command, EXIT_FAILED, "check that member's log, start it, and verify again",
             "not verified: %s", json_string_value(json_array_get(log->unreachable, i)));
     }
     return code;

@@ -14,15 +14,15 @@
 #include "storage/backup/manifest.h"
 #include "storage/encryption/signed.h"
 
-/* A manifest and a proof may have their times from different nodes. */
+/* The timestamps of a manifest and a checkpoint may come from different nodes. */
 #define CLOCK_SKEW_MS 5000
 
 /* ---- Nodes ---- */
 
 struct node_copy {
     struct sr_audit_copy copy;
-    struct sr_remote remote;               /* of this node alone */
-    struct sr_reader page;                 /* in its arena */
+    struct sr_remote remote;               /* calls only this node */
+    struct sr_reader page;                 /* allocated in the remote's arena */
     struct sr_audit_segment_reader *moved; /* NULL: the copy does not include moved entries */
 };
 
@@ -40,18 +40,19 @@ static void *call_node(struct sr_remote *remote, const char *method,
     return response;
 }
 
-static const Strongroom__V1__AuditStatusResponse *ask_status(struct sr_remote *remote,
-                                                             struct sr_err *err)
+static const Strongroom__V1__AuditStatusResponse *fetch_status(struct sr_remote *remote,
+                                                               struct sr_err *err)
 {
     Strongroom__V1__AuditStatusRequest request = STRONGROOM__V1__AUDIT_STATUS_REQUEST__INIT;
     return call_node(remote, "/strongroom.v1.Audit/Status", &request.base,
                      &strongroom__v1__audit_status_response__descriptor, err);
 }
 
-/* Find the entries that were moved since the node gave its proof. SR_AGAIN: there are none. */
+/* Finds the entries that were moved after the node returned its checkpoint. SR_AGAIN: there are
+ * none. */
 static int find_newly_moved(struct node_copy *node, struct sr_err *err)
 {
-    const Strongroom__V1__AuditStatusResponse *response = ask_status(&node->remote, err);
+    const Strongroom__V1__AuditStatusResponse *response = fetch_status(&node->remote, err);
     uint64_t at = node->copy.at.number;
     struct sr_audit_checkpoint now = {0};
     int status = response == NULL
@@ -62,7 +63,7 @@ static int find_newly_moved(struct node_copy *node, struct sr_err *err)
     if (status == SR_OK) {
         status = now.expiry.base.number <= at && at < now.prune_record.base.number
                      ? sr_audit_segments_find(node->moved, at, &now.prune_record.base, err)
-                     : sr_err_set(err, SR_AGAIN, "the node no longer gives the next entry");
+                     : sr_err_set(err, SR_AGAIN, "the node no longer has the next entry");
     }
     sr_audit_checkpoint_close(&now);
     return status;
@@ -85,7 +86,8 @@ static int next_in_database(struct node_copy *node, struct sr_audit_block *ret, 
     }
     return sr_audit_block_read(&node->page, ret)
                ? SR_OK
-               : sr_audit_corrupt(err, copy->at.number + 1, "truncated: the node does not give it");
+               : sr_audit_corrupt(err, copy->at.number + 1,
+                                  "truncated: the node did not return it");
 }
 
 static int read_node_block(struct sr_audit_copy *copy, struct sr_audit_block *ret,
@@ -121,7 +123,7 @@ static json_t *policy_json(const Strongroom__V1__AuditPolicy *policy)
         json_array_append_new(reads, json_string(policy->read_prefixes[i]));
     }
     bool is_on = policy != NULL && policy->enabled;
-    return json_pack("{sb so sI}", "enabled", is_on, "reads", reads, "retention_ms",
+    return json_pack("{sb so sI}", "enabled", is_on, "read_prefixes", reads, "retention_ms",
                      is_on ? (json_int_t)policy->retention_ms : 0);
 }
 
@@ -132,7 +134,7 @@ static int fail_too_many_copies(struct sr_err *err)
 
 int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
 {
-    const Strongroom__V1__AuditStatusResponse *response = ask_status(remote, err);
+    const Strongroom__V1__AuditStatusResponse *response = fetch_status(remote, err);
     if (response == NULL || log->count == AUDIT_COPIES_MAX) {
         return response == NULL ? err->status : fail_too_many_copies(err);
     }
@@ -249,12 +251,12 @@ int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *er
     }
     (void)fts_close(walk);
     return status == SR_OK && log->anchors.size == before
-               ? sr_err_set(err, SR_INVALID,
-                            "%s: there is no manifest with a head of the audit log", path)
+               ? sr_err_set(err, SR_INVALID, "%s: no manifest contains a head of the audit log",
+                            path)
                : status;
 }
 
-/* ---- All of them ---- */
+/* ---- All copies ---- */
 
 int audit_log_verify(struct audit_log *log,
                      int (*each)(void *arg, const struct sr_audit_block *block, struct sr_err *err),
@@ -273,7 +275,7 @@ int audit_log_verify(struct audit_log *log,
 void audit_log_close(struct audit_log *log)
 {
     for (size_t i = 0; i < log->count; i++) {
-        struct sr_audit_copy *copy = log->copies[i]; /* the first member of either */
+        struct sr_audit_copy *copy = log->copies[i]; /* the first field of either struct */
         if (copy->next == read_node_block) {
             sr_audit_checkpoint_close(&copy->checkpoint);
             sr_remote_close(&sr_container(copy, struct node_copy, copy)->remote);

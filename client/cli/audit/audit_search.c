@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Chooses entries of the audit log, and prints them. Clients have chosen their bytes, so all are
- * escaped.
+ * Filters and prints audit log entries. Their bytes come from clients, so all are escaped.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -100,7 +99,7 @@ static struct strongroom_bytes to_client_bytes(struct sr_bytes bytes)
     return (struct strongroom_bytes){bytes.size > 0 ? (const char *)bytes.data : "", bytes.size};
 }
 
-/* A serial number is written as `openssl x509 -serial` does. */
+/* Serial numbers are formatted like the output of `openssl x509 -serial`. */
 static struct strongroom_bytes field_text(const struct sr_audit_entry *entry, unsigned field,
                                           char hex[2 * SR_SERIAL_BYTES_MAX + 1])
 {

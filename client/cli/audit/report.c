@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom evidence: one page that answers an inspector's questions from the running cluster.
+ * Implements `strongroom audit report`, which builds a compliance report from the running cluster.
  */
 #include "client/cli/audit/report.h"
 
@@ -13,30 +13,31 @@
 static const struct {
     const char *id;
     const char *text;
-    void (*answer)(struct report *report);
+    void (*build)(struct report *report);
 } questions[] = {
     {"encryption", "Is a stolen disk or backup unreadable?", report_encryption},
-    {"log", "Is the audit log whole?", report_audit_log},
-    {"record", "Who touched this record?", report_record_access},
-    {"restores", "When was a restore last proven, and how long did it take?", report_restore_tests},
+    {"log", "Is the audit log intact?", report_audit_log},
+    {"record", "Who accessed this record?", report_record_access},
+    {"restores", "When did a restore test last pass, and how long did it take?",
+     report_restore_tests},
     {"zones", "What happens if a zone is lost now?", report_zones},
-    {"keys", "When were keys changed?", report_key_rotation},
+    {"keys", "When were keys rotated?", report_key_rotation},
     {"logins", "Who failed to log in?", report_logins},
     {"access", "Who can read what?", report_permissions},
-    {"tls", "Which TLS and certificates are in use, and when do they end?", report_tls},
+    {"tls", "Which TLS settings and certificates are in use, and when do they expire?", report_tls},
     {"erasure", "Who was erased, and is that complete?", report_erasure},
 };
 
 /* Returns the exit code. */
-static int build_sections(struct report *report, json_t *answers)
+static int build_sections(struct report *report, json_t *sections)
 {
     int code = EXIT_DONE;
     report_read_audit(report);
     for (size_t i = 0; i < sizeof(questions) / sizeof(questions[0]); i++) {
-        json_array_append_new(answers,
+        json_array_append_new(sections,
                               report_begin_section(report, questions[i].id, questions[i].text));
-        questions[i].answer(report);
-        const char *result = json_string_value(json_object_get(report->answer, "verdict"));
+        questions[i].build(report);
+        const char *result = json_string_value(json_object_get(report->section, "result"));
         if (strcmp(result, "attention") == 0) {
             code = EXIT_CONFLICT;
         } else if (strcmp(result, "unknown") == 0 && code == EXIT_DONE) {
@@ -63,8 +64,8 @@ static int print_report(struct report *report)
         "{so so so so s[]}", "cluster",
         text_json_id(members->header != NULL ? members->header->cluster_id : 0), "version",
         report_json_text(members->version), "time", report_json_time(report->now_ms), "since",
-        report_json_time(report->query.since_ms), "answers");
-    int code = build_sections(report, json_object_get(document, "answers"));
+        report_json_time(report->query.since_ms), "sections");
+    int code = build_sections(report, json_object_get(document, "sections"));
     if (output_is_json()) {
         output_object(json_incref(document));
     } else if (output_is_html()) {
@@ -77,7 +78,8 @@ static int print_report(struct report *report)
         sr_remote_close(&report->nodes[i]);
     }
     sr_free(report->nodes);
-    return fflush(stdout) != 0 || ferror(stdout) ? EXIT_DONE : code; /* then main tells of that */
+    return fflush(stdout) != 0 || ferror(stdout) ? EXIT_DONE
+                                                 : code; /* main reports the write error */
 }
 
 static int run_report(struct command_context *ctx)

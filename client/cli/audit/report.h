@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The parts of `strongroom audit report`. Each question has a function that asks the cluster and
- * fills an answer. Answers are JSON (docs/compliance.md), and the page is made of that alone.
+ * The sections of the compliance report. Each has a function that queries the cluster and fills a
+ * JSON object (docs/compliance.md), from which alone the page is rendered.
  */
 #ifndef SR_CLIENT_CLI_AUDIT_REPORT_H
 #define SR_CLIENT_CLI_AUDIT_REPORT_H
@@ -9,7 +9,7 @@
 #include "client/cli/audit/audit_log.h"
 #include "client/cli/rpc/members.h"
 
-/* A table of audit entries keeps so many, the newest. */
+/* A table of audit entries keeps at most this many, the newest. */
 #define REPORT_ENTRIES_MAX 1000
 #define REPORT_DAY_MS      86400000LL
 
@@ -27,58 +27,58 @@ enum report_topic {
 
 struct report {
     struct sr_remote *remote;
-    struct audit_query query; /* the time and the record of the command line */
-    const char *key_service;  /* of the command line; NULL: none is named */
+    struct audit_query query; /* the time and record from the options */
+    const char *key_service;  /* from --key-service, or NULL */
     uint64_t now_ms;
     const Members *members;
     struct sr_remote *nodes; /* one for each member */
     struct audit_log log;
-    struct sr_err log_err; /* why it was not read to its end; or SR_OK */
+    struct sr_err log_err; /* why it could not be read completely, or SR_OK */
     uint64_t first_entry_ms;
     struct {
         json_t *rows;
-        uint64_t count; /* those that were dropped, too */
+        uint64_t count; /* including rows that were dropped */
     } found[REPORT_TOPIC_COUNT];
-    json_t *answer; /* that is being filled */
+    json_t *section; /* the section that is being built */
 };
 
-/* An answer has the last verdict in this list that one of its findings has. */
+/* In order of severity. The result of a section is that of its most severe finding. */
 enum report_result { REPORT_OK, REPORT_UNKNOWN, REPORT_ATTENTION, REPORT_RESULT_COUNT };
 
 /* ---- report_section.c ---- */
 
-/* Begin the next answer. The caller owns it. */
+/* Starts the next section, which the caller owns. */
 json_t *report_begin_section(struct report *report, const char *id, const char *question);
-/* Add a finding: one or two sentences. */
+/* Adds a finding of one or two sentences. */
 void report_add_finding(struct report *report, enum report_result result, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Add a table, with the shell @command that shows the same. Returns its rows, borrowed. */
+/* Adds a table and the shell @command that reproduces it. Returns its rows, borrowed. */
 json_t *report_add_table(struct report *report, const char *title, const char *command);
-/* Add a row, as json_pack makes it. Its names are the columns. */
+/* Adds a row, built as by json_pack. Its keys are the columns. */
 void report_add_row(json_t *rows, const char *format, ...);
-/* New values for rows. Bytes that are no UTF-8 are escaped as text_escape does; the time 0 is null.
- */
+/* Return new cell values. Invalid UTF-8 is escaped as by text_escape; the time 0 is null. */
 json_t *report_json_bytes(const void *data, size_t size);
 json_t *report_json_text(const char *text);
 json_t *report_json_texts(char *const *texts, size_t count);
 json_t *report_json_time(uint64_t ms);
-/* Call as sr_remote_call does. @request NULL: an empty one. NULL: a finding says why it failed. */
+/* Calls @method as sr_remote_call does; a NULL @request is empty. On failure, adds a finding and
+ * returns NULL. */
 const void *report_call(struct report *report, const char *method, const ProtobufCMessage *request,
-                        const ProtobufCMessageDescriptor *answer);
-/* The same at the member with this @index in `members`. One that has failed is not asked again. */
+                        const ProtobufCMessageDescriptor *descriptor);
+/* The same, for the member at @index. A member that has failed is not called again. */
 const void *report_call_member(struct report *report, size_t index, const char *method,
-                               const ProtobufCMessageDescriptor *answer);
+                               const ProtobufCMessageDescriptor *descriptor);
 
 /* ---- report_audit.c ---- */
 
-/* Verify the audit log on all members, and keep the entries of all topics. */
+/* Verifies the audit log on all members, and collects the entries of all topics. */
 void report_read_audit(struct report *report);
-/* Say so if the audit log cannot vouch for the time in question. */
+/* Adds a finding if the audit log does not cover the requested period. */
 void report_check_audit_coverage(struct report *report);
-/* Add the table of @topic. */
+/* Adds the table of @topic. */
 void report_add_audit_entries(struct report *report, enum report_topic topic);
 
-/* ---- The questions, in evidence_{audit,keys,resilience,access}.c ---- */
+/* ---- The sections, in report_{audit,encryption,resilience,access}.c ---- */
 
 void report_audit_log(struct report *report);
 void report_record_access(struct report *report);

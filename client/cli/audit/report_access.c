@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What `strongroom audit report` says of who gets in: by certificate, and by role.
+ * Builds the report sections on permissions and on TLS.
  */
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "client/cli/auth/auth.h"
 #include "proto/node.pb-c.h"
 
-/* A certificate that ends sooner needs attention. */
+/* A certificate that expires sooner needs attention. */
 #define CERTIFICATE_DAYS_MIN 14
 
 /* ---- Users ---- */
@@ -42,7 +42,7 @@ static void add_role(struct report *report, json_t *rows, const char *user, char
     }
 }
 
-/* False: the cluster did not tell. */
+/* Returns false if the call failed. */
 static bool add_user(struct report *report, json_t *rows, char *user)
 {
     Etcdserverpb__AuthUserGetRequest request = ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
@@ -63,7 +63,7 @@ void report_permissions(struct report *report)
     if (status != NULL && !status->enabled) {
         report_add_finding(
             report, REPORT_ATTENTION,
-            "Authentication is off: every client certificate may read and write everything.");
+            "Authentication is disabled: every client certificate may read and write everything.");
         return;
     }
     const Etcdserverpb__AuthUserListResponse *users =
@@ -73,10 +73,9 @@ void report_permissions(struct report *report)
     if (users == NULL) {
         return;
     }
-    report_add_finding(
-        report, REPORT_OK,
-        "Authentication is on. A certificate with a user's name is that user, so whoever "
-        "has the key of the CA can be anybody.");
+    report_add_finding(report, REPORT_OK,
+                       "Authentication is enabled. A certificate with a user's name authenticates "
+                       "as that user, so the holder of the CA key can act as any user.");
     json_t *rows =
         report_add_table(report, "Permissions",
                          "for u in $(strongroom user list); do echo $u; for r in $(strongroom user "
@@ -93,7 +92,7 @@ struct tls_tables {
     json_t *lists;
 };
 
-/* The same certificate serves several ports and members. It gets one row. */
+/* Adds one row per certificate, even if several ports and members use it. */
 static void add_certificate(struct report *report, json_t *rows, const char *use,
                             const Strongroom__V1__TlsCertificate *certificate)
 {
@@ -106,7 +105,7 @@ static void add_certificate(struct report *report, json_t *rows, const char *use
         }
     }
     report_add_row(rows, "{so so so s[o] so}", "subject", report_json_text(certificate->subject),
-                   "issuer", report_json_text(certificate->issuer), "ends",
+                   "issuer", report_json_text(certificate->issuer), "expires",
                    report_json_time(expires_ms), "used", report_json_text(use), "sha256",
                    report_json_text(certificate->sha256));
     uint64_t quarter_ms = (uint64_t)(certificate->not_after - certificate->not_before) * 250;
@@ -147,8 +146,8 @@ static void add_port(struct report *report, const struct tls_tables *tables, con
         const Strongroom__V1__TlsRevocationList *list = port->revocation_lists[i];
         uint64_t expires_ms = (uint64_t)list->next_update * 1000;
         report_add_row(tables->lists, "{so so sI so}", "port", report_json_text(name), "issuer",
-                       report_json_text(list->issuer), "revoked", (json_int_t)list->revoked, "ends",
-                       report_json_time(expires_ms));
+                       report_json_text(list->issuer), "revoked", (json_int_t)list->revoked,
+                       "expires", report_json_time(expires_ms));
         if (expires_ms != 0 && expires_ms < report->now_ms) {
             report_add_finding(report, REPORT_ATTENTION, "A revocation list of %s has expired.",
                                name);

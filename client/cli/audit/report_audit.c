@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What `strongroom audit report` takes from the audit log. One pass verifies it and serves all
- * topics.
+ * Builds the report sections that come from the audit log. One pass verifies the log and collects
+ * the entries of all topics.
  */
 #include <ctype.h>
 #include <inttypes.h>
@@ -18,9 +18,9 @@ static const struct {
     [REPORT_TOPIC_POLICY_EXTENDED] = {"Additions to the policy", {.operation = "audit.extend"}},
     [REPORT_TOPIC_POLICY_REPLACED] = {"Replacements of the policy", {.operation = "audit.replace"}},
     [REPORT_TOPIC_LOGINS] = {"Failed logins", {.operation = "auth.login", .only_denied = true}},
-    [REPORT_TOPIC_DROPPED] = {"Refusals that were only counted", {.operation = "audit.left_out"}},
-    [REPORT_TOPIC_NODE_KEYS] = {"Changes of keys, and refused calls", {.operation = "keys"}},
-    [REPORT_TOPIC_BACKUP_SECRET] = {"Changes of the archive secret",
+    [REPORT_TOPIC_DROPPED] = {"Denials that were only counted", {.operation = "audit.left_out"}},
+    [REPORT_TOPIC_NODE_KEYS] = {"Key rotations, including denied requests", {.operation = "keys"}},
+    [REPORT_TOPIC_BACKUP_SECRET] = {"Backup secret rotations",
                                     {.operation = "backup.rotate_secret"}},
     [REPORT_TOPIC_ERASURES] = {"Erasures", {.operation = "erasure"}},
 };
@@ -68,7 +68,8 @@ void report_check_audit_coverage(struct report *report)
     const json_t *policy = report->log.policy;
     char time[SR_RFC3339_CHARS];
     if (policy != NULL && !json_is_true(json_object_get(policy, "enabled"))) {
-        report_add_finding(report, REPORT_ATTENTION, "The audit is off: nothing is recorded.");
+        report_add_finding(report, REPORT_ATTENTION,
+                           "The audit log is disabled: nothing is recorded.");
     }
     if (err->status == SR_OK &&
         sr_audit_checkpoint_omits_moved(&report->log.copies[0]->checkpoint) &&
@@ -80,17 +81,18 @@ void report_check_audit_coverage(struct report *report)
             sr_rfc3339_text(report->first_entry_ms, time));
     }
     if (err->status == SR_CORRUPT) {
-        report_add_finding(report, REPORT_ATTENTION, "The audit log is not whole: %s", err->text);
+        report_add_finding(report, REPORT_ATTENTION, "The audit log is corrupt: %s", err->text);
     } else if (err->status != SR_OK) {
-        report_add_finding(report, REPORT_UNKNOWN, "The audit log was not read: %s", err->text);
+        report_add_finding(report, REPORT_UNKNOWN, "The audit log could not be read: %s",
+                           err->text);
     } else if (report->query.since_ms != 0 && report->query.since_ms < report->first_entry_ms) {
         report_add_finding(report, REPORT_UNKNOWN,
-                           "The audit log says nothing of the time before %s.",
+                           "The audit log does not cover the time before %s.",
                            sr_rfc3339_text(report->first_entry_ms, time));
     }
 }
 
-/* Append @option and @value, in bash's quotes if it needs them. */
+/* Appends @option and @value, quoted for bash if necessary. */
 static void add_option(struct sr_buf *command, const char *option, const char *value)
 {
     struct sr_buf word = {0};
@@ -115,7 +117,7 @@ void report_add_audit_entries(struct report *report, enum report_topic topic)
     struct sr_buf command = {0};
     char time[SR_RFC3339_CHARS];
     if (report->log_err.status != SR_OK) {
-        return; /* an empty table would say that nothing has happened */
+        return; /* an empty table would imply that nothing happened */
     }
     add_option(&command, "strongroom audit", "search");
     if (query.key != NULL) {
@@ -147,8 +149,8 @@ void report_audit_log(struct report *report)
     }
     report_add_finding(
         report, REPORT_OK,
-        "The chain is whole since %s in each copy below, and they agree. To compare it "
-        "with the backups too, add --manifests to the command.",
+        "The hash chain is intact since %s in each copy below, and the copies agree. To also "
+        "compare it with the backups, add --manifests to the command.",
         sr_rfc3339_text(report->first_entry_ms, time));
     for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
         report_add_finding(report, REPORT_UNKNOWN, "Not verified: %s",
@@ -164,10 +166,10 @@ void report_audit_log(struct report *report)
                        "first", (json_int_t)checkpoint->prune_record.base.number + 1, "head",
                        sr_audit_link_text(&checkpoint->head, head), "signed_by", signer);
     }
-    report_add_row(report_add_table(report, "Policy", "strongroom audit status"), "{sO sI}",
-                   "reads_recorded_below", json_object_get(log->policy, "reads"), "kept_for_days",
-                   json_integer_value(json_object_get(log->policy, "retention_ms")) /
-                       REPORT_DAY_MS);
+    report_add_row(
+        report_add_table(report, "Policy", "strongroom audit status"), "{sO sI}",
+        "reads_recorded_below", json_object_get(log->policy, "read_prefixes"), "kept_for_days",
+        json_integer_value(json_object_get(log->policy, "retention_ms")) / REPORT_DAY_MS);
     report_add_audit_entries(report, REPORT_TOPIC_POLICY_EXTENDED);
     report_add_audit_entries(report, REPORT_TOPIC_POLICY_REPLACED);
 }
@@ -176,10 +178,10 @@ void report_record_access(struct report *report)
 {
     const char *key = report->query.key;
     if (key == NULL) {
-        report_add_finding(report, REPORT_OK, "Not asked. Name one with --record or --prefix.");
+        report_add_finding(report, REPORT_OK, "No record was specified. Use --record or --prefix.");
         return;
     }
-    const json_t *reads = json_object_get(report->log.policy, "reads");
+    const json_t *reads = json_object_get(report->log.policy, "read_prefixes");
     bool has_reads = false;
     for (size_t i = 0; i < json_array_size(reads); i++) {
         const char *prefix = json_string_value(json_array_get(reads, i));
@@ -189,12 +191,10 @@ void report_record_access(struct report *report)
     if (has_reads) {
         report_add_finding(
             report, REPORT_OK,
-            "Reads and writes of %s are recorded. The changes of the policy, above, say "
-            "since when.",
-            key);
+            "Reads and writes of %s are recorded. The policy changes above show since when.", key);
     } else if (reads != NULL) {
         report_add_finding(report, REPORT_ATTENTION,
-                           "audit.read_prefixes does not cover %s: who read it is not known.", key);
+                           "audit.read_prefixes does not cover %s: its readers are unknown.", key);
     }
     report_add_audit_entries(report, REPORT_TOPIC_RECORD);
 }
@@ -205,7 +205,7 @@ void report_logins(struct report *report)
     report_add_audit_entries(report, REPORT_TOPIC_LOGINS);
     if (report->found[REPORT_TOPIC_DROPPED].count > 0) {
         report_add_finding(report, REPORT_ATTENTION,
-                           "Some refusals were only counted. Logins may be among them.");
+                           "Some denials were only counted. They may include logins.");
         report_add_audit_entries(report, REPORT_TOPIC_DROPPED);
     }
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What `strongroom audit report` says of keys: which ones open what, their age, and those of
- * subjects.
+ * Builds the report sections on encryption, key rotation, and erasure.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -33,23 +32,22 @@ static void add_decryption_key(struct report *report, json_t *rows, const char *
 {
     bool is_master = strcmp(key->kind, "master") == 0;
     if (is_master || strcmp(key->kind, "recovery") == 0) {
-        report_add_row(rows, "{so ss so so so}", "member", report_json_text(member), "opens",
+        report_add_row(rows, "{so ss so so so}", "member", report_json_text(member), "decrypts",
                        is_master ? "its disk" : "its backups", "key", report_json_text(key->kind),
                        "fingerprint", report_json_text(key->fingerprint), "source",
                        report_json_text(key->source));
     }
     bool is_command = is_master && strcmp(key->source, "encryption.master_key.command") == 0;
     if (is_command && report->key_service != NULL) {
-        report_add_finding(
-            report, REPORT_OK,
-            "The master key of %s comes from a command. The operator states, and this "
-            "page has not checked, that it asks: %s",
-            member, report->key_service);
+        report_add_finding(report, REPORT_OK,
+                           "The master key of %s comes from a command. The operator states that it "
+                           "uses the following service, which this report has not verified: %s",
+                           member, report->key_service);
     } else if (is_command) {
         report_add_finding(
             report, REPORT_UNKNOWN,
-            "The master key of %s comes from a command. This page cannot see where that "
-            "gets it. If it is a key service, name that with --key-service.",
+            "The master key of %s comes from a command, whose source this report cannot determine. "
+            "If it is a key service, specify it with --key-service.",
             member);
     } else if (is_master) {
         report_add_finding(report, REPORT_ATTENTION,
@@ -63,10 +61,10 @@ void report_encryption(struct report *report)
 {
     report_add_finding(
         report, REPORT_OK,
-        "Without the keys below, yes. Values, names of keys and logs are encrypted with AES-256, "
-        "on disks and in backups. There is no setting that turns this off. "
-        "Numbers and sizes of records show. A disk with its master key also opens the backups.");
-    list_keys(report, "Keys that open them", add_decryption_key);
+        "Without the keys below, yes. Values, key names, and logs are encrypted with AES-256, on "
+        "disk and in backups, and no setting disables this. The number and sizes of records are "
+        "visible. A disk together with its master key also decrypts the backups.");
+    list_keys(report, "Decryption keys", add_decryption_key);
 }
 
 static void add_age(struct report *report, json_t *rows, const char *member,
@@ -78,11 +76,11 @@ static void add_age(struct report *report, json_t *rows, const char *member,
                    report_json_time(key->created_ms), "due", report_json_time(key->due_ms));
     if (*key->blocked_reason != 0) {
         report_add_finding(report, REPORT_ATTENTION,
-                           "The change of the %s key of %s does not go on: %s", key->kind, member,
+                           "The rotation of the %s key of %s is blocked: %s", key->kind, member,
                            key->blocked_reason);
     } else if (key->due_ms != 0 && key->due_ms < report->now_ms) {
-        report_add_finding(report, REPORT_ATTENTION, "The %s key of %s is overdue.", key->kind,
-                           member);
+        report_add_finding(report, REPORT_ATTENTION, "The %s key of %s is overdue for rotation.",
+                           key->kind, member);
     }
 }
 
@@ -119,10 +117,9 @@ static void list_readable(struct report *report,
                           const Strongroom__V1__ErasureStatusResponse *status)
 {
     if (status->state->legacy != NULL && status->state->n_previous_clusters > 0) {
-        report_add_finding(
-            report, REPORT_UNKNOWN,
-            "Backups of the cluster that this one was restored from may hold readable values "
-            "of erased subjects. This page cannot see them.");
+        report_add_finding(report, REPORT_UNKNOWN,
+                           "Backups of the cluster that this one was restored from may hold "
+                           "readable values of erased subjects. This report cannot inspect them.");
     }
     if (status->n_readable_backups == 0) {
         return;
@@ -158,17 +155,18 @@ void report_erasure(struct report *report)
     if (state == NULL || state->n_patterns == 0) {
         report_add_finding(
             report, REPORT_ATTENTION,
-            "No subjects are named. A deleted record stays in backups until they expire.");
+            "No subjects are configured. A deleted record stays in backups until they expire.");
         return;
     }
     report_add_row(report_add_table(report, "Subjects", "strongroom erase --status"), "{sI sI sI}",
                    "with_a_key", (json_int_t)status->subjects, "erasures",
                    (json_int_t)state->erasures, "complete", (json_int_t)state->completed);
     if (state->completed < state->erasures) {
-        report_add_finding(report, REPORT_ATTENTION,
-                           "Erasures that are not complete: %" PRIu64
-                           ". The command says who may still have their keys.",
-                           state->erasures - state->completed);
+        report_add_finding(
+            report, REPORT_ATTENTION,
+            "Erasures that are not complete: %" PRIu64
+            ". The command lists the members and targets that may still have their keys.",
+            state->erasures - state->completed);
     }
     list_hidden(report, state);
     list_readable(report, status);

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Prints the evidence for people. Clients have chosen many of its texts, so every one is escaped,
- * and the page allows no script.
+ * Renders the compliance report as text or HTML. Many of its strings come from clients, so all are
+ * escaped, and the page allows no scripts.
  */
 #include <string.h>
 
 #include "client/cli/audit/report.h"
 
-#define SHORT_CELL_BYTES 24 /* a time fits; what is longer may be broken anywhere */
+#define SHORT_CELL_BYTES 24 /* fits a timestamp; longer cells may wrap anywhere */
 
-/* What stands before and after each kind of thing. */
+/* The text before and after each kind of element. */
 struct markup {
     bool is_html;
     const char *title[2], *question[2], *line[2], *command[2], *caption[2];
@@ -25,7 +25,8 @@ static const struct markup plain = {false,      {"", "\n"},   {"\n== ", "\n"},
                                     {"", "\n"}, {"$ ", "\n"}, {"\n", "\n"}};
 
 static const char page_head[] =
-    "<!DOCTYPE html>\n<html lang=en><meta charset=utf-8><title>Strongroom: evidence</title>\n"
+    "<!DOCTYPE html>\n<html lang=en><meta charset=utf-8><title>Strongroom compliance "
+    "report</title>\n"
     "<meta name=viewport content='width=device-width,initial-scale=1'>\n"
     "<meta http-equiv=Content-Security-Policy content=\"default-src 'none';style-src "
     "'unsafe-inline'\">\n"
@@ -43,7 +44,7 @@ static const char page_head[] =
     "solid}}\n"
     "</style>\n";
 
-/* Append @value as people read it. */
+/* Appends @value as readable text. */
 static void format_value(json_t *value, struct sr_buf *out)
 {
     char number[24];
@@ -77,11 +78,11 @@ static void print_bytes(const struct markup *markup, struct strongroom_bytes tex
     }
 }
 
-/* Print the text @name of @object, which has no control characters, after its verdict if any. */
+/* Prints the field @name of @object, which has no control characters, after its result, if any. */
 static void print_field(const struct markup *markup, const char *const tags[2],
                         const json_t *object, const char *name)
 {
-    const char *result = json_string_value(json_object_get(object, "verdict"));
+    const char *result = json_string_value(json_object_get(object, "result"));
     fputs(tags[0], stdout);
     if (result != NULL && (tags == markup->question || strcmp(result, "ok") != 0)) {
         printf(markup->is_html ? "<b class=%1$s>%1$s</b> " : "[%1$s] ", result);
@@ -90,7 +91,7 @@ static void print_field(const struct markup *markup, const char *const tags[2],
     fputs(tags[1], stdout);
 }
 
-/* The names that any of @rows has. Returns how many. */
+/* Collects the keys of all @rows, and returns their number. */
 static size_t find_columns(const json_t *rows, const char *ret[OUTPUT_COLUMNS_MAX])
 {
     const char *name = NULL;
@@ -163,26 +164,26 @@ static void print_table(const struct markup *markup, const json_t *table)
     }
 }
 
-static void print_answers(const struct markup *markup, json_t *document)
+static void print_sections(const struct markup *markup, json_t *document)
 {
     const char *name = NULL;
     json_t *item = NULL;
-    json_t *answer = NULL;
+    json_t *section = NULL;
     size_t i = 0;
     size_t k = 0;
-    printf("%sStrongroom: evidence%s", markup->title[0], markup->title[1]);
+    printf("%sStrongroom compliance report%s", markup->title[0], markup->title[1]);
     json_object_foreach (document, name, item) {
         if (json_is_string(item)) {
             printf("%s%s: ", markup->line[0], name);
             print_field(markup, (const char *[]){"", markup->line[1]}, document, name);
         }
     }
-    json_array_foreach (json_object_get(document, "answers"), i, answer) {
-        print_field(markup, markup->question, answer, "question");
-        json_array_foreach (json_object_get(answer, "findings"), k, item) {
+    json_array_foreach (json_object_get(document, "sections"), i, section) {
+        print_field(markup, markup->question, section, "question");
+        json_array_foreach (json_object_get(section, "findings"), k, item) {
             print_field(markup, markup->line, item, "text");
         }
-        json_array_foreach (json_object_get(answer, "tables"), k, item) {
+        json_array_foreach (json_object_get(section, "tables"), k, item) {
             print_table(markup, item);
         }
     }
@@ -191,10 +192,10 @@ static void print_answers(const struct markup *markup, json_t *document)
 void report_print_html(json_t *document)
 {
     fputs(page_head, stdout);
-    print_answers(&html, document);
+    print_sections(&html, document);
 }
 
 void report_print_text(json_t *document)
 {
-    print_answers(&plain, document);
+    print_sections(&plain, document);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What `strongroom audit report` says of losses: of a zone, and of the whole cluster.
+ * Builds the report sections on restore tests and zone failures.
  */
 #include <string.h>
 
@@ -10,7 +10,7 @@
 /* A restore test that is older needs attention. */
 #define RESTORE_TEST_DAYS_MAX 7
 
-/* The backup at @target that was tested last, with the result @passed; or NULL. */
+/* Returns the most recently tested backup at @target with the result @passed, or NULL. */
 static const Strongroom__BackupEntry *last_test(const Strongroom__BackupCatalog *catalog,
                                                 const char *target, bool passed)
 {
@@ -38,15 +38,15 @@ static void add_target(struct report *report, json_t *rows,
     if (success == NULL ||
         success->tested_ms + RESTORE_TEST_DAYS_MAX * REPORT_DAY_MS < report->now_ms) {
         report_add_finding(report, REPORT_ATTENTION,
-                           "No restore from %s was proven in the last %d days.", target->name,
+                           "No restore test at %s has passed in the last %d days.", target->name,
                            RESTORE_TEST_DAYS_MAX);
     } else if (success->missing_ms != 0) {
-        report_add_finding(report, REPORT_ATTENTION, "The proven backup is missing at %s.",
+        report_add_finding(report, REPORT_ATTENTION, "The tested backup is missing at %s.",
                            target->name);
     }
     if (success != NULL) {
         report_add_row(rows, "{so so sI sI sI so so}", "target", report_json_text(target->name),
-                       "proven", report_json_time(success->tested_ms), "took_ms",
+                       "tested", report_json_time(success->tested_ms), "duration_ms",
                        (json_int_t)success->test_duration_ms, "revision",
                        (json_int_t)success->revision, "bytes", (json_int_t)success->size,
                        "locked_until", report_json_time(success->locked_until_ms),
@@ -63,13 +63,13 @@ void report_restore_tests(struct report *report)
         return;
     }
     if (status->n_targets == 0) {
-        report_add_finding(report, REPORT_ATTENTION, "The node that was asked makes no backups.");
+        report_add_finding(report, REPORT_ATTENTION, "The queried node has no backup targets.");
         return;
     }
     report_add_finding(
         report, REPORT_OK,
-        "In a test, the cluster fetches a backup, restores it and compares the state. "
-        "Whether people still have a recovery key, only strongroom backup test shows.");
+        "In a restore test, the cluster downloads a backup, restores it and compares the state. "
+        "Only `strongroom backup test` shows that the operators still have a recovery key.");
     json_t *rows = report_add_table(report, "Restore tests", "strongroom backup list");
     for (size_t i = 0; i < status->n_targets; i++) {
         add_target(report, rows, status->catalog, status->targets[i]);
@@ -92,11 +92,11 @@ static void add_zone(struct report *report, json_t *rows, const char *zone)
         }
     }
     report_add_row(rows, "{so so si si sb}", "zone", report_json_text(zone), "members", lost,
-                   "healthy_voters_left", left, "needed", voters / 2 + 1, "goes_on",
+                   "healthy_voters_left", left, "needed", voters / 2 + 1, "keeps_quorum",
                    left > voters / 2);
     if (left <= voters / 2) {
-        report_add_finding(report, REPORT_ATTENTION, "Without zone \"%s\" the cluster stops.",
-                           zone);
+        report_add_finding(report, REPORT_ATTENTION,
+                           "Without zone \"%s\", the cluster loses its quorum.", zone);
     }
 }
 
@@ -105,7 +105,7 @@ void report_zones(struct report *report)
     const Members *members = report->members;
     if (members->leader == 0 || !members->has_progress) {
         report_add_finding(report, REPORT_ATTENTION,
-                           "The node that was asked hears from no leader.");
+                           "The queried node has no contact with a leader.");
         return;
     }
     json_t *rows = report_add_table(report, "Zones", "strongroom status");

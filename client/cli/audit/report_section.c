@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds an answer of `strongroom audit report`. A call that fails is a finding, so that no answer
- * is "ok" for lack of knowledge.
+ * Builds a section of the compliance report. A failed call becomes a finding, so that missing
+ * information never yields the result "ok".
  */
 #include <stdarg.h>
 #include <string.h>
@@ -23,9 +23,9 @@ static json_t *escaped(const void *data, size_t size)
 
 json_t *report_begin_section(struct report *report, const char *id, const char *question)
 {
-    report->answer = json_pack("{ss ss ss s[] s[]}", "id", id, "question", question, "verdict",
-                               result_names[REPORT_OK], "findings", "tables");
-    return report->answer;
+    report->section = json_pack("{ss ss ss s[] s[]}", "id", id, "question", question, "result",
+                                result_names[REPORT_OK], "findings", "tables");
+    return report->section;
 }
 
 void report_add_finding(struct report *report, enum report_result result, const char *format, ...)
@@ -35,9 +35,9 @@ void report_add_finding(struct report *report, enum report_result result, const 
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    report_add_row(json_object_get(report->answer, "findings"), "{ss so}", "verdict",
+    report_add_row(json_object_get(report->section, "findings"), "{ss so}", "result",
                    result_names[result], "text", escaped(text, strlen(text)));
-    json_t *overall = json_object_get(report->answer, "verdict");
+    json_t *overall = json_object_get(report->section, "result");
     if (result != REPORT_OK &&
         strcmp(json_string_value(overall), result_names[REPORT_ATTENTION]) != 0) {
         json_string_set(overall, result_names[result]);
@@ -47,7 +47,7 @@ void report_add_finding(struct report *report, enum report_result result, const 
 json_t *report_add_table(struct report *report, const char *title, const char *command)
 {
     json_t *rows = json_array();
-    report_add_row(json_object_get(report->answer, "tables"), "{ss ss so}", "title", title,
+    report_add_row(json_object_get(report->section, "tables"), "{ss ss so}", "title", title,
                    "command", command, "rows", rows);
     return rows;
 }
@@ -86,34 +86,35 @@ json_t *report_json_time(uint64_t ms)
     return ms == 0 ? json_null() : json_string(sr_rfc3339_text(ms, text));
 }
 
-/* All empty messages are the same on the wire. */
+/* All empty messages have the same encoding. */
 static const Strongroom__V1__MemberStatusRequest empty =
     STRONGROOM__V1__MEMBER_STATUS_REQUEST__INIT;
 
 const void *report_call(struct report *report, const char *method, const ProtobufCMessage *request,
-                        const ProtobufCMessageDescriptor *answer)
+                        const ProtobufCMessageDescriptor *descriptor)
 {
     struct sr_err err = {0};
     const void *response =
         sr_remote_call(report->remote, method, REMOTE_READ, request != NULL ? request : &empty.base,
-                       answer, NULL, &err);
+                       descriptor, NULL, &err);
     if (response == NULL) {
-        report_add_finding(report, REPORT_UNKNOWN, "The cluster did not tell: %s", err.text);
+        report_add_finding(report, REPORT_UNKNOWN, "The request to the cluster failed: %s",
+                           err.text);
     }
     return response;
 }
 
 const void *report_call_member(struct report *report, size_t index, const char *method,
-                               const ProtobufCMessageDescriptor *answer)
+                               const ProtobufCMessageDescriptor *descriptor)
 {
     struct sr_remote *node = &report->nodes[index];
     struct sr_err err = {0};
     const void *response =
         node->endpoint_count == 0 || node->hint != NULL
             ? NULL
-            : sr_remote_call(node, method, REMOTE_READ, &empty.base, answer, NULL, &err);
+            : sr_remote_call(node, method, REMOTE_READ, &empty.base, descriptor, NULL, &err);
     if (response == NULL) {
-        report_add_finding(report, REPORT_UNKNOWN, "Member %s did not tell%s%s",
+        report_add_finding(report, REPORT_UNKNOWN, "Member %s did not respond%s%s",
                            member_name(report->members->members[index]),
                            err.status != SR_OK ? ": " : ".", err.text);
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom auth: turns authentication on and off.
+ * Implements `strongroom auth`, and the helpers that `user` and `role` share.
  */
 #include "client/cli/auth/auth.h"
 
@@ -32,13 +32,13 @@ int auth_print_names(const char *field, char *const *names, size_t count)
 static int enable_auth(struct command_context *ctx)
 {
     Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
-    return auth_change(ctx, AUTH_SERVICE "AuthEnable", &request.base, "is on");
+    return auth_change(ctx, AUTH_SERVICE "AuthEnable", &request.base, "enabled");
 }
 
 static int disable_auth(struct command_context *ctx)
 {
     Etcdserverpb__AuthDisableRequest request = ETCDSERVERPB__AUTH_DISABLE_REQUEST__INIT;
-    return auth_change(ctx, AUTH_SERVICE "AuthDisable", &request.base, "is off");
+    return auth_change(ctx, AUTH_SERVICE "AuthDisable", &request.base, "disabled");
 }
 
 static int show_status(struct command_context *ctx)

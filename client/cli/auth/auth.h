@@ -10,17 +10,17 @@
 
 #define AUTH_SERVICE "/etcdserverpb.Auth/"
 
-/* Make a change whose answer has only a header, and tell that it is @done. A failure ends the
- * process. Returns EXIT_DONE. */
+/* Calls a @method whose response has only a header, and prints @done. Exits the process on failure.
+ * Returns EXIT_DONE. */
 int auth_change(struct command_context *ctx, const char *method, const ProtobufCMessage *request,
                 const char *done);
-/* Print @count @names, a line each, or as the array @field. Returns EXIT_DONE. */
+/* Prints @count @names, one per line or as the JSON array @field. Returns EXIT_DONE. */
 int auth_print_names(const char *field, char *const *names, size_t count);
 
-/* In role.c: "read", "write" or "readwrite"; and the option that names its range, or "key". */
+/* Return "read", "write", or "readwrite"; and the option that selects the range, or "key". */
 const char *auth_access_name(const Authpb__Permission *permission);
 const char *auth_kind_of_range(const Authpb__Permission *permission);
-/* Append the range end of the keys that start with @prefix to @end, which is empty. */
+/* Appends the range end for the keys that start with @prefix to @end, which must be empty. */
 void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end);
 
 #endif

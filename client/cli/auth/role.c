@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom role: roles, and the keys that they may read and write.
+ * Implements `strongroom role`.
  */
 #include <string.h>
 
@@ -8,9 +8,9 @@
 
 #define ACCESS_COUNT 3
 static const char *const accesses[ACCESS_COUNT] = {"read", "write",
-                                                   "readwrite"}; /* as on the wire */
+                                                   "readwrite"}; /* in protobuf order */
 
-/* A zero byte stands for no end. */
+/* A single zero byte means that the range is unbounded. */
 void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end)
 {
     while (prefix.size > 0 && (uint8_t)prefix.data[prefix.size - 1] == 0xff) {
@@ -24,7 +24,8 @@ void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end)
     end->data[end->size - 1]++;
 }
 
-/* The keys that the last word and the options name. The permission points into @end. */
+/* Builds a permission for the keys that the last argument and the options select. It points into
+ * @end. */
 static Authpb__Permission permission_from_args(const struct command_context *ctx,
                                                struct sr_buf *end)
 {
@@ -35,7 +36,7 @@ static Authpb__Permission permission_from_args(const struct command_context *ctx
     } else {
         sr_buf_append(end, ctx->options.end.data, ctx->options.end.size);
     }
-    /* The first of all keys is a zero byte. */
+    /* The lowest key is a single zero byte. */
     permission.key =
         (ProtobufCBinaryData){*key == 0 && end->size > 0 ? 1 : strlen(key), (uint8_t *)key};
     permission.range_end = (ProtobufCBinaryData){end->size, end->data};
@@ -142,14 +143,14 @@ static int add_role(struct command_context *ctx)
 {
     Etcdserverpb__AuthRoleAddRequest request = ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
     request.name = ctx->args[0];
-    return auth_change(ctx, AUTH_SERVICE "RoleAdd", &request.base, "is added");
+    return auth_change(ctx, AUTH_SERVICE "RoleAdd", &request.base, "added");
 }
 
 static int delete_role(struct command_context *ctx)
 {
     Etcdserverpb__AuthRoleDeleteRequest request = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
     request.role = ctx->args[0];
-    return auth_change(ctx, AUTH_SERVICE "RoleDelete", &request.base, "is deleted");
+    return auth_change(ctx, AUTH_SERVICE "RoleDelete", &request.base, "deleted");
 }
 
 static int list_roles(struct command_context *ctx)

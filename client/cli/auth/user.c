@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom user: users, their passwords and their roles.
+ * Implements `strongroom user`.
  */
 #include <string.h>
 
@@ -11,7 +11,7 @@
 
 #define VARIABLE "STRONGROOM_NEW_PASSWORD"
 
-/* Returns secret memory of INPUT_PASSWORD_BYTES. NULL: it failed, which is told. */
+/* Returns secret memory of INPUT_PASSWORD_BYTES, or prints an error and returns NULL. */
 static char *read_new_password(const struct command_context *ctx)
 {
     struct sr_err err = {0};
@@ -20,9 +20,9 @@ static char *read_new_password(const struct command_context *ctx)
     int status = input_password(ctx->file, VARIABLE, "New password", password, &err);
     if (status == SR_OK && ctx->file == NULL && (given == NULL || *given == 0)) {
         char *again = sr_secret_alloc(INPUT_PASSWORD_BYTES);
-        status = input_password(NULL, NULL, "The same again", again, &err);
+        status = input_password(NULL, NULL, "Repeat the password", again, &err);
         if (status == SR_OK && strcmp(password, again) != 0) {
-            status = sr_err_set(&err, SR_INVALID, "the two passwords differ");
+            status = sr_err_set(&err, SR_INVALID, "the passwords do not match");
         }
         sr_secret_free(again, INPUT_PASSWORD_BYTES);
     }
@@ -40,10 +40,11 @@ static int add_user(struct command_context *ctx)
 {
     bool no_password = option_is_set(ctx, "--no-password");
     if (no_password && ctx->file != NULL) {
-        return command_usage(ctx, "--no-password and --new-password-file exclude each other");
+        return command_usage(ctx, "--no-password and --new-password-file are mutually exclusive");
     }
-    if (!no_password && strchr(ctx->args[0], ':') != NULL) { /* as etcdctl takes it */
-        return command_usage(ctx, "NAME:PASSWORD is refused: others can see command lines");
+    if (!no_password && strchr(ctx->args[0], ':') != NULL) { /* etcdctl's syntax */
+        return command_usage(
+            ctx, "NAME:PASSWORD is not accepted, because other users can see command lines");
     }
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
     Etcdserverpb__AuthUserAddRequest request = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
@@ -53,7 +54,7 @@ static int add_user(struct command_context *ctx)
     request.password = no_password ? sr_secret_alloc(INPUT_PASSWORD_BYTES) : read_new_password(ctx);
     int code = request.password == NULL
                    ? EXIT_USAGE
-                   : auth_change(ctx, AUTH_SERVICE "UserAdd", &request.base, "is added");
+                   : auth_change(ctx, AUTH_SERVICE "UserAdd", &request.base, "added");
     sr_secret_free(request.password, INPUT_PASSWORD_BYTES);
     return code;
 }
@@ -103,7 +104,7 @@ static int delete_user(struct command_context *ctx)
 {
     Etcdserverpb__AuthUserDeleteRequest request = ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
     request.name = ctx->args[0];
-    return auth_change(ctx, AUTH_SERVICE "UserDelete", &request.base, "is deleted");
+    return auth_change(ctx, AUTH_SERVICE "UserDelete", &request.base, "deleted");
 }
 
 static int unlock_user(struct command_context *ctx)

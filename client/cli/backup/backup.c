@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom snapshot: tells which backups there are, makes a full one now, and forgets old
- * targets. `now` notes how many each target has before, and then asks until there is a new one.
+ * Implements `strongroom backup create`, `list`, `status`, and `remove-target`. `create` records
+ * how many full backups each target has, and then polls until each has one more.
  */
 #include "client/cli/backup/print.h"
 
@@ -21,7 +21,7 @@
 #define DEFAULT_TIMEOUT_S 3600
 #define PAUSE_MS          200
 
-/* Ask for the catalogue. It lives in the remote's arena. */
+/* Fetches the backup catalog into the remote's arena. */
 static const BackupStatus *fetch_status(struct sr_remote *remote, struct sr_err *err)
 {
     Strongroom__V1__BackupStatusRequest request = STRONGROOM__V1__BACKUP_STATUS_REQUEST__INIT;
@@ -29,8 +29,7 @@ static const BackupStatus *fetch_status(struct sr_remote *remote, struct sr_err 
         remote, "/strongroom.v1.Backup/Status", REMOTE_READ, &request.base,
         &strongroom__v1__backup_status_response__descriptor, NULL, err);
     if (status != NULL && status->catalog == NULL) {
-        (void)sr_err_set(err, SR_FORMAT, "%s: an answer without the catalogue",
-                         remote->last_endpoint);
+        (void)sr_err_set(err, SR_FORMAT, "%s: the response has no catalog", remote->last_endpoint);
         return NULL;
     }
     return status;
@@ -38,12 +37,12 @@ static const BackupStatus *fetch_status(struct sr_remote *remote, struct sr_err 
 
 /* ---- create ---- */
 
-/* What `now` waits for: at each target one more full backup than before. */
+/* The number of completed full backups at each target when the request was accepted. */
 struct expected {
     size_t count;
     char names[SR_BACKUP_TARGETS_MAX][SR_BACKUP_NAME_BYTES_MAX + 1];
     uint64_t completed[SR_BACKUP_TARGETS_MAX];
-    int64_t revision; /* the backup must have it: one that had begun before may not */
+    int64_t revision; /* the backup must include it; one that started earlier may not */
 };
 
 static uint64_t count_completed(const Strongroom__BackupCatalog *catalog, const char *target)
@@ -63,7 +62,7 @@ static void init_expected(const Strongroom__V1__BackupCreateResponse *response,
     expected->revision = response->header == NULL ? 0 : response->header->revision;
 }
 
-/* Whether all wanted backups are there. If not, @err says why one is not. */
+/* Returns whether all expected backups are complete. If not, @err describes one that is not. */
 static bool is_done(const struct expected *expected, const Strongroom__BackupCatalog *catalog,
                     struct sr_err *err)
 {
@@ -73,7 +72,7 @@ static bool is_done(const struct expected *expected, const Strongroom__BackupCat
         if (count_completed(catalog, target) <= expected->completed[i] ||
             chain->until_revision < expected->revision) {
             const char *failure = chain == NULL ? "" : chain->failure;
-            (void)sr_err_set(err, SR_AGAIN, "%s: not there yet%s%s", target,
+            (void)sr_err_set(err, SR_AGAIN, "%s: backup not complete yet%s%s", target,
                              *failure == 0 ? "" : ": ", failure);
             return false;
         }
@@ -81,11 +80,11 @@ static bool is_done(const struct expected *expected, const Strongroom__BackupCat
     return true;
 }
 
-/* Tell @reason, unless it is empty or was @last_warning last. */
+/* Prints @reason as a warning, unless it is empty or equals @last_warning. */
 static void warn_once(const char *subject, const char *reason, char last_warning[SR_ERR_TEXT_MAX])
 {
     if (*reason != 0 && strncmp(reason, last_warning, SR_ERR_TEXT_MAX - 1) != 0) {
-        output_warning("%s: the last try failed: %s; still waiting", subject, reason);
+        output_warning("%s: the last attempt failed: %s; still waiting", subject, reason);
         (void)snprintf(last_warning, SR_ERR_TEXT_MAX, "%s", reason);
     }
 }
@@ -97,7 +96,7 @@ static int await_backups(struct command_context *ctx, const struct expected *exp
         sr_clock_monotonic_ns() +
         (uint64_t)option_number(ctx, "--wait-timeout", DEFAULT_TIMEOUT_S) * UINT64_C(1000000000);
     char last_warning[SR_BACKUP_TARGETS_MAX + 1][SR_ERR_TEXT_MAX] = {
-        ""}; /* the last: of the cluster */
+        ""}; /* the last is for the cluster */
     while (sr_clock_monotonic_ns() < deadline_ns) {
         sr_arena_reset(&ctx->remote.arena);
         const BackupStatus *status = fetch_status(&ctx->remote, err);
@@ -105,15 +104,15 @@ static int await_backups(struct command_context *ctx, const struct expected *exp
             for (size_t i = 0; i < expected->count; i++) {
                 const Strongroom__BackupChain *chain =
                     backup_find_chain(status->catalog, expected->names[i], 'F');
-                output_result(json_pack("{ss sI sI}", "target", expected->names[i], "snapshot",
+                output_result(json_pack("{ss sI sI}", "target", expected->names[i], "sequence",
                                         (json_int_t)chain->last_sequence, "revision",
                                         (json_int_t)chain->until_revision),
-                              "%s: snapshot %" PRIu64 ", revision %" PRId64 "\n",
+                              "%s: full backup %" PRIu64 ", revision %" PRId64 "\n",
                               expected->names[i], chain->last_sequence, chain->until_revision);
             }
             return EXIT_DONE;
         }
-        warn_once("asking the cluster", status == NULL ? err->text : "",
+        warn_once("status request", status == NULL ? err->text : "",
                   last_warning[SR_BACKUP_TARGETS_MAX]);
         for (size_t i = 0; status != NULL && i < expected->count; i++) {
             const Strongroom__BackupChain *chain =
@@ -135,8 +134,8 @@ static int create_backup(struct command_context *ctx)
     struct expected expected = {0};
     init_expected(response, &expected);
     for (size_t i = 0; no_wait && i < expected.count; i++) {
-        output_result(json_pack("{ss ss}", "done", "asked", "target", expected.names[i]),
-                      "%s: asked for a snapshot\n", expected.names[i]);
+        output_result(json_pack("{ss ss}", "done", "requested", "target", expected.names[i]),
+                      "%s: full backup requested\n", expected.names[i]);
     }
     return no_wait ? EXIT_DONE : await_backups(ctx, &expected);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Four pages from one answer: the full backups and the targets, each as a text and as JSON.
- * "Snapshot" is the word for a full backup here, as in the name of the command.
+ * Prints the list of full backups and the status of the targets, as text and as JSON.
  */
 #include "client/cli/backup/print.h"
 
@@ -15,7 +14,7 @@
 
 #define TIME_CHARS sizeof("2026-12-31T23:59:59Z")
 
-/* @time_ms in UTC, or "never" if it is 0. */
+/* Formats @time_ms in UTC, or as "never" if it is 0. */
 static const char *time_text(char out[TIME_CHARS], uint64_t time_ms)
 {
     time_t seconds = (time_t)(time_ms / 1000);
@@ -51,20 +50,20 @@ static const Strongroom__BackupClaim *find_claim(const Strongroom__BackupCatalog
     return NULL;
 }
 
-/* ---- Snapshots ---- */
+/* ---- Full backups ---- */
 
 static const char *test_status_text(const Strongroom__BackupEntry *entry)
 {
     return entry->missing_ms > 0  ? "MISSING"
-           : entry->test_passed   ? "proven"
+           : entry->test_passed   ? "passed"
            : entry->tested_ms > 0 ? "FAILED"
-                                  : "not yet";
+                                  : "untested";
 }
 
 void backup_print_list(const BackupStatus *status, const char *target)
 {
-    static const char *const titles[] = {"TARGET", "SEQUENCE", "REVISION",    "TAKEN",
-                                         "SIZE",   "RESTORED", "LOCKED UNTIL"};
+    static const char *const titles[] = {"TARGET", "SEQUENCE",     "REVISION",    "STARTED",
+                                         "SIZE",   "RESTORE TEST", "LOCKED UNTIL"};
     struct output_table table;
     output_table_open(&table, titles, sizeof(titles) / sizeof(titles[0]));
     for (size_t i = 0; i < status->catalog->n_entry; i++) {
@@ -105,14 +104,14 @@ static void put_entry(struct sr_json *json, const Strongroom__BackupEntry *entry
     sr_json_integer(json, "revision", entry->revision);
     sr_json_number(json, "index", entry->index);
     sr_json_number(json, "bytes", entry->size);
-    sr_json_number(json, "begun_ms", entry->started_ms);
-    sr_json_number(json, "ended_ms", entry->finished_ms);
+    sr_json_number(json, "started_ms", entry->started_ms);
+    sr_json_number(json, "finished_ms", entry->finished_ms);
     sr_json_number(json, "locked_until_ms", entry->locked_until_ms);
     sr_json_number(json, "missing_ms", entry->missing_ms);
-    sr_json_bool(json, "proven", entry->test_passed);
-    sr_json_number(json, "drilled_ms", entry->tested_ms);
-    sr_json_number(json, "drill_duration_ms", entry->test_duration_ms);
-    sr_json_text(json, "drill_failure", entry->test_failure);
+    sr_json_bool(json, "test_passed", entry->test_passed);
+    sr_json_number(json, "tested_ms", entry->tested_ms);
+    sr_json_number(json, "test_duration_ms", entry->test_duration_ms);
+    sr_json_text(json, "test_failure", entry->test_failure);
     put_hex(json, "archive_id", &entry->archive_id);
     put_hex(json, "manifest_sha256", &entry->manifest_sha256);
     put_hex(json, "state_hash", &entry->state_hash);
@@ -140,16 +139,16 @@ static void print_chain(const BackupStatus *status, const char *target, char kin
     const Strongroom__BackupChain *chain = backup_find_chain(status->catalog, target, kind);
     const Strongroom__BackupClaim *claim = find_claim(status->catalog, target, kind);
     char text[TIME_CHARS];
-    printf("  %s: ", kind == 'F' ? "snapshots" : "changes");
+    printf("  %s: ", kind == 'F' ? "full" : "incremental");
     if (chain == NULL || chain->completed == 0) {
         printf("none yet");
     } else {
-        printf("last %s, at revision %" PRId64 "; %" PRIu64 " shipped, %" PRIu64 " failed",
+        printf("last %s, at revision %" PRId64 "; %" PRIu64 " completed, %" PRIu64 " failed",
                time_text(text, chain->finished_ms), chain->until_revision, chain->completed,
                chain->failed);
     }
     if (claim != NULL && kind == 'F') {
-        printf("; member %" PRIx64 " ships number %" PRIu64 " now", claim->member_id,
+        printf("; member %" PRIx64 " is uploading number %" PRIu64 " now", claim->member_id,
                claim->sequence);
     }
     puts("");
@@ -158,7 +157,7 @@ static void print_chain(const BackupStatus *status, const char *target, char kin
     }
 }
 
-/* The full backup of @target that was tested last. NULL: none was. */
+/* Returns the most recently tested full backup of @target, or NULL. */
 static const Strongroom__BackupEntry *last_tested(const Strongroom__BackupCatalog *catalog,
                                                   const char *target)
 {
@@ -178,13 +177,14 @@ static void print_restore_test(const BackupStatus *status, const char *target)
     const Strongroom__BackupEntry *last = last_tested(status->catalog, target);
     char text[TIME_CHARS];
     if (last == NULL) {
-        puts("  drill: none yet");
+        puts("  restore test: none yet");
     } else if (last->test_passed) {
-        printf("  drill: snapshot %" PRIu64 " was restored %s, in %.1f s\n", last->sequence,
-               time_text(text, last->tested_ms), (double)last->test_duration_ms / 1000);
+        printf("  restore test: full backup %" PRIu64 " was restored %s, in %.1f s\n",
+               last->sequence, time_text(text, last->tested_ms),
+               (double)last->test_duration_ms / 1000);
     } else {
-        printf("  drill: snapshot %" PRIu64 " COULD NOT BE RESTORED %s: %s\n", last->sequence,
-               time_text(text, last->tested_ms), last->test_failure);
+        printf("  restore test: full backup %" PRIu64 " COULD NOT BE RESTORED %s: %s\n",
+               last->sequence, time_text(text, last->tested_ms), last->test_failure);
     }
 }
 
@@ -203,16 +203,16 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
     }
     printf("\n%s: %s%s%s\n", target->name, target->url, *target->region == 0 ? "" : ", in ",
            target->region);
-    printf("  kept: %zu snapshots, %zu of them restored by a drill\n", count, tested);
+    printf("  stored: %zu full backups, %zu of them tested\n", count, tested);
     if (missing > 0) {
-        printf("  MISSING: %zu of them are not at the target any more\n", missing);
+        printf("  MISSING: %zu of them are no longer at the target\n", missing);
     }
     print_chain(status, target->name, 'F');
     print_chain(status, target->name, 'C');
     if (target->lag_ms < 0) {
-        puts("  behind: nothing is there yet");
+        puts("  lag: no backup yet");
     } else {
-        printf("  behind: %" PRId64 " revisions, %.1f s\n", target->lag_revisions,
+        printf("  lag: %" PRId64 " revisions, %.1f s\n", target->lag_revisions,
                (double)target->lag_ms / 1000);
     }
     if (target->restorable_from_ms > 0) {
@@ -223,7 +223,7 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
                time_text(until, target->restorable_until_ms));
     }
     if (target->prefix_conflict) {
-        printf("  lies under %016" PRIx64
+        printf("  prefix conflict, using %016" PRIx64
                ": backups signed by another key are stored under this cluster's ID, "
                "and are left untouched\n",
                target->prefix_id);
@@ -231,7 +231,7 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
     print_restore_test(status, target->name);
 }
 
-/* Of the @index-th key before the one of now, from the newest; "": there are no more. */
+/* Writes the fingerprint of the retired key at @index, newest first, or "" if there is none. */
 static void previous_fingerprint(const Strongroom__BackupCatalog *catalog, size_t index,
                                  char out[SR_FINGERPRINT_CHARS + 1])
 {
@@ -257,16 +257,16 @@ static void print_signer(const BackupStatus *status)
 void backup_print_status(const BackupStatus *status)
 {
     if (status->n_targets == 0) {
-        puts("this node ships nothing: its configuration has no offsite section");
+        puts("this node makes no backups: its configuration has no backup section");
         return;
     }
     if (status->catalog->epoch == 0) {
-        puts("the cluster has no off-site record yet");
+        puts("the cluster has no backup catalog yet");
         return;
     }
     char text[TIME_CHARS];
     print_signer(status);
-    printf("next snapshot: %s\n", time_text(text, status->next_ms));
+    printf("next full backup: %s\n", time_text(text, status->next_ms));
     for (size_t i = 0; i < status->n_targets; i++) {
         print_target(status, status->targets[i]);
     }
@@ -277,11 +277,11 @@ static void put_chain(struct sr_json *json, const BackupStatus *status, const ch
 {
     const Strongroom__BackupChain *chain = backup_find_chain(status->catalog, target, kind);
     const Strongroom__BackupClaim *claim = find_claim(status->catalog, target, kind);
-    sr_json_begin(json, kind == 'F' ? "snapshots" : "changes", '{');
+    sr_json_begin(json, kind == 'F' ? "full" : "incremental", '{');
     if (chain != NULL) {
         sr_json_number(json, "last_sequence", chain->last_sequence);
         sr_json_integer(json, "revision", chain->until_revision);
-        sr_json_number(json, "ended_ms", chain->finished_ms);
+        sr_json_number(json, "finished_ms", chain->finished_ms);
         sr_json_number(json, "completed", chain->completed);
         sr_json_number(json, "failed", chain->failed);
         sr_json_number(json, "failed_ms", chain->failed_ms);
@@ -296,11 +296,11 @@ static void put_chain(struct sr_json *json, const BackupStatus *status, const ch
 
 static void put_restore_test(struct sr_json *json, const Strongroom__BackupEntry *last)
 {
-    sr_json_begin(json, "drill", '{');
+    sr_json_begin(json, "restore_test", '{');
     if (last != NULL) {
         sr_json_number(json, "sequence", last->sequence);
-        sr_json_bool(json, "good", last->test_passed);
-        sr_json_number(json, "ended_ms", last->tested_ms);
+        sr_json_bool(json, "success", last->test_passed);
+        sr_json_number(json, "finished_ms", last->tested_ms);
         sr_json_number(json, "duration_ms", last->test_duration_ms);
         sr_json_text(json, "failure", last->test_failure);
     }
@@ -314,7 +314,7 @@ void backup_print_status_json(const BackupStatus *status)
     sr_json_begin(&json, NULL, '{');
     sr_json_number(&json, "epoch", status->catalog->epoch);
     sr_json_text(&json, "fingerprint", status->fingerprint);
-    sr_json_begin(&json, "former_fingerprints", '[');
+    sr_json_begin(&json, "retired_fingerprints", '[');
     for (size_t i = 0; i < status->catalog->n_retired_keys; i++) {
         char previous[SR_FINGERPRINT_CHARS + 1];
         previous_fingerprint(status->catalog, i, previous);
@@ -333,8 +333,8 @@ void backup_print_status_json(const BackupStatus *status)
         sr_json_integer(&json, "lag_revisions", target->lag_revisions);
         sr_json_number(&json, "restorable_from_ms", target->restorable_from_ms);
         sr_json_number(&json, "restorable_until_ms", target->restorable_until_ms);
-        output_json_id(&json, "place", target->prefix_id);
-        sr_json_bool(&json, "displaced", target->prefix_conflict);
+        output_json_id(&json, "prefix_id", target->prefix_id);
+        sr_json_bool(&json, "prefix_conflict", target->prefix_conflict);
         put_restore_test(&json, last_tested(status->catalog, target->name));
         put_chain(&json, status, target->name, 'F');
         put_chain(&json, status, target->name, 'C');

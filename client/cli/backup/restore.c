@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom restore: makes the first member of a new cluster out of the backups of an old one. It
- * needs a recovery key, and nothing else of the old cluster. See docs/operations/disaster.md.
+ * Implements `strongroom backup restore`, which creates the first member of a new cluster from
+ * backups. It needs nothing from the old cluster but a recovery key. See
+ * docs/operations/disaster.md.
  *
- *   read the manifests ──► print a plan ──► fetch what is not here yet
- *     ──► make the new data directory in DATA_DIR.restoring ──► rename it
+ *   read the manifests ──► print a plan ──► download the missing archives
+ *     ──► build the data directory in DATA_DIR.restoring ──► rename it
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -24,9 +25,9 @@
 #include "node/datadir/destination.h"
 #include "node/datadir/from_backup.h"
 
-/* How many damaged archives --salvage leaves out. If there are more, something else is wrong. */
+/* How many corrupt archives --salvage skips. More indicate a different problem. */
 #define RESTORE_EXCLUDED_MAX 64
-/* How many objects are fetched at a time. Most are small, and take time only to wait for. */
+/* The default number of concurrent downloads. Most objects are small, so latency dominates. */
 #define PARALLEL 8
 
 struct restore {
@@ -40,11 +41,10 @@ struct restore {
     struct sr_config *config;
     struct sr_plan *plan;
     struct sr_destination destination; /* of data_dir */
-    char *data_dir;                    /* the configuration's own, put back before that is freed */
+    char *data_dir; /* the configured value, restored before the configuration is freed */
     int lock_fd;
-    struct sr_plan_exclusion
-        excluded[RESTORE_EXCLUDED_MAX]; /* damaged archives that are left out */
-    bool needs_replan;                  /* one more is damaged: make another plan */
+    struct sr_plan_exclusion excluded[RESTORE_EXCLUDED_MAX]; /* corrupt archives to skip */
+    bool needs_replan;                                       /* another archive was excluded */
     struct sr_err err;
 };
 
@@ -53,7 +53,7 @@ static void restore_print_error(const char *text)
     fprintf(stderr, "strongroom backup restore: %s\n", text);
 }
 
-/* ---- The plan: nothing is made before it is good ---- */
+/* ---- Planning: nothing is created until the plan is valid ---- */
 
 static int find_destination(struct restore *restore)
 {
@@ -74,12 +74,12 @@ static struct sr_targets targets_of(struct restore *restore)
 static void suggest_salvage(const struct restore *restore)
 {
     if (!restore->plan_options.salvage) {
-        restore_print_error("if there is nothing better, --salvage restores what is not damaged");
+        restore_print_error("as a last resort, --salvage restores what is not corrupt");
     }
 }
 
-/* Refuse before anything is fetched. The restore gets them again: somebody may be erased meanwhile.
- */
+/* Fails early if the subject keys are unavailable. The restore fetches them again, because a
+ * subject may be erased in the meantime. */
 static int check_subject_keys(struct restore *restore)
 {
     struct sr_buf keys = {0};
@@ -89,12 +89,11 @@ static int check_subject_keys(struct restore *restore)
     sr_buf_wipe(&keys);
     if (status == SR_KEY) {
         restore_print_error(
-            "--keys-recovery-key FILE names a newer recovery key for the subjects' keys");
+            "use --keys-recovery-key FILE to specify a newer recovery key for the subject keys");
     } else if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
-        restore_print_error(
-            "--keys-from URL names another place of the subjects' keys, such as another target. If "
-            "they are lost, --stale-keys takes older ones, and --drop-keyless restores the other "
-            "records");
+        restore_print_error("use --keys-from URL to specify another location of the subject keys, "
+                            "such as another target. If they are lost, --stale-keys uses older "
+                            "ones, and --drop-keyless restores the other records");
     }
     return status;
 }
@@ -113,7 +112,7 @@ static int make_plan(struct restore *restore)
         status = sr_plan_check_key(plan, &restore->source.key->public_half, err);
     }
     if (status == SR_INVALID && plan->cluster_count > 1) {
-        sr_err_prefix(err, "--cluster ID is needed");
+        sr_err_prefix(err, "--cluster ID is required");
     }
     if (status == SR_CORRUPT) {
         suggest_salvage(restore);
@@ -121,7 +120,7 @@ static int make_plan(struct restore *restore)
     return status == SR_OK ? check_subject_keys(restore) : status;
 }
 
-/* ---- The work ---- */
+/* ---- Restoring ---- */
 
 static int make_directory(const char *path, struct sr_err *err)
 {
@@ -136,7 +135,7 @@ static void lock_path(const struct restore *restore, char ret_path[PATH_MAX + 8]
     snprintf(ret_path, PATH_MAX + 8, "%s/lock", restore->destination.work);
 }
 
-/* Make the directory for unfinished work, and lock it against another restore. */
+/* Creates the work directory, and locks it against a concurrent restore. */
 static int lock_work_dir(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
@@ -160,11 +159,12 @@ static int lock_work_dir(struct restore *restore)
         return SR_OK;
     }
     close(restore->lock_fd);
-    restore->lock_fd = -1; /* so that unlock_work_dir does not remove the lock of another */
-    return sr_err_set(err, SR_REJECTED, "another restore works in %s", restore->destination.work);
+    restore->lock_fd = -1; /* keeps unlock_work_dir from removing the other process's lock */
+    return sr_err_set(err, SR_REJECTED, "another restore is running in %s",
+                      restore->destination.work);
 }
 
-/* Keep what was fetched for the next attempt, and remove the directory if it is empty. */
+/* Removes the lock, and the directory if it is empty. Downloads are kept for the next attempt. */
 static void unlock_work_dir(const struct restore *restore)
 {
     char path[PATH_MAX + 8];
@@ -173,7 +173,7 @@ static void unlock_work_dir(const struct restore *restore)
     (void)rmdir(restore->destination.work);
 }
 
-/* Remove what was fetched, and nothing else: --work may name a directory with other files. */
+/* Removes only the downloaded archives, because --work may name a directory with other files. */
 static void clear_fetched(const struct restore *restore, const struct sr_fetch *fetch)
 {
     for (size_t i = 0; i < restore->plan->step_count; i++) {
@@ -189,14 +189,14 @@ static void print_created(const struct restore *restore, const struct sr_restore
 {
     const struct sr_staged_result *staged = &created->result.staged;
     output_result(
-        json_pack("{ss so so sI sI}", "type", "made", "member", text_json_id(created->member_id),
+        json_pack("{ss so so sI sI}", "type", "created", "member", text_json_id(created->member_id),
                   "cluster", text_json_id(created->cluster_id), "restored_revision",
                   (json_int_t)staged->revision, "revision", (json_int_t)staged->final_revision),
-        "\nmade %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n",
+        "\ncreated %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n",
         restore->config->data_dir, created->member_id, created->cluster_id);
     char when[SR_RFC3339_CHARS];
     output_result(NULL,
-                  "  of           cluster %016" PRIx64 ", revision %" PRId64
+                  "  source       cluster %016" PRIx64 ", revision %" PRId64
                   ", written at %s or before\n",
                   restore->plan->cluster_id, staged->revision,
                   sr_rfc3339_text(staged->time_ms != 0 ? staged->time_ms
@@ -209,29 +209,29 @@ static void print_created(const struct restore *restore, const struct sr_restore
     }
     output_result(NULL, "%s\n",
                   created->result.state_hash_is_verified
-                      ? ", as the manifest says"
+                      ? ", matches the manifest"
                       : "not compared: no manifest has one for this point");
-    output_result(
-        NULL, "  holds        %" PRIu64 " versions, and %" PRIu64 " requests that were answered\n",
-        staged->versions, staged->requests);
+    output_result(NULL,
+                  "  contains     %" PRIu64 " versions, and %" PRIu64 " deduplication entries\n",
+                  staged->versions, staged->requests);
     if (staged->erased + staged->keyless > 0) {
-        output_result(json_pack("{ss sI sI}", "type", "left_out", "erased",
+        output_result(json_pack("{ss sI sI}", "type", "skipped", "erased",
                                 (json_int_t)staged->erased, "keyless", (json_int_t)staged->keyless),
-                      "  left out     %" PRIu64 " records of erased subjects, and %" PRIu64
+                      "  skipped      %" PRIu64 " records of erased subjects, and %" PRIu64
                       " whose keys are lost\n",
                       staged->erased, staged->keyless);
     }
-    output_result(NULL, "  goes on      at revision %" PRId64 "%s\n", staged->final_revision,
-                  restore->bump > 0 ? ", all before it compacted" : "");
+    output_result(NULL, "  continues    at revision %" PRId64 "%s\n", staged->final_revision,
+                  restore->bump > 0 ? ", with all earlier ones compacted" : "");
     output_result(NULL,
-                  "start strongroomd with %s%s%s, look at the records, then let the others join:\n"
-                  "docs/operations/disaster.md\n",
+                  "start strongroomd with %s%s%s, check the records, and then add the other "
+                  "members:\ndocs/operations/disaster.md\n",
                   restore->config_path, restore->to != NULL ? " and data_dir: " : "",
                   restore->to != NULL ? restore->destination.path : "");
 }
 
-/* With --salvage, leave out the archive that @failed describes, if it is damaged, and ask for
- * another plan. */
+/* With --salvage, excludes the archive of @failed if it is corrupt or missing, and requests a new
+ * plan. */
 static void handle_fetch_failure(struct restore *restore, const struct sr_manifest *failed,
                                  int status)
 {
@@ -250,7 +250,7 @@ static void handle_fetch_failure(struct restore *restore, const struct sr_manife
     restore->needs_replan = true;
 }
 
-/* Fetch what the plan needs, and make the data directory. */
+/* Downloads the archives of the plan, and creates the data directory. */
 static int execute_plan(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
@@ -273,7 +273,7 @@ static int execute_plan(struct restore *restore)
     restore_progress_begin(&progress, "restore", restore->plan);
     int status = sr_restore_fetch(&request, err);
     if (status == SR_OK) {
-        fprintf(stderr, "strongroom restore: fetched %.1f MiB, %.1f MiB were there already\n",
+        fprintf(stderr, "strongroom backup restore: downloaded %.1f MiB, reused %.1f MiB\n",
                 (double)fetch.fetched_bytes / 1048576, (double)fetch.kept_bytes / 1048576);
         status = sr_restore_create(&request, &created, err);
     } else {

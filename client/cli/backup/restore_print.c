@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The plan goes to standard output, where it can be kept, and the progress to standard error.
+ * Prints the restore plan on standard output, where it can be saved, and progress on standard
+ * error.
  */
 #include "client/cli/backup/restore_print.h"
 
@@ -24,8 +25,8 @@ static void print_clusters(const struct sr_plan *plan)
         output_result(
             json_pack("{ss so sI}", "type", "cluster", "cluster", text_json_id(cluster->id),
                       "revision", (json_int_t)cluster->newest_revision),
-            "cluster %016" PRIx64 ": %zu snapshots, changes in %zu pieces, up to revision "
-            "%" PRId64 "\n",
+            "cluster %016" PRIx64 ": %zu full and %zu incremental backups, up to revision %" PRId64
+            "\n",
             cluster->id, cluster->full_backups, cluster->incrementals, cluster->newest_revision);
     }
 }
@@ -35,7 +36,7 @@ static void print_full_backups(const struct sr_plan *plan)
     char when[SR_RFC3339_CHARS];
     for (size_t i = 0; i < plan->full_count; i++) {
         const Strongroom__Manifest *manifest = plan->full[i]->body;
-        output_result(NULL, "  %c snapshot %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n",
+        output_result(NULL, "  %c full backup %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n",
                       plan->full[i] == sr_plan_base(plan) ? '*' : ' ', manifest->sequence,
                       manifest->until_revision, sr_rfc3339_text(sr_plan_time(plan->full[i]), when),
                       (double)manifest->size / MIB);
@@ -48,13 +49,13 @@ static void print_steps(const struct sr_plan *plan)
     const Strongroom__Manifest *base = sr_plan_base(plan)->body;
     output_result(NULL, "reaches      revision %" PRId64 " of %s\n", plan->newest_revision,
                   sr_rfc3339_text(plan->newest_ms, when));
-    output_result(json_pack("{ss sI sI sI}", "type", "plan", "snapshot", (json_int_t)base->sequence,
+    output_result(json_pack("{ss sI sI sI}", "type", "plan", "sequence", (json_int_t)base->sequence,
                             "revision", (json_int_t)plan->revision, "bytes",
                             (json_int_t)plan->bytes),
-                  "restored     snapshot %" PRIu64 ", then changes in %zu pieces: %.1f MiB\n",
+                  "restores     full backup %" PRIu64 ", then %zu incremental backups: %.1f MiB\n",
                   base->sequence, plan->step_count - 1, (double)plan->bytes / MIB);
     if (plan->until_ms != 0) {
-        output_result(NULL, "up to        what was there at %s, revision %" PRId64 " at most\n",
+        output_result(NULL, "up to        the state at %s, revision %" PRId64 " at most\n",
                       sr_rfc3339_text(plan->until_ms, when), plan->revision);
     } else {
         output_result(NULL, "up to        revision %" PRId64 "\n", plan->revision);
@@ -112,7 +113,7 @@ static void print_progress(struct restore_progress *progress, const char *phase,
 
 void restore_progress_fetch(void *arg, size_t completed, uint64_t bytes)
 {
-    print_progress(arg, "fetched archives:", completed, bytes);
+    print_progress(arg, "downloaded archives:", completed, bytes);
 }
 
 void restore_progress_stage(void *arg, size_t number, uint64_t bytes)

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What restore and verify print for people: which backups a target has, and how far the work is.
+ * Prints the plan and the progress of `backup restore` and `backup verify`.
  */
 #ifndef SR_CLIENT_CLI_BACKUP_RESTORE_PRINT_H
 #define SR_CLIENT_CLI_BACKUP_RESTORE_PRINT_H
 
 #include "storage/backup/restore/plan.h"
 
-/* Print the plan on standard output. A plan that failed has what was found until then. */
+/* Prints the plan on standard output. A failed plan shows what was found before the failure. */
 void restore_print_plan(const struct sr_plan *plan);
 
-/* Prints how far the work is, on standard error: each second on a terminal, otherwise twice a
- * minute. */
+/* Reports progress on standard error: every second on a terminal, otherwise every 30 seconds. */
 struct restore_progress {
     const struct sr_plan *plan;
     const char *command;
@@ -25,7 +24,7 @@ void restore_progress_begin(struct restore_progress *progress, const char *comma
 /* For sr_fetch_all.progress and sr_stage.progress; @arg is the progress. */
 void restore_progress_fetch(void *arg, size_t completed, uint64_t bytes);
 void restore_progress_stage(void *arg, size_t number, uint64_t bytes);
-/* End the line on a terminal. */
+/* Finishes the progress line on a terminal. */
 void restore_progress_end(struct restore_progress *progress);
 
 #endif

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom drill: restores the newest backup as a test. It needs a recovery key and no node. It
- * signs the result and puts it beside the backup, where the cluster finds it.
+ * Implements `strongroom backup test`, which restores the newest backup into a scratch directory.
+ * It needs a recovery key but no node. The signed result is uploaded next to the backup, where the
+ * cluster finds it.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -25,7 +26,7 @@
 
 struct restore_test {
     struct source source;
-    const char *work; /* the scratch directory is made in this one */
+    const char *work; /* the parent of the scratch directory */
     bool no_upload;
     /* Progress. */
     const char *phase;
@@ -77,16 +78,16 @@ static void on_signal(int number)
 static void catch_signals(void)
 {
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
-    sigaction(SIGINT, &action, NULL); /* SA_RESETHAND: a second one ends the process at once */
+    sigaction(SIGINT, &action, NULL); /* SA_RESETHAND: a second signal exits at once */
     sigaction(SIGTERM, &action, NULL);
 }
 
-/* ---- The drill ---- */
+/* ---- The test ---- */
 
 static void print_result(const struct sr_restore_test_result *result)
 {
     const Strongroom__RestoreTestResult *body = &result->body;
-    output_result(NULL, "snapshot       %" PRIu64 " of cluster %016" PRIx64 ", target %s\n",
+    output_result(NULL, "full backup    %" PRIu64 " of cluster %016" PRIx64 ", target %s\n",
                   body->sequence, body->cluster_id, body->target);
     if (result->fingerprint[0] != 0) {
         output_result(json_pack("{ss ss}", "type", "signer", "fingerprint", result->fingerprint),
@@ -96,7 +97,7 @@ static void print_result(const struct sr_restore_test_result *result)
         return;
     }
     output_result(json_pack("{ss so sI sI sI}", "type", "restored", "cluster",
-                            text_json_id(body->cluster_id), "snapshot", (json_int_t)body->sequence,
+                            text_json_id(body->cluster_id), "sequence", (json_int_t)body->sequence,
                             "revision", (json_int_t)body->revision, "versions",
                             (json_int_t)result->versions),
                   "restored       %" PRIu64 " versions, up to revision %" PRId64 "\n",
@@ -105,7 +106,7 @@ static void print_result(const struct sr_restore_test_result *result)
     for (size_t i = 0; i < body->state_hash.len; i++) {
         output_result(NULL, "%02x", body->state_hash.data[i]);
     }
-    output_result(NULL, ", as was signed\nfetched        %s; all of it took %.1f s\n",
+    output_result(NULL, ", matches the manifest\ndownloaded     %s; the test took %.1f s\n",
                   text_size(body->bytes, (char[TEXT_SIZE_CHARS]){0}),
                   (double)(body->finished_ms - body->started_ms) / 1000);
 }
@@ -119,7 +120,7 @@ static int upload_result(struct restore_test *restore_test,
     int status =
         sr_restore_test_result_put(result, restore_test->source.targets[0], &restore_test->err);
     if (status != SR_OK) {
-        sr_err_prefix(&restore_test->err, "store the result at the target");
+        sr_err_prefix(&restore_test->err, "upload the result to the target");
         return status;
     }
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -136,12 +137,12 @@ static int report_outcome(struct restore_test *restore_test,
     (void)fflush(stdout);
     if (!result->body.success) {
         output_failure("strongroom backup test", EXIT_FAILED,
-                       "ship a new snapshot with `strongroom backup create`, and drill again",
-                       "IT CANNOT BE RESTORED: %s", result->reason);
+                       "create a new full backup with `strongroom backup create`, and test again",
+                       "THE BACKUP CANNOT BE RESTORED: %s", result->reason);
     }
     if (status != SR_OK) {
         output_failure("strongroom backup test", EXIT_FAILED,
-                       "get the right to write there, or say --no-proof", "%s",
+                       "get write access to the target, or use --no-upload", "%s",
                        restore_test->err.text);
     }
     return result->body.success && status == SR_OK ? EXIT_DONE : EXIT_FAILED;
@@ -157,7 +158,7 @@ static int restore_backup(struct restore_test *restore_test, struct sr_restore_t
     if (snprintf(work, sizeof(work), "%s/strongroom-restore-test-XXXXXX", restore_test->work) >=
             (int)sizeof(work) ||
         mkdtemp(work) == NULL) {
-        return sr_err_errno(&restore_test->err, SR_IO, errno, "cannot make a directory in %s",
+        return sr_err_errno(&restore_test->err, SR_IO, errno, "failed to create a directory in %s",
                             restore_test->work);
     }
     struct sr_restore_test_options options = {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Settings come in two layers: those of the configuration's target, if one is meant, and over them
- * those that options give.
+ * Resolves the settings of a backup target. Options override those of the matching configured
+ * target.
  */
 #include "client/cli/backup/source.h"
 
@@ -88,7 +88,7 @@ static bool same_url(const char *a, const char *b)
     return size_a == size_b && memcmp(a, b, size_a) == 0;
 }
 
-/* The target of the configuration that is meant. NULL: none is. */
+/* Returns the configured target that the options select, or NULL. */
 static const struct sr_config_target *find_target(const struct source *source,
                                                   const struct sr_config *config)
 {
@@ -103,7 +103,7 @@ static const struct sr_config_target *find_target(const struct source *source,
     return NULL;
 }
 
-/* Let the options in @flags replace settings in @config. */
+/* Overrides the settings in @config with those in @flags. */
 static void apply_overrides(const struct sr_target_config *flags, struct sr_target_config *config)
 {
     config->url = flags->url != NULL ? flags->url : config->url;
@@ -120,16 +120,16 @@ static void apply_overrides(const struct sr_target_config *flags, struct sr_targ
     config->profile = flags->profile != NULL ? flags->profile : config->profile;
 }
 
-/* Get the settings of the target, from options and configuration. */
+/* Combines the options and the configuration into the target's settings. */
 static int resolve_target(const struct source *source, const struct sr_config *config,
                           struct sr_target_config *ret, struct sr_err *err)
 {
     if ((source->target == NULL) == (source->flags.url == NULL)) {
-        return sr_err_set(err, SR_INVALID, "either --from URL or --target NAME is needed");
+        return sr_err_set(err, SR_INVALID, "specify either --from URL or --target NAME");
     }
     const struct sr_config_target *found = find_target(source, config);
     if (found == NULL && source->target != NULL) {
-        return sr_err_set(err, SR_INVALID, "the configuration has no offsite target %s",
+        return sr_err_set(err, SR_INVALID, "the configuration has no backup target %s",
                           source->target);
     }
     if (found != NULL) {

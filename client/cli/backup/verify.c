@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom verify: reads all backups at a target, and compares them with what the cluster has
- * signed. It stores nothing. With a recovery key it also opens the archives and checks each record.
+ * Implements `strongroom backup verify`, which compares all backups at a target with their signed
+ * manifests, without storing them. With a recovery key, it also decrypts them and checks each
+ * record.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -46,7 +47,7 @@ static void on_archive(void *arg, const struct sr_manifest *manifest, const char
             json_pack("{ss ss ss}", "type", "fault", "object", body->object, "fault", error),
             "BAD  %s: %s\n", body->object, error);
     } else if (body->kind == SR_ARCHIVE_FULL) {
-        output_result(NULL, "good snapshot %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n",
+        output_result(NULL, "good full backup %" PRIu64 ": revision %" PRId64 " of %s, %.1f MiB\n",
                       body->sequence, body->until_revision,
                       sr_rfc3339_text(sr_plan_time(manifest), when), (double)body->size / MIB);
     }
@@ -67,13 +68,13 @@ static void print_result(const struct arguments *arguments, const struct sr_veri
             json_pack("{ss ss}", "type", "signer", "fingerprint", verified->plan->fingerprint),
             "signed by    %s\n", verified->plan->fingerprint);
     }
-    output_result(json_pack("{ss sI sI sI sI sI sI}", "type", "verified", "snapshots",
-                            (json_int_t)verified->full_backups, "changes",
+    output_result(json_pack("{ss sI sI sI sI sI sI}", "type", "verified", "full",
+                            (json_int_t)verified->full_backups, "incremental",
                             (json_int_t)verified->incrementals, "bytes",
                             (json_int_t)verified->bytes, "versions", (json_int_t)verified->versions,
-                            "not_opened", (json_int_t)verified->undecryptable, "faults",
+                            "not_decrypted", (json_int_t)verified->undecryptable, "faults",
                             (json_int_t)verified->faults),
-                  "good         %" PRIu64 " snapshots, changes in %" PRIu64 " pieces: %.1f MiB",
+                  "good         %" PRIu64 " full and %" PRIu64 " incremental backups: %.1f MiB",
                   verified->full_backups, verified->incrementals, (double)verified->bytes / MIB);
     if (arguments->source.key != NULL) {
         output_result(NULL, ", %" PRIu64 " versions", verified->versions);
@@ -81,17 +82,16 @@ static void print_result(const struct arguments *arguments, const struct sr_veri
     output_result(NULL, "\n");
     if (arguments->source.key == NULL) {
         output_result(
-            NULL, "             by their bytes; without a recovery key nothing was looked into\n");
+            NULL, "             by checksum only; without a recovery key, nothing was decrypted\n");
     } else if (verified->undecryptable > 0) {
         output_result(NULL,
                       "             %" PRIu64
-                      " of them by their bytes alone: this key does not open "
-                      "them\n",
+                      " of them by checksum only: this key does not decrypt them\n",
                       verified->undecryptable);
     }
 }
 
-/* ---- The work ---- */
+/* ---- Verification ---- */
 
 static int verify_backups(struct arguments *arguments, struct sr_err *err)
 {
@@ -107,10 +107,10 @@ static int verify_backups(struct arguments *arguments, struct sr_err *err)
     clear_line(arguments);
     print_result(arguments, &verified);
     if (status == SR_INVALID && verified.plan->cluster_count > 1) {
-        sr_err_prefix(err, "--cluster ID is needed");
+        sr_err_prefix(err, "--cluster ID is required");
     } else if (status == SR_OK && verified.faults > 0) {
-        status = sr_err_set(err, SR_CORRUPT, "NOT ALL IS AS IT SHOULD BE: %" PRIu64 " %s",
-                            verified.faults, verified.faults == 1 ? "fault" : "faults");
+        status = sr_err_set(err, SR_CORRUPT, "VERIFICATION FAILED: %" PRIu64 " %s", verified.faults,
+                            verified.faults == 1 ? "fault" : "faults");
     }
     sr_plan_free(verified.plan);
     return status;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom member drain and strongroom move-leader: two steps before work on a machine. Both need
- * one certain node: the member that drains, or the leader. So they call it at its own client URLs.
+ * Implements `strongroom member drain` and `strongroom cluster move-leader`. Each must reach one
+ * specific node, the draining member or the leader, so it calls that node's own client URLs.
  */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -41,12 +41,12 @@ static int move_leader(struct command_context *ctx)
     }
     const Member *leader = members_by_id(members, members->leader);
     if (leader == NULL) {
-        sr_err_set(err, SR_AGAIN, "%s: this node knows no leader", ctx->remote.last_endpoint);
+        sr_err_set(err, SR_AGAIN, "%s: no leader is known", ctx->remote.last_endpoint);
         return sr_remote_fail(&ctx->remote, err);
     }
     if (leader == member) {
-        output_result(member_change_json("leads", member_name(member), member->id),
-                      "%s leads already\n", member_name(member));
+        output_result(member_change_json("leader", member_name(member), member->id),
+                      "%s is already the leader\n", member_name(member));
         return EXIT_DONE;
     }
     Etcdserverpb__MoveLeaderRequest request = ETCDSERVERPB__MOVE_LEADER_REQUEST__INIT;
@@ -56,8 +56,8 @@ static int move_leader(struct command_context *ctx)
     }
     command_call(ctx, "/etcdserverpb.Maintenance/MoveLeader", REMOTE_CHANGE, &request.base,
                  &etcdserverpb__move_leader_response__descriptor);
-    output_result(member_change_json("leads", member_name(member), member->id), "%s leads\n",
-                  member_name(member));
+    output_result(member_change_json("leader", member_name(member), member->id),
+                  "%s is the leader\n", member_name(member));
     return EXIT_DONE;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom import: makes the first member of a new cluster out of a snapshot of etcd. See
- * docs/operations/from-etcd.md. The form that imports records is in import_records.c.
+ * Implements `strongroom cluster import-etcd`, which creates the first member of a new cluster from
+ * an etcd snapshot. See docs/operations/from-etcd.md.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@ struct import {
     const char *config_path;
     const char *file; /* NULL: the snapshot comes from `etcd` */
     const struct sr_remote *etcd;
-    int64_t etcd_revision; /* after the snapshot */
+    int64_t etcd_revision; /* etcd's revision after the snapshot */
     bool skip_hash_check;
     int64_t bump;
     struct sr_config *config;
@@ -31,21 +31,21 @@ struct import {
 static void print_created(const struct import *import, const struct sr_from_etcd *created)
 {
     output_result(
-        json_pack("{ss so so sI sI}", "type", "made", "member", text_json_id(created->member_id),
+        json_pack("{ss so so sI sI}", "type", "created", "member", text_json_id(created->member_id),
                   "cluster", text_json_id(created->cluster_id), "versions",
                   (json_int_t)created->result.versions, "revision",
                   (json_int_t)created->result.final_revision),
-        "made %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n"
-        "  holds        %" PRIu64 " versions, up to revision %" PRId64 "\n"
-        "  goes on      at revision %" PRId64 "%s\n"
-        "start strongroomd with %s, look at the records, then let the others join\n",
+        "created %s: member %016" PRIx64 " of the new cluster %016" PRIx64
+        "\n  contains     %" PRIu64 " versions, up to revision %" PRId64
+        "\n  continues    at revision %" PRId64
+        "%s\nstart strongroomd with %s, check the records, and then add the other members\n",
         import->config->data_dir, created->member_id, created->cluster_id, created->result.versions,
         created->result.revision, created->result.final_revision,
-        import->bump > 0 ? ", all before it compacted" : "", import->config_path);
+        import->bump > 0 ? ", with all earlier ones compacted" : "", import->config_path);
     if (import->etcd_revision > created->result.revision) {
         fprintf(stderr,
-                "strongroom import: SOMEBODY STILL WRITES TO ETCD: it is at revision %" PRId64
-                ", and what came after %" PRId64 " is not here\n",
+                "strongroom cluster import-etcd: ETCD IS STILL RECEIVING WRITES: it is at revision "
+                "%" PRId64 ", and writes after revision %" PRId64 " were not imported\n",
                 import->etcd_revision, created->result.revision);
     }
 }
@@ -97,7 +97,7 @@ static int import_cluster(struct import *import)
     return status == SR_OK
                ? SR_OK
                : sr_err_prefix(err, "%s",
-                               import->file != NULL ? import->file : "the snapshot of etcd");
+                               import->file != NULL ? import->file : "the etcd snapshot");
 }
 
 static int run_import(struct command_context *ctx)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom cluster init writes the configuration, keys and certificates of a new cluster.
+ * Implements `strongroom cluster init`, which generates the configuration, keys, and certificates
+ * of a new cluster.
  */
 #include <arpa/inet.h>
 #include <limits.h>
@@ -16,7 +17,7 @@
 #define DAY_MS UINT64_C(86400000)
 #define LABEL  "abcdefghijklmnopqrstuvwxyz0123456789-"
 
-/* Returns what is wrong with @text, or NULL. */
+/* Adds the node that @text describes. Returns why it is invalid, or NULL. */
 static const char *add_node(struct plan *plan, const char *text)
 {
     struct machine node;
@@ -29,7 +30,7 @@ static const char *add_node(struct plan *plan, const char *text)
     bool ipv6 = strchr(node.host, ':') != NULL;
     struct in6_addr address;
     if (ipv6 && inet_pton(AF_INET6, node.host, &address) != 1) {
-        return "HOST is no IPv6 address, and takes no port";
+        return "HOST is not an IPv6 address, and must not have a port";
     }
     snprintf(node.url_host, sizeof(node.url_host), ipv6 ? "[%s]" : "%s", node.host);
     if (strcmp(node.name, "operator") == 0 || strcmp(node.name, "root") == 0) {
@@ -57,7 +58,8 @@ static void warn_of_risks(const struct plan *plan)
             left += strcmp(plan->nodes[i].zone, plan->nodes[k].zone) != 0;
         }
         if (left <= plan->count / 2) {
-            fprintf(stderr, "warning: the cluster stops if zone %s is lost: use more zones\n",
+            fprintf(stderr,
+                    "warning: the cluster loses its quorum if zone %s fails: use more zones\n",
                     plan->nodes[i].zone);
             break;
         }
@@ -66,13 +68,13 @@ static void warn_of_risks(const struct plan *plan)
         fputs("warning: without --backup, nothing is backed up\n", stderr);
     }
     if (plan->ca_key != NULL) {
-        fputs("warning: this CA can issue certificates that pass for root or for a node: "
-              "use one that issues only for this cluster\n",
+        fputs("warning: this CA can issue certificates that authenticate as root or as a node: use "
+              "one that issues only for this cluster\n",
               stderr);
     }
 }
 
-/* Print the protections that are still off, and return their names. */
+/* Prints the protections that are disabled, and returns their names. */
 static json_t *report_protections(const struct plan *plan)
 {
     const struct {
@@ -203,15 +205,16 @@ static int run_init(struct command_context *ctx)
         prompt_missing(&plan);
     }
     if (!sr_is_name(plan.name)) {
-        return command_usage(ctx, "--name takes 1 to 63 of a-z, 0-9 and '-'");
+        return command_usage(ctx, "--name must have 1 to 63 of a-z, 0-9, and '-'");
     }
     if (plan.count < 3 || plan.out == NULL) {
-        return command_usage(ctx, "give --out, 3 to 5 of --node, and no other words");
+        return command_usage(ctx, "specify --out, and --node 3 to 5 times");
     }
     struct sr_err err = {0};
     if (!init_write(&plan, &err)) {
         return output_failure(ctx->command, EXIT_FAILED,
-                              "correct that, and give --out a new directory", "%s", err.text);
+                              "fix the cause, and specify a new directory with --out", "%s",
+                              err.text);
     }
     warn_of_risks(&plan);
     print_commands(&plan);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The files that strongroom cluster init writes for a planned cluster.
+ * Writes the files of a new cluster, for `strongroom cluster init`.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -47,7 +47,7 @@ static const char installer[] =
     "sync -f " ETC "\n"
     "rm -r \"$1\"\n"
     "runuser -u strongroom -- strongroomd --config " ETC "strongroom.yaml --check ||\n"
-    "    { echo 'mend that, then run: systemctl enable --now strongroom' >&2; exit 1; }\n"
+    "    { echo 'fix that, then run: systemctl enable --now strongroom' >&2; exit 1; }\n"
     "systemctl enable --now --no-block strongroom\n";
 
 static struct path join(const char *stem, const char *rest)
@@ -57,14 +57,14 @@ static struct path join(const char *stem, const char *rest)
     return path;
 }
 
-/* For a system call on @path that has returned @result. */
+/* Returns whether @result, from a system call on @path, is 0. Otherwise sets @err. */
 static bool succeeded(int result, const char *path, struct sr_err *err)
 {
     return result == 0 || sr_err_errno(err, SR_IO, errno, "%s", path) == SR_OK;
 }
 
-/* Create @stem.crt and @stem.key, signed by @ca; without one they are a new CA. A node has @hosts,
- * up to a NULL. */
+/* Creates @stem.crt and @stem.key, signed by @ca, or as a new CA if that is NULL. For a node,
+ * @hosts is a NULL-terminated list. */
 static bool certify(const char *stem, const char *name, const struct ca *ca,
                     const char *const *hosts, struct sr_err *err)
 {
@@ -93,7 +93,7 @@ static bool certify(const char *stem, const char *name, const struct ca *ca,
            SR_OK;
 }
 
-/* A field of the target, unless @value is NULL. A string of JSON is one of YAML too. */
+/* Prints a field of the backup target, unless @value is NULL. A JSON string is valid YAML. */
 static void print_field(FILE *out, const char *field, const char *value)
 {
     if (value != NULL) {
@@ -105,7 +105,7 @@ static void print_field(FILE *out, const char *field, const char *value)
     }
 }
 
-/* Whether a node would take the configuration @path. */
+/* Returns whether a node would accept the configuration at @path. */
 static bool is_valid(const char *path, struct sr_err *err)
 {
     struct sr_config *config = NULL;
@@ -167,7 +167,7 @@ static bool write_configuration(const struct plan *plan, const char *name, struc
            is_valid(path.text, err);
 }
 
-/* Copy only the default profile: the others are not the nodes' business. */
+/* Copies only the default profile, so that the nodes do not receive other credentials. */
 static bool write_credentials(const struct plan *plan, struct sr_err *err)
 {
     struct {
@@ -210,7 +210,7 @@ static bool write_node(const struct plan *plan, const struct machine *node, cons
            write_configuration(plan, name, err);
 }
 
-/* Copy the certificate of an existing CA. Its key stays where it is: @ca gets its absolute path. */
+/* Copies the certificate of an existing CA. Its key is not copied; @ca gets its absolute path. */
 static bool import_ca(const struct plan *plan, struct ca *ca, struct sr_err *err)
 {
     struct sr_certificate_request request = {.ca_certificate = plan->ca_certificate,

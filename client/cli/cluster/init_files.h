@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The files that strongroom cluster init writes for a planned cluster.
+ * Writes the files of a new cluster, for `strongroom cluster init`.
  */
 #ifndef SR_CLIENT_CLI_CLUSTER_INIT_FILES_H
 #define SR_CLIENT_CLI_CLUSTER_INIT_FILES_H
@@ -18,7 +18,7 @@
 
 struct machine {
     char name[64], zone[64], host[254];
-    char url_host[256]; /* an IPv6 address has brackets here */
+    char url_host[256]; /* with brackets around an IPv6 address */
 };
 struct plan {
     const char *name, *out;
@@ -32,8 +32,7 @@ struct plan {
     uint64_t history_ms; /* 0: the node's default */
 };
 
-/* Make the directory `out` of @plan, change into it, and fill it. A failure removes what was made.
- */
+/* Creates the directory `out` of @plan, changes into it, and fills it. Removes it on failure. */
 bool init_write(const struct plan *plan, struct sr_err *err);
 
 #endif

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- *   read ──► Snapshot ──► read
- *
- * A member of etcd saves what it has, however far it is behind. A linearizable read lets it catch
- * up first. The second read shows whether somebody still writes.
+ * Fetches a snapshot from a running etcd, between two linearizable reads. An etcd member saves its
+ * local state even if it lags, so the first read makes it catch up. The second detects whether
+ * clients are still writing.
  */
 #include "client/cli/cluster/live_etcd.h"
 
@@ -24,7 +23,7 @@
 
 struct fetch {
     struct strongroom *client;
-    struct sr_arena arena; /* holds the answers */
+    struct sr_arena arena; /* holds the responses */
     int fd;
     uint64_t size;
     struct sr_err err;
@@ -89,7 +88,8 @@ static bool fetch_snapshot(struct fetch *fetch)
     return has_succeeded(fetch, result);
 }
 
-/* Returns the file, or -1. As for etcdctl, host:port means TLS if there is a file for it. */
+/* Returns the file descriptor, or -1. As in etcdctl, host:port implies TLS if a CA or certificate
+ * is given. */
 static int fetch_from(const struct sr_remote *etcd, const char *endpoint, const char *password,
                       int64_t *ret_revision)
 {
@@ -140,6 +140,6 @@ int sr_live_etcd_fetch(const struct sr_remote *etcd, int *ret_fd, int64_t *ret_r
     sr_free(list);
     sr_secret_free(password, INPUT_PASSWORD_BYTES);
     return status == SR_OK && *ret_fd < 0
-               ? sr_err_set(err, SR_NETWORK, "no endpoint gave a snapshot")
+               ? sr_err_set(err, SR_NETWORK, "no endpoint returned a snapshot")
                : status;
 }

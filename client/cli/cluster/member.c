@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom member: lists the members of the cluster, and changes them. A table at the end has the
- * subcommands, except for `wait`, which has its own file.
+ * Implements `strongroom member list`, `add`, `remove`, `update`, and `promote`.
  */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -18,8 +17,8 @@
 #define TOKEN_BYTES_MAX 2048
 #define CLIENT_URLS_MAX 16
 
-/* Warn if the cluster can lose fewer zones once @voter votes. No rule refuses that: it is a step on
- * the way from three voters to five, and in replacing one. */
+/* Warns if the cluster tolerates fewer zone failures once @voter votes. That is allowed, because it
+ * is an intermediate step in growing from three voters to five, and in replacing a voter. */
 static void warn_of_zones(struct sr_remote *remote, const Member *voter)
 {
     struct sr_err err = {0};
@@ -35,8 +34,8 @@ static void warn_of_zones(struct sr_remote *remote, const Member *voter)
     int before = sr_zones_survivable_at_best(voters + 1, count - 1);
     int after = sr_zones_survivable_at_best(voters, count);
     if (after < before) {
-        output_warning("once %s votes, zones survivable falls from %d to %d: add a voter in "
-                       "another zone, or remove one in zone %s",
+        output_warning("once %s votes, zones survivable falls from %d to %d: add a voter "
+                       "in another zone, or remove one in zone %s",
                        member_name(voter), before, after, voter->zone);
     }
 }
@@ -60,8 +59,8 @@ static int list_members(struct command_context *ctx)
 
 /* ---- add ---- */
 
-/* Create the file for the token before the call, and empty. The token is told only once, so it must
- * be certain that it can be written. */
+/* Creates an empty token file before the call. The token is returned only once, so the file must be
+ * known to be writable. */
 static int check_token_file(const struct command_context *ctx, struct sr_err *err)
 {
     static const char nothing[] = "";
@@ -112,7 +111,7 @@ static int add_member(struct command_context *ctx)
             &ctx->remote, "MemberAdd", REMOTE_CHANGE, &request.base,
             &strongroom__v1__member_add_response__descriptor, NULL, &err);
     if (response != NULL && response->member == NULL) {
-        sr_err_set(&err, SR_INVALID, "%s: an answer without the member", ctx->remote.last_endpoint);
+        sr_err_set(&err, SR_INVALID, "%s: the response has no member", ctx->remote.last_endpoint);
     }
     if (response == NULL || response->member == NULL) {
         if (ctx->file != NULL) {
@@ -135,7 +134,7 @@ static int add_member(struct command_context *ctx)
     return EXIT_DONE;
 }
 
-/* ---- remove, update, promote: changes of an existing member ---- */
+/* ---- remove, update, promote ---- */
 
 static const Member *fetch_member(struct command_context *ctx, struct sr_err *err)
 {

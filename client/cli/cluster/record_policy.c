@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks the options for audit and subjects, and prints them as YAML.
+ * Validates the audit and erasure options, and prints them as YAML.
  */
 #include "client/cli/cluster/record_policy.h"
 

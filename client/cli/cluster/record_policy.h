@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The options that init and dev share: which reads are audited, and which prefixes are subjects.
+ * The options that `cluster init` and `dev` share: audited read prefixes and subject patterns.
  */
 #ifndef SR_CLIENT_CLI_CLUSTER_RECORD_POLICY_H
 #define SR_CLIENT_CLI_CLUSTER_RECORD_POLICY_H
@@ -28,7 +28,7 @@ struct record_policy {
 /* Reads policy_options into @policy. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE.
  */
 int record_policy_parse(const struct command_context *ctx, struct record_policy *policy);
-/* Print the sections `audit` and `erasure` of a node's configuration. */
+/* Prints the `audit` and `erasure` sections of a node's configuration. */
 void record_policy_print(const struct record_policy *policy, FILE *out);
 
 #endif

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom recover: makes the first member of a new cluster out of the data directories that are
- * left of an old one, which has lost its majority for good. See docs/operations/lost-majority.md.
+ * Implements `strongroom cluster recover`, which creates the first member of a new cluster from the
+ * remaining data directories of one that has permanently lost its quorum. See
+ * docs/operations/lost-majority.md.
  *
- *   lock and copy each survivor ──► print what it has ──► refuse if the old cluster may be alive
- *     ──► take the best one, apply its log ──► make the new data directory
+ *   lock and copy each source ──► print its state ──► fail if the old cluster may be running
+ *     ──► apply the log of the most recent one ──► create the new data directory
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -27,7 +28,7 @@ struct recover {
     char *dirs[SR_MEMBERS_MAX];
     struct sr_master_key_source master_keys[SR_MEMBERS_MAX];
     struct sr_recovery_source sources[SR_MEMBERS_MAX];
-    size_t source_count; /* how many survivors the command line names */
+    size_t source_count; /* the number of --from-dir options */
     size_t opened;       /* how many of them must be closed */
     bool report_only;
     bool confirmed_gone;               /* --i-know-they-are-gone */
@@ -35,7 +36,7 @@ struct recover {
     struct sr_err err;
 };
 
-/* ---- What the survivors have ---- */
+/* ---- Recovery sources ---- */
 
 static const char *date_text(uint64_t ms, char out[64])
 {
@@ -51,7 +52,7 @@ static const char *date_text(uint64_t ms, char out[64])
 static void print_source(const struct sr_recovery_source *source)
 {
     char date[64];
-    output_result(json_pack("{ss ss so sI sI}", "type", "survivor", "dir", source->dir, "member",
+    output_result(json_pack("{ss ss so sI sI}", "type", "source", "dir", source->dir, "member",
                             text_json_id(source->member_id), "last_index",
                             (json_int_t)source->log_state.last_index, "last_term",
                             (json_int_t)source->last_term),
@@ -74,18 +75,17 @@ static void print_best_source(const struct recover *recover, const struct sr_rec
 {
     char date[64];
     output_result(json_pack("{ss ss}", "type", "best", "dir", best->dir),
-                  "\nmost is in %s: entry %" PRIu64 " of term %" PRIu64 "\n", best->dir,
+                  "\nmost recent is %s: entry %" PRIu64 " of term %" PRIu64 "\n", best->dir,
                   best->log_state.last_index, best->last_term);
-    output_result(
-        NULL,
-        "may be lost: writes that were acknowledged after that entry%s%s%s, if only members\n"
-        "that are not named here had them. A member that was cut off before the end may lack\n"
-        "more than the others.\n",
-        best->written_ms == 0 ? "" : " (",
-        best->written_ms == 0 ? "" : date_text(best->written_ms, date),
-        best->written_ms == 0 ? "" : ")");
+    output_result(NULL,
+                  "may be lost: writes that were acknowledged after that entry%s%s%s, if only "
+                  "members\nthat are not listed here had them. A member that was partitioned "
+                  "before the failure\nmay be missing more than the others.\n",
+                  best->written_ms == 0 ? "" : " (",
+                  best->written_ms == 0 ? "" : date_text(best->written_ms, date),
+                  best->written_ms == 0 ? "" : ")");
     if (recover->opened == 1) {
-        output_result(NULL, "Only one survivor is named: name every directory that is left.\n");
+        output_result(NULL, "Only one directory was given: specify all that remain.\n");
     }
 }
 
@@ -94,7 +94,7 @@ static int open_sources(struct recover *recover)
     for (size_t i = 0; i < recover->source_count; i++) {
         char copy[PATH_MAX + 32];
         snprintf(copy, sizeof(copy), "%s/copy-%zu", recover->destination.work, i);
-        recover->opened = i + 1; /* it must be closed even if it cannot be opened */
+        recover->opened = i + 1; /* it must be closed even if opening fails */
         int status = sr_recovery_source_open(recover->dirs[i], recover->master_keys[i], copy,
                                              &recover->sources[i], &recover->err);
         if (status != SR_OK) {
@@ -102,14 +102,14 @@ static int open_sources(struct recover *recover)
         }
         print_source(&recover->sources[i]);
         if (recover->sources[i].cluster_id != recover->sources[0].cluster_id) {
-            return sr_err_set(&recover->err, SR_INVALID, "%s: it is of another cluster",
+            return sr_err_set(&recover->err, SR_INVALID, "%s: belongs to another cluster",
                               recover->dirs[i]);
         }
     }
     return SR_OK;
 }
 
-/* ---- The work ---- */
+/* ---- Recovery ---- */
 
 static void print_line(const char *text)
 {
@@ -123,12 +123,12 @@ static int check_old_cluster_down(struct recover *recover)
         return SR_OK;
     }
     if (recover->confirmed_gone) {
-        print_line("going on, as --i-know-they-are-gone was given");
+        print_line("continuing because of --i-know-they-are-gone");
         return SR_OK;
     }
     return sr_err_set(&recover->err, SR_REJECTED,
-                      "the old cluster may be alive: start its nodes, or make sure that none of "
-                      "them can ever run again and say --i-know-they-are-gone");
+                      "the old cluster may be running: start its nodes, or make sure that none of "
+                      "them can ever run again and use --i-know-they-are-gone");
 }
 
 static int make_cluster(struct recover *recover)
@@ -154,13 +154,13 @@ static int make_cluster(struct recover *recover)
     if (status != SR_OK) {
         return status;
     }
-    output_result(json_pack("{ss so so sI}", "type", "made", "member",
+    output_result(json_pack("{ss so so sI}", "type", "created", "member",
                             text_json_id(created.member_id), "cluster",
                             text_json_id(created.cluster_id), "revision",
                             (json_int_t)created.revision),
-                  "\nmade %s: member %016" PRIx64 " of the new cluster %016" PRIx64
-                  ", entry %" PRIu64 ", revision %" PRId64 "\n"
-                  "start strongroomd with %s, look at the records, then add members\n",
+                  "\ncreated %s: member %016" PRIx64 " of the new cluster %016" PRIx64
+                  ", entry %" PRIu64 ", revision %" PRId64
+                  "\nstart strongroomd with %s, check the records, and then add members\n",
                   recover->config->data_dir, created.member_id, created.cluster_id, created.index,
                   created.revision, recover->config_path);
     return SR_OK;

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom reload: has each node read its own configuration file again, and tells what came of
- * it.
+ * Implements `strongroom cluster reload`, which makes each node reload its configuration file.
  */
 #include "client/cli/core/command.h"
 #include "client/cli/rpc/broadcast.h"
 
-/* Programs get the names in @object. */
+/* Prints @names as text, and adds them to @object as @field. */
 static void put_names(json_t *object, const char *field, const char *title, char **names,
                       size_t count)
 {
@@ -18,7 +17,7 @@ static void put_names(json_t *object, const char *field, const char *title, char
     json_object_set_new(object, field, list);
 }
 
-/* Returns whether the node has taken its file. */
+/* Prints the result of one node, and returns whether it accepted its configuration. */
 static bool report(const struct node_call *node_call)
 {
     const Strongroom__V1__ReloadResponse *response = (const void *)node_call->response;
@@ -29,7 +28,7 @@ static bool report(const struct node_call *node_call)
     output_result(NULL, "%s: %s%s\n", node_call->name,
                   !done                     ? "NOT RELOADED: "
                   : response->n_changed > 0 ? "reloaded"
-                                            : "nothing has changed",
+                                            : "no changes",
                   error);
     if (done) {
         put_names(object, "changed", "changed", response->changed, response->n_changed);
@@ -57,8 +56,8 @@ static int reload_nodes(struct command_context *ctx)
     if (failed > 0) {
         code = output_failure(
             ctx->command, EXIT_FAILED,
-            "remove the cause, and reload again; `strongroomd --check` lists all findings",
-            "%zu of the nodes did not reload", failed);
+            "fix the cause, and reload again; `strongroomd --check` lists all errors",
+            "%zu of the nodes failed to reload", failed);
     }
     broadcast_close(&broadcast);
     return code;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom seal: stops all nodes at once, and has them wipe their keys.
+ * Implements `strongroom cluster seal`, which stops all nodes at once and wipes their keys.
  */
 #include "base/clock.h"
 #include "client/cli/core/command.h"
@@ -8,7 +8,7 @@
 
 #define POLL_MS 100
 
-/* A node answers this call until it has closed its ports. */
+/* Repeats the call until it fails, which shows that the node has closed its ports. */
 static void wait_until_closed(struct node_call *node_call)
 {
     const struct broadcast *broadcast = node_call->broadcast;
@@ -25,7 +25,8 @@ static void wait_until_closed(struct node_call *node_call)
         }
     }
     node_call->response = NULL;
-    sr_err_set(&node_call->err, SR_TIMEOUT, "it has agreed, but its port was not seen to close");
+    sr_err_set(&node_call->err, SR_TIMEOUT,
+               "the node accepted the request, but its port was not seen to close");
 }
 
 static int report(const struct broadcast *broadcast)
@@ -45,11 +46,12 @@ static int report(const struct broadcast *broadcast)
     }
     return failed == 0
                ? EXIT_DONE
-               : output_failure(broadcast->remote->command, EXIT_FAILED,
-                                "on their machines, send strongroomd SIGUSR2; where it does not "
-                                "run, create the file `sealed` in its data_dir",
-                                "%zu of the nodes MAY STILL SERVE, unless they were sealed before",
-                                failed);
+               : output_failure(
+                     broadcast->remote->command, EXIT_FAILED,
+                     "on their machines, send SIGUSR2 to strongroomd; if it is not running, create "
+                     "the file `sealed` in its data_dir",
+                     "%zu of the nodes MAY STILL BE SERVING, unless they were already sealed",
+                     failed);
 }
 
 static int seal_nodes(struct command_context *ctx)

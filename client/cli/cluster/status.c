@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom status: prints the leader, the alarms, how many zones the cluster can lose, and how
- * far each member is.
+ * Implements `strongroom status`.
  */
 #include <stdbool.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom member wait: waits until a member is ready, between two steps of planned work. It asks
- * that member itself. An answer shows that the node runs. The progress in it comes from a leader
- * that the node has heard since its last start.
+ * Implements `strongroom member wait`, for use between maintenance steps. It polls the member
+ * itself: a response shows that the node is running, and its progress comes from a leader that the
+ * node has contacted since it last started.
  */
 #include <stdbool.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@
 
 #define DEFAULT_TIMEOUT_S 600
 #define PAUSE_MS          200
-/* Older news does not count. The leader sends the progress each second. */
+/* Older progress is ignored. The leader sends it every second. */
 #define FRESH_MS 5000
 
 struct wait {
@@ -34,13 +34,13 @@ static int not_ready(struct wait *wait, const Member *member, const char *reason
 static int check_member(struct wait *wait, const Members *members, const Member *member)
 {
     if (!members->has_progress || members->progress_age_ms > FRESH_MS) {
-        return not_ready(wait, member, "it runs, but has not heard from a leader yet");
+        return not_ready(wait, member, "running, but not yet in contact with a leader");
     }
     if (member->role != member->desired_role) {
-        return not_ready(wait, member, "it is not a voter yet");
+        return not_ready(wait, member, "not a voter yet");
     }
     if (!member->caught_up) {
-        return not_ready(wait, member, "it has not caught up yet");
+        return not_ready(wait, member, "not caught up yet");
     }
     return SR_OK;
 }
@@ -55,7 +55,7 @@ static int poll_member(struct wait *wait, const Member *known)
     }
     const Member *member = members_by_id(members, known->id);
     if (member == NULL || members->header == NULL || members->header->member_id != known->id) {
-        return sr_err_set(&wait->reason, SR_AGAIN, "%s: another node answers",
+        return sr_err_set(&wait->reason, SR_AGAIN, "%s: a different node responded",
                           wait->direct.last_endpoint);
     }
     return check_member(wait, members, member);
@@ -71,7 +71,7 @@ static int poll_cluster(struct wait *wait)
         return SR_AGAIN;
     }
     if (member->n_client_urls == 0) {
-        return not_ready(wait, member, "no node has taken the place yet");
+        return not_ready(wait, member, "no node has joined as this member yet");
     }
     return poll_member(wait, member);
 }
@@ -81,10 +81,10 @@ static int wait_until_ready(struct wait *wait)
     uint64_t deadline_ns =
         sr_clock_monotonic_ns() + (uint64_t)wait->timeout_s * UINT64_C(1000000000);
     while (poll_cluster(wait) != SR_OK) {
-        /* More tries with a wrong password would lock the user out. */
+        /* Retrying with a wrong password would lock the user out. */
         if (sr_clock_monotonic_ns() > deadline_ns ||
             wait->remote->code == STRONGROOM_UNAUTHENTICATED) {
-            (void)sr_err_prefix(&wait->reason, "gave up");
+            (void)sr_err_prefix(&wait->reason, "stopped waiting");
             return sr_remote_fail(wait->remote, &wait->reason);
         }
         (void)sr_clock_sleep(PAUSE_MS, NULL);

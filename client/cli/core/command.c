@@ -176,7 +176,7 @@ int command_prepare(struct command_context *ctx)
 void command_close(struct command_context *ctx)
 {
     strongroom_stream_close(ctx->stream);
-    ctx->stream = NULL; /* for the last completions */
+    ctx->stream = NULL; /* callbacks may still run while the client closes */
     strongroom_close(ctx->client);
     strongroom_result_free(ctx->result);
     sr_remote_close(&ctx->remote);
@@ -216,7 +216,7 @@ struct sr_remote *command_remote(struct command_context *ctx)
     return &ctx->remote;
 }
 
-/* The first call fails at once for a wrong address or certificate. Later ones wait out failures. */
+/* The first call fails fast, to report a wrong address or certificate. Later calls retry. */
 struct strongroom *command_client(struct command_context *ctx)
 {
     if (ctx->client != NULL) {
@@ -246,7 +246,8 @@ int command_fail(const struct command_context *ctx)
     if (ctx->options.repeat != NULL &&
         (result.code == STRONGROOM_TIMEOUT || result.code == STRONGROOM_UNAVAILABLE ||
          result.code == STRONGROOM_UNAUTHENTICATED)) {
-        result.code = STRONGROOM_OUTCOME_UNKNOWN; /* we know no more than before */
+        result.code =
+            STRONGROOM_OUTCOME_UNKNOWN; /* the original request may still have been applied */
         result.request_id = ctx->request_id;
     }
     if (result.code != STRONGROOM_OUTCOME_UNKNOWN ||

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom pki: a small certificate authority in a directory, enough to run a cluster. It is not
- * needed where there is an authority already: strongroomd takes the certificates of any.
+ * Implements `strongroom cert`, a small certificate authority in a directory. It is optional:
+ * strongroomd accepts certificates from any CA.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +15,8 @@
 #define PATH_BYTES_MAX 4096
 #define DAYS_MAX       36500
 
-/* Whether @text is 1 to @max characters of @alphabet, and does not begin with '-' or '.'. */
+/* Returns whether @text has 1 to @max characters of @alphabet, and does not start with '-' or
+ * '.'. */
 static bool consists_of(const char *text, const char *alphabet, size_t max)
 {
     size_t size = strlen(text);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds a certificate with OpenSSL, signs it with the CA's key (a CA signs itself), and writes it
- * last: the key is on disk before the certificate that needs it.
+ * Builds and signs certificates with OpenSSL. The key is written before its certificate.
  */
 #include "client/cli/encryption/certificate.h"
 
@@ -23,7 +22,7 @@
 #include "client/cli/util/newfile.h"
 
 #define SERIAL_BYTES   16   /* RFC 5280: a positive number of at most 20 bytes */
-#define BACKDATED_SECS 3600 /* the clocks of other machines may be late */
+#define BACKDATED_SECS 3600 /* tolerates clock skew */
 
 static int crypto_failed(struct sr_err *err, const char *what)
 {
@@ -44,7 +43,7 @@ static BIO *open_pem(const char *path, struct sr_err *err)
     BIO *bio = BIO_new_file(path, "r");
     if (bio == NULL) {
         sr_err_set(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO,
-                   "%s: %s; `strongroom cert create-ca` makes one", path, strerror(errno));
+                   "%s: %s; create it with `strongroom cert create-ca`", path, strerror(errno));
     }
     return bio;
 }
@@ -60,8 +59,7 @@ int issuer_open(const struct sr_certificate_request *request, struct issuer *iss
     BIO_free(bio);
     struct stat status;
     if (stat(request->ca_key, &status) == 0 && sr_secret_file_is_exposed(&status)) {
-        return sr_err_set(err, SR_KEY, "%s: others than its owner may read it (chmod 600)",
-                          request->ca_key);
+        return sr_err_set(err, SR_KEY, "%s: readable by other users (chmod 600)", request->ca_key);
     }
     bio = open_pem(request->ca_key, err);
     if (bio == NULL) {
@@ -96,7 +94,7 @@ static bool add_text(X509 *certificate, X509 *issuer, int nid, const char *value
     return added;
 }
 
-/* Append a name. @value belongs to this function, also on failure. */
+/* Appends a name. Takes ownership of @value, even on failure. */
 static bool push_name(GENERAL_NAMES *names, int type, ASN1_STRING *value)
 {
     GENERAL_NAME *name = GENERAL_NAME_new();
@@ -113,8 +111,7 @@ static bool push_name(GENERAL_NAMES *names, int type, ASN1_STRING *value)
     return true;
 }
 
-/* This does not use OpenSSL's configuration syntax, in which a comma in a name would begin another
- * one. */
+/* Avoids OpenSSL's configuration syntax, in which a comma in a name would start another name. */
 static int add_names(X509 *certificate, const struct sr_certificate_request *request,
                      struct sr_err *err)
 {
@@ -203,7 +200,7 @@ static int write_pem(BIO *bio, const char *path, mode_t mode, struct sr_err *err
     return sr_newfile_write(path, mode, data, (size_t)size, err);
 }
 
-/* Write the key, then the certificate. Without the second the first is removed. */
+/* Writes the key and then the certificate. Removes the key if the second step fails. */
 static int write_pair(BIO *certificate_pem, BIO *key_pem, const char *certificate_path,
                       const char *key_path, struct sr_err *err)
 {
@@ -273,7 +270,7 @@ int sr_certificate_make(const struct sr_certificate_request *request, const char
 {
     sr_check(request->dns_count <= SR_SAN_MAX && request->address_count <= SR_SAN_MAX);
     if (access(certificate_path, F_OK) == 0) {
-        return sr_err_set(err, SR_EXISTS, "%s: exists already, and is not overwritten",
+        return sr_err_set(err, SR_EXISTS, "%s: already exists, and is not overwritten",
                           certificate_path);
     }
     struct issuer issuer = {0};

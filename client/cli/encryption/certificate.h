@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Makes X.509 certificates (RFC 5280) with ECDSA P-256 keys: for a CA, and for what it signs.
+ * Creates X.509 certificates (RFC 5280) with ECDSA P-256 keys, and revocation lists.
  */
 #ifndef SR_CLIENT_CLI_ENCRYPTION_CERTIFICATE_H
 #define SR_CLIENT_CLI_ENCRYPTION_CERTIFICATE_H
@@ -13,8 +13,8 @@
 
 enum sr_certificate_kind {
     SR_CERTIFICATE_CA,
-    SR_CERTIFICATE_NODE,   /* for its client, peer and admin ports, and for its links to peers */
-    SR_CERTIFICATE_CLIENT, /* for a client */
+    SR_CERTIFICATE_NODE, /* for its client, peer and admin ports, and for its links to peers */
+    SR_CERTIFICATE_CLIENT,
 };
 
 #define CA_DAYS    3650
@@ -29,13 +29,13 @@ struct sr_certificate_request {
     size_t dns_count;
     const char *addresses[SR_SAN_MAX]; /* numeric IPv4 or IPv6 */
     size_t address_count;
-    const char *ca_certificate; /* these two are files, and not used for a CA */
+    const char *ca_certificate; /* paths; unused when creating a CA */
     const char *ca_key;
 };
 
-/* Make a key and its certificate, and write both as PEM to new files with modes 0600 and 0644. On
- * failure neither file is left. SR_EXISTS, SR_INVALID: an address. SR_NOT_FOUND, SR_KEY: the CA's
- * files. SR_CRYPTO, SR_IO. */
+/* Creates a key and its certificate as new PEM files with modes 0600 and 0644. On failure, neither
+ * file remains. SR_EXISTS. SR_INVALID: an invalid address. SR_NOT_FOUND, SR_KEY: the CA's files.
+ * SR_CRYPTO, SR_IO. */
 int sr_certificate_make(const struct sr_certificate_request *request, const char *certificate_path,
                         const char *key_path, struct sr_err *err);
 
@@ -44,24 +44,24 @@ struct issuer {
     EVP_PKEY *key;
 };
 
-/* Read the CA that @request names. Errors as above. Close @issuer in any case. */
+/* Loads the CA that @request names. Errors as above. Close @issuer even after a failure. */
 int issuer_open(const struct sr_certificate_request *request, struct issuer *issuer,
                 struct sr_err *err);
 void issuer_close(struct issuer *issuer);
-/* The digest with which @key signs; NULL if its algorithm takes none. */
+/* Returns the digest with which @key signs, or NULL if its algorithm uses none. */
 const EVP_MD *issuer_digest(const EVP_PKEY *key);
 
-/* Check that the CA of @request can issue certificates now, and write its certificate to the new
- * file @path. Nothing else in its file is copied, such as a key or a root. SR_INVALID: it cannot;
- * and errors as above. */
+/* Checks that the CA of @request can issue certificates now, and writes its certificate to the new
+ * file @path. Other contents of its file, such as a key or a root, are not copied. SR_INVALID: it
+ * cannot issue. Other errors as above. */
 int sr_certificate_copy_ca(const struct sr_certificate_request *request, const char *path,
                            struct sr_err *err);
 
 #define CRL_DAYS 365
 
-/* Write the revocation list @path anew, by the CA and for the days of @request. It keeps its
- * entries, and gains the certificate in the file @revoked, unless that is NULL. @ret_count: how
- * many it has then. SR_INVALID: list or certificate are not of this CA; and errors as above. */
+/* Rewrites the revocation list @path with the CA and validity of @request. Keeps its entries, and
+ * adds the certificate in the file @revoked unless that is NULL. @ret_count receives the number of
+ * entries. SR_INVALID: the list or certificate is from another CA. Other errors as above. */
 int sr_revocation_write(const struct sr_certificate_request *request, const char *path,
                         const char *revoked, int *ret_count, struct sr_err *err);
 

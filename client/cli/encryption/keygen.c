@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom key generate master makes a master key (KEK) for one node. It writes the key to a file
- * that only its owner may read. So the key never passes through a terminal, a pipe or an argument.
- *
- * strongroom key generate recovery makes a recovery key. The public half goes into a file, for the
- * nodes. The private half is printed once, for people, and is stored nowhere.
+ * Implements `strongroom key generate`. A master key is written to a file that only its owner may
+ * read, so it never passes through a terminal, a pipe, or an argument. Of a recovery key, the
+ * public key is written to a file for the nodes, and the private key is printed once and never
+ * stored.
  */
 #include <errno.h>
 #include <stdbool.h>
@@ -35,7 +34,7 @@ static int generate_master_key(struct master_key *master_key, struct sr_err *err
     while (used < MASTER_KEY_BYTES) {
         ssize_t n = getrandom(master_key->bytes + used, MASTER_KEY_BYTES - used, 0);
         if (n < 0 && errno != EINTR) {
-            return sr_err_errno(err, SR_CRYPTO, errno, "no random numbers");
+            return sr_err_errno(err, SR_CRYPTO, errno, "get random bytes");
         }
         used += n > 0 ? (size_t)n : 0;
     }
@@ -73,13 +72,13 @@ static int write_master_key(struct command_context *ctx)
 
 /* ---- Recovery keys ---- */
 
-/* The two lines that are written. They live in secret memory. */
+/* The two output lines, kept in secret memory. */
 struct recovery_texts {
     char private_key[SR_RECOVERY_TEXT_CHARS_MAX + 1];
     char public_key[SR_RECOVERY_TEXT_CHARS_MAX + 1];
 };
 
-/* This does not use stdio, which would keep a copy in its buffer. */
+/* Avoids stdio, which would keep a copy in its buffer. */
 static int print_private(const char *text, struct sr_err *err)
 {
     size_t size = strlen(text);
@@ -102,7 +101,7 @@ static int print_private_json(char *line, struct sr_err *err)
     return ok ? print_private("\"}\n", err) : SR_IO;
 }
 
-/* Append a newline to @text, which has room for it. */
+/* Appends a newline to @text, which must have space for it. */
 static void end_line(char *text)
 {
     memcpy(text + strlen(text), "\n", 2);
@@ -123,9 +122,8 @@ static int make_texts(struct recovery_texts *texts, struct sr_err *err)
     return SR_OK;
 }
 
-/* The public half is on disk before the private one is printed, so a key that somebody has seen can
- * be used. If the private half cannot be printed, the public one is removed: nobody could open an
- * archive that is sealed for it. */
+/* Writes the public key before it prints the private key, so that any printed key is usable. If
+ * printing fails, removes the public key, because backups encrypted for it could never be read. */
 static int write_texts(const char *path, struct recovery_texts *texts, struct sr_err *err)
 {
     int status = make_texts(texts, err);
@@ -171,9 +169,9 @@ static int write_recovery(struct command_context *ctx)
         return output_failure(ctx->command, EXIT_FAILED, NULL, "%s", err.text);
     }
     fprintf(stderr,
-            "%s: the public half, for backup.recovery_keys of every node.\n"
-            "The line above is the private half. It is not stored anywhere and not shown again.\n"
-            "Keep it where it survives the loss of all nodes, and where few people can get it.\n",
+            "%s: the public key, for backup.recovery_keys of every node.\n"
+            "The line above is the private key. It is not stored anywhere and not shown again.\n"
+            "Keep it where it survives the loss of all nodes, and restrict access to it.\n",
             path);
     return EXIT_DONE;
 }

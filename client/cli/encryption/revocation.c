@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes the revocation list of a CA (RFC 5280). The list itself is the record of what was revoked.
+ * Writes the revocation list of a CA (RFC 5280). The list is the only record of revocations.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 #include "base/file.h"
 #include "client/cli/encryption/certificate.h"
 
-/* Copy the entries of the list at @path, if there is one, and get its number. */
+/* Copies the entries and the number of the list at @path, if it exists. */
 static int copy_entries(X509_CRL *list, const struct issuer *issuer, const char *path,
                         long *ret_number, struct sr_err *err)
 {
@@ -39,7 +39,8 @@ static int copy_entries(X509_CRL *list, const struct issuer *issuer, const char 
     X509_CRL_free(old);
     BIO_free(file);
     return is_ours ? SR_OK
-                   : sr_err_set(err, SR_INVALID, "%s: not one list of this authority", path);
+                   : sr_err_set(err, SR_INVALID, "%s: must contain exactly one list from this CA",
+                                path);
 }
 
 static int add_entry(X509_CRL *list, const struct issuer *issuer, const char *path,
@@ -62,9 +63,9 @@ static int add_entry(X509_CRL *list, const struct issuer *issuer, const char *pa
         ASN1_TIME_free(now);
     }
     X509_free(certificate);
-    return is_ours ? SR_OK
-                   : sr_err_set(err, SR_INVALID,
-                                "%s: not a certificate that this authority has issued", path);
+    return is_ours
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID, "%s: not a certificate that this CA has issued", path);
 }
 
 static bool sign_list(X509_CRL *list, const struct issuer *issuer, long number, unsigned days)
@@ -108,7 +109,7 @@ int sr_revocation_write(const struct sr_certificate_request *request, const char
     struct issuer issuer = {0};
     X509_CRL *list = X509_CRL_new();
     long number = 0;
-    int lock = open(request->ca_key, O_RDONLY | O_CLOEXEC); /* two at once must lose no entry */
+    int lock = open(request->ca_key, O_RDONLY | O_CLOEXEC); /* serializes concurrent updates */
     (void)flock(lock, LOCK_EX);
     int status = issuer_open(request, &issuer, err);
     if (status == SR_OK) {
@@ -121,7 +122,7 @@ int sr_revocation_write(const struct sr_certificate_request *request, const char
         *ret_count = count < 0 ? 0 : count;
         status = sign_list(list, &issuer, number + 1, request->days)
                      ? write_list(list, path, err)
-                     : sr_err_set(err, SR_CRYPTO, "the list cannot be signed");
+                     : sr_err_set(err, SR_CRYPTO, "failed to sign the list");
     }
     X509_CRL_free(list);
     issuer_close(&issuer);

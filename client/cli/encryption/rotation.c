@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom key. Each node has keys of its own, so this asks member after member at its own client
- * URLs. One that fails does not keep the others from being asked.
+ * Implements `strongroom key list`, `rotate`, `rewrap`, and `wait`. Each node has its own keys, so
+ * members are called one by one at their own client URLs. A failure does not skip the others.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -22,15 +22,14 @@
 typedef Strongroom__V1__KeyListResponse Keys;
 typedef Strongroom__V1__Key Key;
 
-/* The work with one member. */
+/* The state of the calls to one member. */
 struct member_call {
     struct command_context *ctx;
     struct sr_remote remote;
     struct sr_err err;
-    struct output_table table; /* of all members */
-    uint64_t
-        restart_deadline_ns; /* until then, an endpoint that does not answer may be starting anew */
-    uint64_t deadline_ns;    /* when waiting ends */
+    struct output_table table;    /* of all members */
+    uint64_t restart_deadline_ns; /* until then, an unreachable endpoint may be restarting */
+    uint64_t deadline_ns;         /* of --wait-timeout */
 };
 
 static const Keys *call_member(struct member_call *member_call, const char *method,
@@ -47,7 +46,7 @@ static const Keys *fetch_keys(struct member_call *member_call)
     return call_member(member_call, SERVICE "List", REMOTE_READ, &request.base);
 }
 
-/* The oldest key of @kind that is active, or is not. One without a kind if there is none. */
+/* Returns the oldest active or inactive key of @kind, or an empty key if there is none. */
 static const Key *find_key(const Keys *keys, const char *kind, bool active)
 {
     static const Key none = STRONGROOM__V1__KEY__INIT;
@@ -66,7 +65,7 @@ static json_t *key_json(const Keys *keys, const Key *key)
                      "id", (int)key->id, "fingerprint", key->fingerprint, "source", key->source,
                      "state", key->state, "created_ms", (json_int_t)key->created_ms, "due_ms",
                      (json_int_t)key->due_ms, "uses", (json_int_t)key->uses, "percent",
-                     (int)key->percent, "obstacle", key->blocked_reason);
+                     (int)key->percent, "blocked_reason", key->blocked_reason);
 }
 
 static void print_active_key(const Keys *keys, const char *kind)
@@ -88,7 +87,7 @@ static bool is_selected(const struct command_context *ctx, const Members *member
            (members->epoch == 0 || member->feature_level > 0);
 }
 
-/* Do @work with the members that the words name, or with all. Returns the exit code. */
+/* Runs @work for the members that the arguments name, or for all. Returns the exit code. */
 static int for_each_member(struct member_call *member_call,
                            bool (*work)(struct member_call *member_call))
 {
@@ -182,7 +181,8 @@ static int list_keys(struct command_context *ctx)
 static bool rewrap_one(struct member_call *member_call)
 {
     Strongroom__V1__KeyRewrapRequest request = STRONGROOM__V1__KEY_REWRAP_REQUEST__INIT;
-    sr_remote_allow_key_source(&member_call->remote, 2); /* it must give the same key twice */
+    sr_remote_allow_key_source(&member_call->remote,
+                               2); /* the source must return the same key twice */
     const Keys *keys = call_member(member_call, SERVICE "Rewrap", REMOTE_CHANGE, &request.base);
     if (keys != NULL) {
         print_active_key(keys, "master");
@@ -218,7 +218,7 @@ static int rotate_keys(struct command_context *ctx)
         return for_each_member(&(struct member_call){.ctx = ctx}, rotate_one);
     }
     if (ctx->arg_count > 0) {
-        return command_usage(ctx, "all members have the same archive secret: name none");
+        return command_usage(ctx, "the backup secret is shared by all members: do not specify one");
     }
     print_active_key(command_call(ctx, SERVICE "Rotate", REMOTE_CHANGE, &request.base,
                                   &strongroom__v1__key_list_response__descriptor),
@@ -238,14 +238,15 @@ static bool wait_for_one(struct member_call *member_call)
             const Key *previous = find_key(keys, "data", false);
             if (previous->id == 0) {
                 const Key *key = find_key(keys, "data", true);
-                output_result(key_json(keys, key), "%s: data key %u is its only one\n", keys->node,
-                              key->id);
+                output_result(key_json(keys, key), "%s: data key %u is the only data key\n",
+                              keys->node, key->id);
                 return true;
             }
-            sr_err_set(&member_call->err, SR_TIMEOUT, "data key %u of %s is %s, %u%% resealed%s%s",
-                       previous->id, keys->node, previous->state, previous->percent,
+            sr_err_set(&member_call->err, SR_TIMEOUT,
+                       "data key %u of %s is %s, %u%% re-encrypted%s%s", previous->id, keys->node,
+                       previous->state, previous->percent,
                        previous->blocked_reason[0] == 0 ? "" : ": ", previous->blocked_reason);
-            member_call->remote.hint = "the node goes on by itself: wait again";
+            member_call->remote.hint = "the rotation continues in the background: wait again";
         } else if (member_call->remote.code != STRONGROOM_UNAVAILABLE &&
                    member_call->remote.code != STRONGROOM_TIMEOUT) {
             return false; /* otherwise it is restarting */

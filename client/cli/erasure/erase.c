@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom erase: requests, cancels, or confirms the erasure of a subject, and waits until that
- * has reached all members and targets. See docs/operations/erasure.md.
+ * Implements `strongroom erase`, which requests, cancels, or confirms the erasure of a subject, and
+ * waits until that has reached all members and backup targets. See docs/operations/erasure.md.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -30,11 +30,11 @@ struct erase {
     bool cancels;
     bool confirms;
     int64_t wait_seconds;
-    const Strongroom__V1__ErasureStatusResponse *status; /* the last one */
+    const Strongroom__V1__ErasureStatusResponse *status; /* the latest */
     struct sr_err err;
 };
 
-/* Earlier answers are gone afterwards. */
+/* Fetches the erasure status, which invalidates earlier responses. */
 static bool fetch_status(struct erase *erase)
 {
     Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
@@ -44,14 +44,14 @@ static bool fetch_status(struct erase *erase)
         &strongroom__v1__erasure_status_response__descriptor, NULL, &erase->err);
     if (erase->status != NULL && erase->status->state == NULL) {
         erase->status = NULL;
-        (void)sr_err_set(&erase->err, SR_FORMAT, "an answer without a record");
+        (void)sr_err_set(&erase->err, SR_FORMAT, "the response has no erasure state");
     }
     return erase->status != NULL;
 }
 
 /* ---- Erasing ---- */
 
-/* Say what this erasure cannot reach. False: no pattern names the subject. */
+/* Warns of the copies that this erasure cannot reach. Returns false if no pattern matches. */
 static bool warn_of_limits(const Strongroom__ErasureState *state, const char *subject)
 {
     size_t at = 0;
@@ -70,8 +70,8 @@ static bool warn_of_limits(const Strongroom__ErasureState *state, const char *su
             state->patterns[at]->revision);
     }
     for (size_t i = 0; i < state->n_previous_clusters; i++) {
-        output_warning("this cluster was made from cluster %016" PRIx64
-                       ", whose disks and targets have the key, too, unless they were cleared",
+        output_warning("this cluster was restored or recovered from cluster %016" PRIx64
+                       ", whose disks and targets also have the key unless they were wiped",
                        state->previous_clusters[i]);
     }
     return true;
@@ -93,7 +93,7 @@ static bool is_confirmed(const char *subject)
     return strcmp(line, subject) == 0;
 }
 
-/* Whether a restore from any target sees the request or cancellation of @key_epoch. */
+/* Returns whether a restore from any target would see the request or cancellation of @key_epoch. */
 static bool all_targets_updated(const Strongroom__V1__ErasureStatusResponse *status,
                                 uint32_t key_epoch)
 {
@@ -129,7 +129,7 @@ static int await_targets(struct erase *erase, uint32_t key_epoch, json_t *result
         return EXIT_DONE;
     }
     return output_failure(
-        NAME, EXIT_UNKNOWN, "`" NAME " --status` prints the problems of targets",
+        NAME, EXIT_UNKNOWN, "`" NAME " --status` prints the errors of each target",
         "this is in effect, but has not reached all backup targets: a restore would undo it");
 }
 
@@ -161,10 +161,10 @@ static int erase_subject(struct erase *erase)
         return output_failure(NAME, EXIT_USAGE,
                               "`" NAME
                               " --status` prints the patterns. A subject ends with a slash",
-                              "no pattern names this subject");
+                              "no pattern matches this subject");
     }
     if (!erase->cancels && !erase->assume_yes && !is_confirmed(erase->subject)) {
-        return output_failure(NAME, EXIT_USAGE, "confirm it at a terminal, or say --yes",
+        return output_failure(NAME, EXIT_USAGE, "confirm it at a terminal, or use --yes",
                               "nothing was erased");
     }
     Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
@@ -179,7 +179,7 @@ static int erase_subject(struct erase *erase)
             &strongroom__v1__erase_response__descriptor, NULL, &erase->err);
     if (response != NULL && response->hidden != NULL) {
         if (!erase->cancels && response->hidden->records == 0) {
-            output_warning("this subject has no current records: is it spelled right?");
+            output_warning("this subject has no current records: check the spelling");
         }
         return await_targets(erase, response->key_epoch,
                              erase_print_hidden(response->hidden, erase->cancels));
@@ -188,7 +188,7 @@ static int erase_subject(struct erase *erase)
         return sr_remote_fail(erase->remote, &erase->err);
     }
     if (!response->erasure->had_key && response->erasure->records == 0) {
-        output_warning("this subject had neither a key nor records: is it spelled right?");
+        output_warning("this subject had neither a key nor records: check the spelling");
     }
     return await_completion(erase, response->erasure->number,
                             erase_print_entry("erased", response->erasure));

@@ -20,7 +20,7 @@ json_t *erase_print_holders(const Strongroom__V1__ErasureStatusResponse *status,
         const char *kind = holder->is_target ? "target" : "member";
         bool is_done = holder->destroyed >= number;
         json_array_append_new(list, json_pack("{ss ss sb ss}", "kind", kind, "name", holder->name,
-                                              "destroyed", is_done, "problem", holder->error));
+                                              "destroyed", is_done, "error", holder->error));
         output_result(NULL, "  %s %-12s %s%s%s\n", kind, holder->name,
                       is_done ? "has no erased key" : "MAY STILL HAVE AN ERASED KEY",
                       holder->error[0] != 0 ? ": " : "", holder->error);
@@ -119,7 +119,7 @@ json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status
     }
     for (size_t i = 0; i < status->state->n_previous_clusters; i++) {
         output_result(NULL,
-                      "backups of the former cluster %016" PRIx64
+                      "backups of the previous cluster %016" PRIx64
                       " may hold readable values of erased subjects\n",
                       status->state->previous_clusters[i]);
     }
@@ -136,8 +136,9 @@ void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status)
         const Strongroom__SubjectPattern *pattern = state->patterns[i];
         json_array_append_new(patterns, json_pack("{ss sI}", "pattern", pattern->text,
                                                   "after_revision", (json_int_t)pattern->revision));
-        output_result(NULL, "pattern %s: values after revision %" PRId64 " are sealed\n",
-                      pattern->text, pattern->revision);
+        output_result(
+            NULL, "pattern %s: values after revision %" PRId64 " are encrypted with subject keys\n",
+            pattern->text, pattern->revision);
     }
     output_result(NULL, "%s%" PRIu64 " subjects, %" PRIu64 " erasures, %" PRIu64 " complete\n",
                   state->n_patterns == 0 ? "no node has erasure.subjects: " : "", status->subjects,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The output of `strongroom erase`. People get lines at once. Programs get one object at the end,
- * so these functions also return JSON, which the caller owns.
+ * Prints the output of `strongroom erase`. Text is printed immediately, but JSON is one object at
+ * the end, so these functions also return JSON, which the caller owns.
  */
 #ifndef SR_CLIENT_CLI_ERASURE_ERASE_PRINT_H
 #define SR_CLIENT_CLI_ERASURE_ERASE_PRINT_H
@@ -11,18 +11,19 @@
 
 #include "proto/erasure.pb-c.h"
 
-/* Which members and targets have destroyed the key of erasure @number. @status may be NULL. */
+/* Prints which members and targets have destroyed the key of erasure @number. @status may be
+ * NULL. */
 json_t *erase_print_holders(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number);
-/* One line that begins with @word. */
+/* Prints one line that starts with @word. */
 json_t *erase_print_entry(const char *word, const Strongroom__ErasureEntry *entry);
-/* A hidden subject, or with @is_canceled one that is visible again. */
+/* Prints a hidden subject, or with @is_canceled, one that is visible again. */
 json_t *erase_print_hidden(const Strongroom__HiddenSubject *hidden, bool is_canceled);
-/* The backups that may hold readable values of erased subjects. @status may be NULL. */
+/* Prints the backups that may hold readable values of erased subjects. @status may be NULL. */
 json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status);
-/* The complete output of --status. */
+/* Prints the complete output of --status. */
 void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status);
 
-/* Prints nothing: when the last of the readable backups expires, in ms since 1970. 0: not known. */
+/* Returns when the last readable backup expires, in Unix milliseconds, or 0 if that is unknown. */
 uint64_t erase_last_expiry_ms(const Strongroom__V1__ErasureStatusResponse *status);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom export: writes records as lines of JSON. A file gets its name only when it is whole
- * and durable, so nobody takes a part for all.
+ * Implements `strongroom export`. The file gets its final name only once it is complete and synced,
+ * so a partial export cannot be mistaken for a complete one.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -13,9 +13,9 @@
 #include "client/cli/kv/records.h"
 #include "client/cli/util/progress.h"
 
-#define FILE_HINT "name a new file, on a disk that has room"
+#define FILE_HINT "specify a new file on a disk with free space"
 
-/* Write all of the stream to @out. */
+/* Writes the entire stream to @out. */
 static int write_records(struct command_context *ctx, FILE *out, struct progress *progress)
 {
     bool is_terminal = out == stdout && output_is_terminal();
@@ -37,7 +37,7 @@ static int write_records(struct command_context *ctx, FILE *out, struct progress
     return ctx->result->code == STRONGROOM_END ? EXIT_DONE : command_fail(ctx);
 }
 
-/* Some file systems can do only one of these. Neither replaces a file. */
+/* Some file systems support only one of these calls. Neither replaces a file. */
 static bool rename_no_replace(const char *from, const char *to)
 {
     return renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0 || link(from, to) == 0;
@@ -49,7 +49,7 @@ static int write_file(struct command_context *ctx, struct progress *progress)
     struct sr_err err = {0};
     snprintf(partial, sizeof(partial), "%s.partial", ctx->file);
     if (access(ctx->file, F_OK) == 0) {
-        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s exists already", ctx->file);
+        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s already exists", ctx->file);
     }
     FILE *out = fopen(partial, "wxe");
     if (out == NULL) {

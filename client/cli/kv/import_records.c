@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom import FILE: reads lines of JSON, and writes their records. A file is read twice, so
- * that a bad line is found before anything is written. A pipe cannot be.
+ * Implements `strongroom import`. A file is read twice, so that an invalid line is found before
+ * anything is written. A pipe can be read only once.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -14,16 +14,16 @@
 
 #define CHUNK_BYTES    65536
 #define LINE_BYTES_MAX ((size_t)10 * 1024 * 1024) /* the largest value, with each byte escaped */
-#define IDLE_FLUSH_MS  50 /* after so long without input, a batch goes as it is */
+#define IDLE_FLUSH_MS  50 /* a partial batch is sent after this long without input */
 
-/* One pass over the input. */
+/* The state of one read of the input. */
 struct pass {
     struct command_context *ctx;
     int fd;
-    struct loader *loader; /* NULL: it only checks */
+    struct loader *loader; /* NULL: validate only */
     struct progress checked;
     int64_t lines;
-    int64_t leased; /* records that were left out */
+    int64_t leased; /* skipped records */
     struct sr_buf key;
     struct sr_buf value;
 };
@@ -65,13 +65,13 @@ static int process_line(struct pass *pass, struct sr_bytes line, struct sr_err *
     if (status == SR_OK) {
         status = tree.size == line.size
                      ? process_record(pass, tree.root, err)
-                     : sr_err_set(err, SR_INVALID, "something follows the record");
+                     : sr_err_set(err, SR_INVALID, "unexpected data after the record");
     }
     json_decref(tree.root);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "line %" PRId64, pass->lines);
 }
 
-/* Take the whole lines of @text, and leave the rest in it. */
+/* Processes the complete lines of @text, and leaves the remainder in it. */
 static int process_lines(struct pass *pass, struct sr_buf *text, struct sr_err *err)
 {
     const uint8_t *end = NULL;
@@ -86,11 +86,10 @@ static int process_lines(struct pass *pass, struct sr_buf *text, struct sr_err *
     sr_buf_consume(text, at);
     return text->size <= LINE_BYTES_MAX
                ? SR_OK
-               : sr_err_set(err, SR_LIMIT, "line %" PRId64 ": it has more than 10 MiB",
-                            pass->lines + 1);
+               : sr_err_set(err, SR_LIMIT, "line %" PRId64 ": longer than 10 MiB", pass->lines + 1);
 }
 
-/* Serve the client until there is input. False: a write has failed. */
+/* Runs the client until input is available. Returns false if a write has failed. */
 static bool await_input(struct pass *pass)
 {
     while (pass->loader->exit_code == EXIT_DONE &&
@@ -133,7 +132,7 @@ static int import_from(struct command_context *ctx, int fd, const char *name)
     off_t start = lseek(fd, 0, SEEK_CUR);
     if (start >= 0 && (run_pass(&check, &err) != SR_OK || lseek(fd, start, SEEK_SET) != start)) {
         return output_failure(ctx->command, EXIT_USAGE,
-                              "nothing is written: mend the file, and import it again", "%s: %s",
+                              "nothing was written: fix the file, and import it again", "%s: %s",
                               name, err.text);
     }
     struct loader loader;
@@ -145,14 +144,14 @@ static int import_from(struct command_context *ctx, int fd, const char *name)
     }
     if (status != SR_OK) {
         return output_failure(ctx->command, EXIT_FAILED,
-                              "the lines before it are written: mend it, and import the rest",
+                              "the earlier lines were written: fix this one, and import the rest",
                               "%s: %s", name, err.text);
     }
     json_int_t count = loader.progress.done;
-    output_result(json_pack("{sI sI}", "imported", count, "left_out", (json_int_t)pass.leased),
+    output_result(json_pack("{sI sI}", "imported", count, "skipped", (json_int_t)pass.leased),
                   "imported %lld records\n", count);
     if (pass.leased > 0) {
-        output_result(NULL, "left out %" PRId64 " that had a lease; --with-leased takes them\n",
+        output_result(NULL, "skipped %" PRId64 " that had a lease; --with-leased imports them\n",
                       pass.leased);
     }
     return EXIT_DONE;

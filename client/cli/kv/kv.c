@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom get, put, del and range.
+ * Implements `strongroom get`, `put`, `del`, and `list`.
  */
 #include <inttypes.h>
 #include <unistd.h>
@@ -10,7 +10,7 @@
 #include "client/cli/util/input.h"
 #include "proto/limits.h"
 
-#define PAGE_RECORDS_MAX        100 /* with a higher --limit, the library chooses the size of pages */
+#define PAGE_RECORDS_MAX        100 /* above this --limit, the library chooses the page size */
 
 #define UNCONFIRMED_DELETES_MAX 100 /* in a script */
 
@@ -24,7 +24,7 @@ static int get_record(struct command_context *ctx)
         return list_records(ctx);
     }
     if (ctx->options.limit > 0 || (ctx->options.flags & STRONGROOM_KEYS_ONLY)) {
-        return command_usage(ctx, "--keys-only and --limit need --prefix");
+        return command_usage(ctx, "--keys-only and --limit require --prefix");
     }
     struct strongroom *client = command_client(ctx);
     enum strongroom_code code =
@@ -32,7 +32,7 @@ static int get_record(struct command_context *ctx)
     if (code == STRONGROOM_NOT_FOUND) {
         return output_failure(ctx->command, EXIT_NOT_FOUND,
                               "`strongroom list PREFIX --keys-only` lists the keys",
-                              "no record has this key");
+                              "key not found");
     }
     if (code != STRONGROOM_OK) {
         return command_fail(ctx);
@@ -67,7 +67,7 @@ static int put_record(struct command_context *ctx)
 {
     if (ctx->arg_count == 2) {
         return ctx->file == NULL ? put_value(ctx, command_arg(ctx, 1))
-                                 : command_usage(ctx, "VALUE and --file exclude each other");
+                                 : command_usage(ctx, "VALUE and --file are mutually exclusive");
     }
     struct sr_buf value = {0};
     struct sr_err err = {0};

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The batches are a ring. They take effect in any order, and a transaction may put a key only once.
- * So a key whose hash is in the ring waits until the ring is empty.
+ * Keeps a ring of batches in flight. They may commit in any order, and a transaction may put a key
+ * only once, so a key whose hash is already in the ring waits until the ring is empty.
  */
 #include "client/cli/kv/loader.h"
 
@@ -27,8 +27,9 @@ static void handle_result(struct loader *loader, const struct strongroom_result 
         return;
     }
     char hint[320];
-    snprintf(hint, sizeof(hint), "%s. Some records may be written: then import all of them again",
-             result->code == STRONGROOM_OUTCOME_UNKNOWN ? "look at `strongroom status`"
+    snprintf(hint, sizeof(hint),
+             "%s. Some records may have been written, so import all of them again",
+             result->code == STRONGROOM_OUTCOME_UNKNOWN ? "check `strongroom status`"
                                                         : sr_remote_hint(result));
     progress_clear();
     loader->exit_code = output_failed_call(loader->ctx->command, result, hint);
@@ -99,7 +100,7 @@ void loader_put(struct loader *loader, struct strongroom_bytes key, struct stron
     if (loader->exit_code != EXIT_DONE) {
         return;
     }
-    if (size > BATCH_BYTES_MAX) { /* the largest records do not fit into a transaction */
+    if (size > BATCH_BYTES_MAX) { /* the largest records do not fit in a transaction */
         (void)strongroom_put(loader->ctx->client, key, value, NULL, command_result(loader->ctx));
         handle_result(loader, loader->ctx->result, 1);
         return;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A long table is printed in parts, each with its titles, so that its memory is bounded.
+ * Prints records. A long table is printed in chunks, each with a header, to bound its memory.
  */
 #include "client/cli/kv/records.h"
 
@@ -31,7 +31,7 @@ static void add_value(struct output_table *table, size_t column, struct strongro
         snprintf(rest, sizeof(rest), "... (%zu bytes)", value.size);
         value.size = SHOWN_BYTES_MAX;
         while (value.size > SHOWN_BYTES_MAX - 3 && (value.data[value.size] & 0xc0) == 0x80) {
-            value.size--; /* do not cut a character */
+            value.size--; /* do not split a UTF-8 character */
         }
     }
     output_table_add(table, column, value);

@@ -7,9 +7,9 @@
 
 #include "client/cli/util/output.h"
 
-/* A new object for @record. `strongroom import` reads it. */
+/* Returns a new object for @record, in the format that `strongroom import` reads. */
 json_t *records_json(const struct strongroom_record *record, bool has_value);
-/* Print @count @records. @table begins as {0}, and holds the last rows until it is closed. */
+/* Prints @count @records. @table starts as {0}, and buffers the last rows until it is closed. */
 void records_print(struct output_table *table, const struct strongroom_record *records,
                    size_t count, bool has_values);
 

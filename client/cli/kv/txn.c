@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom txn. Each keyword takes a fixed number of words. So a key or value is never mistaken
- * for a keyword, whatever it is.
+ * Implements `strongroom txn`. Each keyword takes a fixed number of words, so no key or value can
+ * be mistaken for a keyword.
  */
 #include <ctype.h>
 #include <inttypes.h>
@@ -23,7 +23,7 @@ static const size_t argument_counts[] = {4, 0, 0, 2, 1, 1, 1, 1};
 
 struct script {
     json_t *words;       /* strings of any bytes */
-    size_t at;           /* the keyword that is being read */
+    size_t at;           /* the index of the current keyword */
     enum keyword branch; /* IF, THEN or ELSE */
     int64_t lease;
     struct strongroom_txn *txn;
@@ -66,7 +66,7 @@ static int read_words(const struct command_context *ctx, json_t *words, struct s
     if (ctx->arg_count > 0) {
         return ctx->file == NULL
                    ? SR_OK
-                   : sr_err_set(err, SR_INVALID, "arguments and --file exclude each other");
+                   : sr_err_set(err, SR_INVALID, "arguments and --file are mutually exclusive");
     }
     struct sr_buf text = {0};
     int status = input_read(ctx->file, TEXT_BYTES_MAX, &text, err);
@@ -77,7 +77,7 @@ static int read_words(const struct command_context *ctx, json_t *words, struct s
     return status;
 }
 
-/* The word @offset after the keyword. A zero follows it. */
+/* Returns the NUL-terminated word at @offset after the keyword. */
 static struct strongroom_bytes word_at(const struct script *script, size_t offset)
 {
     const json_t *word = json_array_get(script->words, script->at + offset);
@@ -91,11 +91,11 @@ static int index_of(struct strongroom_bytes word, const char *const *names, int 
     return count;
 }
 
-/* ---- The transaction. These return what is wrong, or NULL. ---- */
+/* ---- Building the transaction; these return an error message, or NULL ---- */
 
 static const char *add_condition(struct script *script)
 {
-    /* In the order of the library's enums. That of fields leaves a gap for the value. */
+    /* In the order of the library's enums. "value" fills a gap in the enum of fields. */
     static const char *const fields[] = {"version", "create_revision", "mod_revision", "value",
                                          "lease"};
     static const char *const relations[] = {"=", ">", "<", "!="};
@@ -113,7 +113,7 @@ static const char *add_condition(struct script *script)
     }
     if (field == STRONGROOM_LEASE_OF ? !text_to_lease(value.data, &number)
                                      : !text_to_number(value.data, 0, INT64_MAX, &number)) {
-        return "this field is compared with a number";
+        return "this field must be compared with a number";
     }
     strongroom_txn_if(script->txn, field, word_at(script, 2), relation, number);
     return NULL;
@@ -156,7 +156,7 @@ static const char *add_clause(struct script *script, enum keyword keyword)
         return add_condition(script);
     }
     if (keyword <= script->branch) {
-        return "the order is if, then, else";
+        return "the order must be if, then, else";
     }
     if (keyword == ELSE) {
         strongroom_txn_else(script->txn);
@@ -184,7 +184,7 @@ static int build_txn(struct script *script, struct sr_err *err)
     return SR_OK;
 }
 
-/* ---- The answer ---- */
+/* ---- The response ---- */
 
 static json_t *response_json(enum keyword keyword, const struct strongroom_response *response)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom lease. Ids are hexadecimal, as etcdctl has them.
+ * Implements `strongroom lease`. IDs are hexadecimal, as in etcdctl.
  */
 #include <inttypes.h>
 
@@ -11,12 +11,12 @@ typedef enum strongroom_code lease_call(struct strongroom *client, int64_t lease
                                         const struct strongroom_options *options,
                                         const struct strongroom_result **ret);
 
-/* Call @function for the lease that the command line names. Returns the exit code. */
+/* Calls @function for the lease in the first argument. Returns the exit code. */
 static int call_for_lease(struct command_context *ctx, lease_call *function)
 {
     int64_t lease = 0;
     if (!text_to_lease(ctx->args[0], &lease)) {
-        return command_usage(ctx, "ID is not a hexadecimal id");
+        return command_usage(ctx, "ID must be hexadecimal");
     }
     struct strongroom *client = command_client(ctx);
     return function(client, lease, &ctx->options, command_result(ctx)) == STRONGROOM_OK
@@ -35,7 +35,7 @@ static int grant_lease(struct command_context *ctx)
     int64_t seconds = 0;
     if (!text_to_seconds(ctx->args[0], INT64_MAX, &seconds)) {
         return command_usage(ctx,
-                             "DURATION is not a number of seconds, or a number with m, h, or d");
+                             "DURATION must be a number of seconds, or a number with m, h, or d");
     }
     struct strongroom *client = command_client(ctx);
     ctx->options.flags = STRONGROOM_NO_RENEWAL;
@@ -43,7 +43,7 @@ static int grant_lease(struct command_context *ctx)
         strongroom_lease_grant(client, seconds, &ctx->options, command_result(ctx));
     if (code == STRONGROOM_OUTCOME_UNKNOWN) {
         return output_failed_call(ctx->command, ctx->result,
-                                  "run it again: a lease that nobody uses expires");
+                                  "run it again: an unused lease expires");
     }
     if (code != STRONGROOM_OK) {
         return command_fail(ctx);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The job stays in our process group, so the terminal, Ctrl-C and pipelines work as without us. Its
- * processes are found by their parents instead. We adopt its orphans, so none gets away.
+ * Runs a command and tracks its descendants. It stays in this process group, so that the terminal,
+ * Ctrl-C, and pipelines behave normally. Descendants are therefore found by their parent IDs, and
+ * this process is a subreaper, so that orphans cannot escape.
  */
 #include "client/cli/lock/child.h"
 
@@ -30,7 +31,7 @@ static int report_start_failure(const char *command, const char *program)
 void child_start(struct child *child, const char *command, char **argv, const sigset_t *blocked)
 {
     pid_t parent = getpid();
-    (void)signal(SIGCHLD, SIG_DFL); /* where it is ignored, exit codes get lost */
+    (void)signal(SIGCHLD, SIG_DFL); /* if it is ignored, exit codes are lost */
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     *child = (struct child){.pid = fork()};
     if (child->pid < 0) {
@@ -60,7 +61,7 @@ bool child_reap(struct child *child)
     return pid == 0;
 }
 
-/* 0: it has none, or is gone. */
+/* Returns the parent of @pid, or 0 if it has none or has exited. */
 static pid_t parent_of(pid_t pid)
 {
     char path[32];
@@ -88,8 +89,7 @@ static bool is_descendant(pid_t pid)
 
 void child_signal(const struct child *child, int number, pid_t excluded)
 {
-    /* The list is made first: what a process starts in order to clean up must not get the signal.
-     */
+    /* List the processes first, so that those started for cleanup do not receive the signal. */
     struct dirent **entries = NULL;
     int count = scandir("/proc", &entries, NULL, NULL);
     if (child->pid > 0 && child->pid != excluded) {

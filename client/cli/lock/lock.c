@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom lock: runs a command while it holds a lock.
+ * Implements `strongroom lock`, which runs a command while holding a lock.
  *
- *   wait for the lock ──► run the job ──► end what is left of it ──► release
+ *   acquire ──► run the job ──► terminate its remaining processes ──► release
  *
- * The job must be gone before anybody else can get the lock. So it is not ended when the lease has
- * expired, but when a quarter of it is left. A watch reports if the key is deleted sooner, and a
- * supervisor process kills the job if this one is killed or stopped (decision 0072).
+ * The job must be gone before another client can acquire the lock, so it is terminated when a
+ * quarter of the lease's TTL remains. A watch detects if the key is deleted earlier, and a
+ * supervisor process kills the job if this process is killed or stopped (decision 0072).
  */
 #include <inttypes.h>
 #include <limits.h>
@@ -32,13 +32,13 @@ struct holder {
     bool is_waiting;
     int exit_code; /* of the wait, or WAIT_AGAIN */
     bool is_lost;
-    int64_t unwatched_ms; /* since when a deletion of the key would go unnoticed; 0: it would not */
+    int64_t unwatched_ms; /* since when the key has not been watched; 0: it is watched */
     int64_t rewatch_ms;   /* when to start the watch again; 0: it is running or starting */
 };
 
 #define WAIT_AGAIN (-1) /* the lease expired before the job was started */
 
-/* Let the client work for a moment. Returns a signal that asks us to end, or 0. */
+/* Runs the client for one tick. Returns a termination signal that arrived, or 0. */
 static int poll_once(struct holder *holder)
 {
     struct signalfd_siginfo info;
@@ -46,7 +46,7 @@ static int poll_once(struct holder *holder)
         read(holder->signal_fd, &info, sizeof(info)) != sizeof(info) || info.ssi_signo == SIGCHLD) {
         return 0;
     }
-    /* The job gets Ctrl-C from the terminal itself. */
+    /* The terminal sends Ctrl-C to the job directly. */
     pid_t pid = holder->supervisor.process.pid;
     if (pid > 0 && (info.ssi_code != SI_KERNEL || info.ssi_signo == SIGHUP)) {
         kill(pid, (int)info.ssi_signo);
@@ -67,13 +67,11 @@ static void on_acquired(void *arg, const struct strongroom_result *result)
     } else if (result->code == STRONGROOM_EXPIRED) {
         holder->exit_code = WAIT_AGAIN;
     } else if (result->count > 0 && (ctx->options.flags & STRONGROOM_TRY)) {
-        holder->exit_code =
-            output_failure(ctx->command, EXIT_CONFLICT, "leave out --try to wait for it",
-                           "somebody holds the lock");
+        holder->exit_code = output_failure(ctx->command, EXIT_CONFLICT, "omit --try to wait for it",
+                                           "another client holds the lock");
     } else if (result->count > 0) {
-        holder->exit_code =
-            output_failure(ctx->command, EXIT_CONFLICT, "wait for longer, with --wait-timeout",
-                           "we did not get the lock in time");
+        holder->exit_code = output_failure(ctx->command, EXIT_CONFLICT, "increase --wait-timeout",
+                                           "timed out waiting for the lock");
     } else {
         holder->exit_code = output_failed_call(ctx->command, result, sr_remote_hint(result));
     }
@@ -185,14 +183,15 @@ static int64_t ttl_ms(const struct holder *holder)
     return holder->ttl_seconds * 1000;
 }
 
-/* When the supervisor kills the job. The clock is read first, so a pause only makes it earlier. */
+/* Returns when the supervisor kills the job. The clock is read first, so a pause only makes that
+ * earlier. */
 static int64_t kill_deadline_ms(const struct holder *holder)
 {
     int64_t now_ms = supervisor_now_ms();
     return now_ms + left_ms(holder) - ttl_ms(holder) / 25;
 }
 
-/* Why the job must not run. NULL: it may. */
+/* Returns why the job must stop, or NULL. */
 static const char *stop_reason(const struct holder *holder)
 {
     if (holder->is_lost) {
@@ -224,7 +223,7 @@ static void stop_child(struct holder *holder)
     }
 }
 
-/* A call about the lock is of no use after its lease has expired. */
+/* Limits the timeout of a call to the remaining TTL of the lease. */
 static struct strongroom_options lease_bounded_options(const struct holder *holder)
 {
     int64_t left = left_ms(holder);
@@ -232,7 +231,7 @@ static struct strongroom_options lease_bounded_options(const struct holder *hold
         .timeout_ms = left < holder->ctx->remote.timeout_ms ? (uint32_t)left + 1 : 0};
 }
 
-/* Whether the key was deleted just now, before the watch could report it. */
+/* Returns whether the key was deleted before the watch could report it. */
 static bool is_key_deleted(struct holder *holder)
 {
     struct strongroom_options options = lease_bounded_options(holder);
@@ -249,7 +248,7 @@ static int run_child(struct holder *holder)
     if (!supervisor_start(supervisor, "strongroom lock", ctx->args + 1, &holder->saved_mask,
                           kill_deadline_ms(holder))) {
         return output_failure(ctx->command, EXIT_FAILED, "free memory or processes, and try again",
-                              "cannot start the command: %m");
+                              "failed to start the command: %m");
     }
     holder->unwatched_ms = holder->rewatch_ms = supervisor_now_ms();
     const char *reason = NULL;
@@ -263,9 +262,9 @@ static int run_child(struct holder *holder)
         reason = stop_reason(holder);
     }
     stop_child(holder);
-    const char *hint = "look at how far the command came, and run it again";
+    const char *hint = "check how far the command got, and run it again";
     if (code < 0 || supervisor_has_expired(supervisor)) {
-        return output_failure(ctx->command, EXIT_LOST, hint, "%s, so the command was ended",
+        return output_failure(ctx->command, EXIT_LOST, hint, "%s, so the command was terminated",
                               reason != NULL ? reason : "the lock could not be renewed in time");
     }
     if (holder->is_lost || is_key_deleted(holder)) {
@@ -283,7 +282,7 @@ static void release(struct holder *holder)
     }
 }
 
-/* Wait for the lock. After an outage that outlasts the lease, enter the queue again. */
+/* Waits for the lock. After an outage that outlasts the lease, joins the queue again. */
 static int acquire(struct holder *holder)
 {
     const struct command_context *ctx = holder->ctx;
@@ -304,7 +303,7 @@ static int acquire(struct holder *holder)
 static int hold_lock(struct command_context *ctx)
 {
     static const int numbers[] = {SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM};
-    static struct holder holder; /* completions run until the client is closed */
+    static struct holder holder; /* callbacks may run until the client is closed */
     holder.ctx = ctx;
     holder.ttl_seconds = option_number(ctx, "--ttl", DEFAULT_TTL_SECONDS);
     command_client(ctx);

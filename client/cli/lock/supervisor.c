@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The supervisor is the parent of the command and adopts its orphans. It has a session and a name
- * of its own, so that signals for the process group or for "strongroom" do not reach it. If it is
- * killed nevertheless, its parent adopts the job.
+ * Implements the supervisor, which is the parent of the command and the subreaper of its orphans.
+ * It has its own session and name, so that signals to the process group or to "strongroom" do not
+ * reach it. If it is killed anyway, its parent inherits the job.
  */
 #include "client/cli/lock/supervisor.h"
 
@@ -39,7 +39,7 @@ static _Noreturn void supervise(struct supervisor_shared *shared, pid_t parent, 
     child_start(&child, command, argv, blocked);
     setsid();
     prctl(PR_SET_NAME, "lock-supervisor");
-    (void)close_range(0, ~0U, 0); /* connections and pipes must close with their users */
+    (void)close_range(0, ~0U, 0); /* do not keep inherited connections and pipes open */
     for (bool is_killing = false;;) {
         bool has_processes = child_reap(&child);
         if (child.pid == 0) {

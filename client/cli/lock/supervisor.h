@@ -14,17 +14,17 @@ struct supervisor {
     struct supervisor_shared *shared; /* mapped until this process exits */
 };
 
-/* The clock of deadlines, in milliseconds. It runs during a suspend. */
+/* Returns the clock of deadlines, in milliseconds. It advances during a suspend. */
 int64_t supervisor_now_ms(void);
-/* Start @argv as job_start does, to be killed at @deadline_ms. False:
- * nothing was started, and errno says why. */
+/* Starts @argv as child_start does, to be killed at @deadline_ms. On failure, returns false and
+ * sets errno. */
 bool supervisor_start(struct supervisor *supervisor, const char *command, char **argv,
                       const sigset_t *blocked, int64_t deadline_ms);
-/* Move the deadline to @deadline_ms, if that is later. */
+/* Moves the deadline to @deadline_ms, if that is later. */
 void supervisor_extend(struct supervisor *supervisor, int64_t deadline_ms);
-/* The exit code of the command, or -1 while it runs. Call job_reap on `process` first. */
+/* Returns the command's exit code, or -1 while it runs. Call child_reap on `process` first. */
 int supervisor_exit_code(const struct supervisor *supervisor);
-/* Whether the command was still running at the deadline. */
+/* Returns whether the command was still running at the deadline. */
 bool supervisor_has_expired(const struct supervisor *supervisor);
 
 #endif

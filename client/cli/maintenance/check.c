@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom check: opens the data directory of a stopped node as strongroomd would. This checks
- * the pages of the database, its index and the whole log. Then it reads every record.
+ * Implements `strongroom node check` and `check-disk`. The first opens the data directory of a
+ * stopped node as strongroomd would, which validates the database pages, the index, and the entire
+ * log, and then reads every record.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +21,7 @@
 #include "node/datadir/recovery_source.h"
 #include "storage/snapshot/snapshot.h"
 
-/* If only root can read the master key, root has opened the data, and may have made files. */
+/* If only root can read the master key, root has opened the data and may have created files. */
 static int restore_ownership(const struct sr_config *config, struct sr_err *err)
 {
     struct sr_destination destination;
@@ -33,7 +34,7 @@ static int restore_ownership(const struct sr_config *config, struct sr_err *err)
 
 static int check_node(const struct sr_config *config, struct sr_err *err)
 {
-    static struct sr_recovery_source node; /* large */
+    static struct sr_recovery_source node; /* too large for the stack */
     uint64_t bytes = 0;
     sr_destination_become_owner(config->data_dir, config->master_key_file);
     int status = sr_recovery_source_open_in_place(config->data_dir, sr_config_master_key(config),
@@ -108,7 +109,7 @@ static int check_disk(struct command_context *ctx)
     }
     if (!ok) {
         return output_failure(ctx->command, EXIT_FAILED,
-                              "name a writable directory on a local disk", "%s: %s", dir,
+                              "specify a writable directory on a local disk", "%s: %s", dir,
                               strerror(error));
     }
     qsort(ms, count, sizeof(*ms), compare);
@@ -116,8 +117,8 @@ static int check_disk(struct command_context *ctx)
     double rate = 1e3 * (double)count / total;
     output_result(
         json_pack("{sfsfsf}", "p50_ms", ms[count / 2], "p99_ms", p99, "syncs_per_second", rate),
-        "A synced write of 4 KiB takes %.2f ms (p99: %.2f ms).\n"
-        "That bears about %.0f puts/s in sequence. Concurrent puts share a sync.\n",
+        "A synced write of 4 KiB takes %.2f ms (p99: %.2f ms).\nThat allows about %.0f sequential "
+        "puts/s. Concurrent puts share a sync.\n",
         ms[count / 2], p99, rate);
     return EXIT_DONE;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom debug: one archive for a bug report. It opens neither database nor log of the data
- * directory, and no master key. A part that fails is noted, and the others are still collected.
+ * Implements `strongroom node debug`, which writes an archive for a bug report. It never opens the
+ * database, the Raft log, or a master key. A section that fails is reported, and the others are
+ * still collected.
  */
 #include "client/cli/maintenance/debug.h"
 
@@ -26,12 +27,12 @@ struct report {
     int64_t seconds;
     struct archive *archive;
     bool has_failed;
-    struct sr_buf section; /* the one that is being collected */
-    struct sr_err err;     /* of that part */
+    struct sr_buf section; /* the section that is being collected */
+    struct sr_err err;     /* of that section */
     struct sr_buf missing;
 };
 
-/* Move report->part, which was collected with @status, into the archive. */
+/* Moves report->section, which was collected with @status, into the archive. */
 static void add_section(struct report *report, const char *name, int status)
 {
     char text[SR_ERR_TEXT_MAX + 64];
@@ -40,8 +41,8 @@ static void add_section(struct report *report, const char *name, int status)
         snprintf(text, sizeof(text), "%s: %s\n", name, report->err.text);
         sr_buf_append(&report->missing, text, strlen(text));
         output_result(
-            json_pack("{ss ss ss}", "type", "missing", "part", name, "reason", report->err.text),
-            "%s  %s", section->size == 0 ? "missing" : "in part", text);
+            json_pack("{ss ss ss}", "type", "missing", "section", name, "reason", report->err.text),
+            "%s  %s", section->size == 0 ? "missing" : "partial", text);
     }
     if (section->size == 0) {
         return;
@@ -59,7 +60,7 @@ static void add_section(struct report *report, const char *name, int status)
     sr_buf_clear(section);
 }
 
-/* Add the files @names of @dir to the archive's @folder. The last name is NULL. */
+/* Adds the NULL-terminated files @names of @dir to @folder of the archive. */
 static void add_files(struct report *report, const char *folder, const char *dir,
                       const char *const *names)
 {
@@ -79,7 +80,7 @@ static void add_process(struct report *report, const char *data_dir)
     if (pid <= 0) {
         add_section(report, "stacks.txt",
                     sr_err_set(&report->err, SR_NOT_FOUND,
-                               "no process was found on %s; if the node runs, say --pid",
+                               "no process has locked %s; if the node is running, use --pid",
                                data_dir));
         return;
     }
@@ -133,7 +134,7 @@ static int write_report(struct report *report, const struct sr_config *config)
         archive_write_open(archive, &packed, NULL, on_archive_write, NULL) != ARCHIVE_OK;
     add_all(report, config);
     int status = archive_write_free(archive) != ARCHIVE_OK || report->has_failed
-                     ? sr_err_set(&report->err, SR_INTERNAL, "the archive could not be packed")
+                     ? sr_err_set(&report->err, SR_INTERNAL, "failed to build the archive")
                      : sr_newfile_write(report->path, 0600, packed.data, packed.size, &report->err);
     sr_buf_close(&packed);
     return status;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Gets the log and the admin port's pages for a bug report, each within a time limit.
+ * Collects the log and the admin port's pages for a bug report, each within a time limit.
  */
 #include <curl/curl.h>
 #include <errno.h>
@@ -20,11 +20,11 @@ int debug_capture(int (*work)(void *arg), void *arg, unsigned seconds, struct sr
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "make a pipe");
+        return sr_err_errno(err, SR_IO, errno, "create a pipe");
     }
     pid_t child = fork();
     if (child == 0) {
-        (void)setsid(); /* Ctrl-Z must not stop it while it holds a thread of the node */
+        (void)setsid(); /* Ctrl-Z must not stop it while it has paused a thread of the node */
         (void)signal(SIGALRM, SIG_DFL);
         alarm(seconds);
         _exit(dup2(ends[1], STDOUT_FILENO) < 0 ? errno : work(arg));
@@ -36,7 +36,7 @@ int debug_capture(int (*work)(void *arg), void *arg, unsigned seconds, struct sr
     int end = 0;
     if (child > 0 && waitpid(child, &end, 0) == child && end != 0 && status == SR_OK) {
         return WIFEXITED(end) ? sr_err_errno(err, SR_IO, WEXITSTATUS(end), "cannot be read")
-                              : sr_err_set(err, SR_IO, "no answer within %u s", seconds);
+                              : sr_err_set(err, SR_IO, "timed out after %u s", seconds);
     }
     return status;
 }
@@ -54,7 +54,7 @@ static int print_log(void *path)
     return errno;
 }
 
-/* Empty the quoted values that follow @start. People type passwords in place of their names. */
+/* Empties the quoted values that follow @start. Users sometimes type a password as their name. */
 static void redact_values(char *line, const char *start)
 {
     for (char *at = strstr(line, start); at != NULL; at = strstr(at, start)) {
@@ -67,7 +67,7 @@ static void redact_values(char *line, const char *start)
     }
 }
 
-/* Other programs write there too, and a credentials_command may print anything. */
+/* Other programs write to the same log, and a credentials_command may print anything. */
 static bool is_node_log_line(const char *line)
 {
     return (strstr(line, "level=") != NULL && strstr(line, " component=") != NULL) ||
@@ -97,11 +97,11 @@ int debug_log(char *path, unsigned seconds, struct sr_buf *out, struct sr_err *e
     }
     sr_buf_wipe(&all);
     if (status == SR_OK && out->size == 0) {
-        status = sr_err_set(err, SR_NOT_FOUND, "no line of a node");
+        status = sr_err_set(err, SR_NOT_FOUND, "no log lines of a node found");
     }
     return status == SR_OK
                ? SR_OK
-               : sr_err_prefix(err, "%s", path != NULL ? path : "the journal (or say --log FILE)");
+               : sr_err_prefix(err, "%s", path != NULL ? path : "the journal (or use --log FILE)");
 }
 
 /* ---- The admin port ---- */
@@ -119,7 +119,7 @@ int debug_page(const struct sr_config *config, const struct sr_config_tls *clien
     const struct sr_config_tls *tls = config->admin.tls;
     CURL *curl = config->admin.listen == NULL ? NULL : curl_easy_init();
     if (curl == NULL) {
-        return sr_err_set(err, SR_NOT_FOUND, "there is no admin port to ask");
+        return sr_err_set(err, SR_NOT_FOUND, "no admin port is configured");
     }
     char url[512];
     snprintf(url, sizeof(url), "%s://%s%s", tls != NULL ? "https" : "http", config->admin.listen,

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The stacks of a node, without arguments or variables. One thread at a time is held, by a child
- * process with a time limit. PTRACE_SEIZE sends no SIGSTOP, so the thread goes on however that
- * child ends (decision 0059).
+ * Collects the stacks of a node, without arguments or variables. A child process with a time limit
+ * pauses one thread at a time. PTRACE_SEIZE sends no SIGSTOP, so the thread resumes however that
+ * child exits (decision 0059).
  */
 #include <dirent.h>
 #include <elfutils/libdwfl.h>
@@ -48,7 +48,7 @@ static bool has_open(pid_t pid, const struct stat *file)
     return has;
 }
 
-/* On an overlay, /proc/locks may name another device than stat does. */
+/* On overlayfs, /proc/locks may report a different device than stat does. */
 pid_t debug_find_node(const char *data_dir)
 {
     char text[PATH_MAX];
@@ -80,12 +80,13 @@ static int record_frame(Dwfl_Frame *frame, void *arg)
     if (stack->count == FRAMES_MAX || !dwfl_frame_pc(frame, &address, NULL)) {
         return DWARF_CB_ABORT;
     }
-    stack->frames[stack->count] = address - (stack->count > 0); /* the call, not what follows */
+    stack->frames[stack->count] =
+        address - (stack->count > 0); /* the call, not the return address */
     stack->count++;
     return DWARF_CB_OK;
 }
 
-/* An address outside all files may be data that was mistaken for one. It is not printed. */
+/* An address outside all mapped files may be misread data, so it is not printed. */
 static void print_frame(Dwfl *dwfl, Dwarf_Addr address)
 {
     Dwfl_Module *module = dwfl_addrmodule(dwfl, address);
@@ -99,7 +100,7 @@ static void print_frame(Dwfl *dwfl, Dwarf_Addr address)
     }
 }
 
-/* Runs in the child, whose end frees everything. */
+/* Runs in the child process, whose exit frees everything. */
 static int print_stack(void *arg)
 {
     static const Dwfl_Callbacks callbacks = {.find_elf = dwfl_linux_proc_find_elf,
@@ -112,7 +113,7 @@ static int print_stack(void *arg)
         dwfl_linux_proc_attach(dwfl, stack->pid, true) != 0) {
         return failed > 0 ? failed : ENOEXEC;
     }
-    siginfo_t stop = {0}; /* WNOWAIT: a signal that it has stopped for outlives our death */
+    siginfo_t stop = {0}; /* WNOWAIT: a pending signal survives if this process dies */
     if (ptrace(PTRACE_SEIZE, stack->thread, NULL, NULL) != 0 ||
         ptrace(PTRACE_INTERRUPT, stack->thread, NULL, NULL) != 0 ||
         waitid(P_PID, (id_t)stack->thread, &stop, WSTOPPED | WEXITED | WNOWAIT | __WALL) != 0) {
@@ -127,7 +128,7 @@ static int print_stack(void *arg)
     return stack->count > 0 ? 0 : ENODATA;
 }
 
-/* This works for a thread that hangs in the kernel too, which cannot be held. */
+/* Also works for a thread that hangs in the kernel, which cannot be paused. */
 static void add_kernel_view(const struct stack *stack, struct sr_buf *out)
 {
     static const char *const files[] = {"comm", "wchan", "stack"};
@@ -162,5 +163,5 @@ int debug_stacks(pid_t pid, struct sr_buf *out, struct sr_err *err)
     closedir(threads);
     return failed == 0
                ? SR_OK
-               : sr_err_prefix(err, "%u threads (it takes root, with CAP_SYS_PTRACE)", failed);
+               : sr_err_prefix(err, "%u threads (requires root with CAP_SYS_PTRACE)", failed);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom dev runs a throw-away node, until a signal comes or for as long as a command runs.
- * Signals are blocked and waited for, so there is no handler.
+ * Implements `strongroom dev`, which runs a disposable node until a signal arrives or a command
+ * exits. Signals are blocked and read synchronously, so there is no handler.
  */
 #include <signal.h>
 #include <stdio.h>
@@ -18,7 +18,7 @@
 
 #define NAME         "strongroom dev"
 #define START_MS_MAX 60000
-#define CONTINUE     (-1) /* in place of an exit code */
+#define CONTINUE     (-1) /* not an exit code: keep running */
 
 struct dev {
     struct dev_settings settings;
@@ -34,7 +34,7 @@ struct dev {
 
 struct variable {
     const char *name;  /* NULL: the end of the list */
-    const char *value; /* NULL: unset it, as it is meant for another cluster */
+    const char *value; /* NULL: unset it, because it refers to another cluster */
 };
 
 static int read_settings(const struct command_context *ctx, struct dev *dev)
@@ -62,7 +62,7 @@ static void block_signals(struct dev *dev)
     sigaddset(&dev->signals, SIGINT);
     sigaddset(&dev->signals, SIGTERM);
     sigaddset(&dev->signals, SIGCHLD);
-    signal(SIGCHLD, SIG_DFL); /* if our parent ignores it, no child could be waited for */
+    signal(SIGCHLD, SIG_DFL); /* if it is ignored, children cannot be waited for */
     sigprocmask(SIG_BLOCK, &dev->signals, &dev->saved_mask);
 }
 
@@ -81,8 +81,8 @@ static int report_start_failure(const struct sr_err *err)
 {
     const char *hint = err->status == SR_NOT_FOUND ? "build or install it"
                        : err->status == SR_NETWORK
-                           ? "--port 0 takes a free port"
-                           : "check that TMPDIR can be written, and has room";
+                           ? "--port 0 picks a free port"
+                           : "check that TMPDIR is writable and has free space";
     return output_failure(NAME, EXIT_FAILED, hint, "%s", err->text);
 }
 
@@ -92,10 +92,10 @@ static int wait_until_ready(struct dev *dev)
     do {
         int number = sigtimedwait(&dev->signals, NULL, &pause);
         if (number > 0 && number != SIGCHLD) {
-            return 128 + number; /* as a shell says it */
+            return 128 + number; /* the shell's convention */
         }
         if (dev_node_has_exited(&dev->node)) {
-            return report_node("has ended");
+            return report_node("has exited");
         }
         if (elapsed_ms(dev) > START_MS_MAX) {
             return report_node("is not ready after a minute");
@@ -161,7 +161,7 @@ static int serve(struct dev *dev, const struct variable *variables)
     (output_is_json() ? print_json : print_text)(dev, variables);
     if (fflush(stdout) != 0) {
         return output_failure(NAME, EXIT_FAILED, "check where the output goes",
-                              "the environment could not be printed");
+                              "failed to print the environment");
     }
     while (!dev_node_has_exited(&dev->node)) {
         int number = sigwaitinfo(&dev->signals, NULL);
@@ -169,7 +169,7 @@ static int serve(struct dev *dev, const struct variable *variables)
             return EXIT_DONE;
         }
     }
-    return report_node("has ended");
+    return report_node("has exited");
 }
 
 /* ---- With a command ---- */
@@ -179,7 +179,7 @@ static int run_command(struct dev *dev, const struct variable *variables)
     for (; variables->name != NULL; variables++) {
         if (variables->value != NULL ? setenv(variables->name, variables->value, 1)
                                      : unsetenv(variables->name)) {
-            return output_failure(NAME, EXIT_FAILED, "try again", "no memory");
+            return output_failure(NAME, EXIT_FAILED, "try again", "out of memory");
         }
     }
     struct child child;
@@ -193,7 +193,7 @@ static int run_command(struct dev *dev, const struct variable *variables)
         }
         child_reap(&child);
     }
-    return dev_node_has_exited(&dev->node) ? report_node("has ended") : child.exit_code;
+    return dev_node_has_exited(&dev->node) ? report_node("has exited") : child.exit_code;
 }
 
 static int use_node(struct dev *dev)
@@ -206,7 +206,7 @@ static int use_node(struct dev *dev)
         {"STRONGROOM_CERT", node->certificate},
         {"STRONGROOM_KEY", node->private_key},
         {"STRONGROOM_DEV_DIR", node->dir},
-        {"STRONGROOM_PROFILE", ""}, /* none, whichever is in use */
+        {"STRONGROOM_PROFILE", ""}, /* overrides the current profile */
         {"STRONGROOM_USER", NULL},
         {"STRONGROOM_PASSWORD", NULL},
         {"STRONGROOM_PASSWORD_FILE", NULL},
@@ -224,7 +224,7 @@ static int use_node(struct dev *dev)
     }
     struct sr_err err = {0};
     if (dev_users_create(&dev->users, node, &err) != SR_OK) {
-        return output_failure(NAME, EXIT_FAILED, NULL, "cannot create the users: %s", err.text);
+        return output_failure(NAME, EXIT_FAILED, NULL, "failed to create the users: %s", err.text);
     }
     return dev->command != NULL ? run_command(dev, variables) : serve(dev, variables);
 }

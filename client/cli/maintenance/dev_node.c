@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Nothing here relies on this process to clean up, since test runners end it with SIGKILL. The
- * kernel kills the node. A second child, the sweeper, then removes the directory.
+ * Starts and stops the development node. Cleanup does not rely on this process, because test
+ * runners kill it with SIGKILL: the kernel kills the node, and a second child, the sweeper, then
+ * removes the directory.
  */
 #include "client/cli/maintenance/dev_node.h"
 
@@ -36,9 +37,9 @@ static const char *path_of(const struct dev_node *node, const char *name, char p
     return path;
 }
 
-/* ---- The program ---- */
+/* ---- The binary ---- */
 
-/* Look for strongroomd in @dirs, which has colons between them. Each is appended to @base. */
+/* Searches the colon-separated @dirs, each appended to @base, for strongroomd. */
 static bool find_in(const char *base, const char *dirs, char path[DEV_PATH_BYTES])
 {
     while (dirs != NULL && *dirs != 0) {
@@ -52,7 +53,7 @@ static bool find_in(const char *base, const char *dirs, char path[DEV_PATH_BYTES
     return false;
 }
 
-/* The one that was installed or built with us comes first: it has our version. */
+/* Prefers the binary that was installed or built with this one, because it has the same version. */
 static int find_program(char path[DEV_PATH_BYTES], struct sr_err *err)
 {
     char self[PATH_MAX];
@@ -66,7 +67,8 @@ static int find_program(char path[DEV_PATH_BYTES], struct sr_err *err)
 
 /* ---- Ports ---- */
 
-/* Bind @port, and do not listen. The kernel then offers it to nobody, but the node can take it. */
+/* Binds @port without listening. The kernel then assigns it to no other socket, but the node can
+ * still bind it. */
 static bool reserve_port(struct dev_node *node, int which, int port)
 {
     struct sockaddr_in address = {.sin_family = AF_INET,
@@ -112,7 +114,7 @@ static _Noreturn void sweep(const char *dir, int in_use)
 {
     struct sr_err err = {0};
     char byte = 0;
-    setsid(); /* it has to outlive a signal to our process group */
+    setsid(); /* it must survive a signal to the process group */
     while (read(in_use, &byte, 1) < 0 && errno == EINTR) {
     }
     if (sr_tree_remove(dir, &err) != SR_OK) {
@@ -204,7 +206,7 @@ static int write_master_key(const struct dev_node *node, struct sr_err *err)
     char path[DEV_PATH_BYTES];
     uint8_t key[32];
     if (getentropy(key, sizeof(key)) != 0) {
-        return sr_err_errno(err, SR_CRYPTO, errno, "no random numbers");
+        return sr_err_errno(err, SR_CRYPTO, errno, "get random bytes");
     }
     int status = sr_file_write(path_of(node, "master.key", path), key, sizeof(key), err);
     explicit_bzero(key, sizeof(key));
@@ -219,7 +221,7 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
     if (file == NULL) {
         return sr_err_errno(err, SR_IO, errno, "%s", path);
     }
-    /* YAML has the escapes of JSON. We take what is between the quotes. */
+    /* YAML accepts JSON escapes. Use the text between the quotes. */
     struct sr_buf dir = {0};
     sr_json_text(&(struct sr_json){.out = &dir}, NULL, node->dir);
     dir.data[dir.size - 1] = 0;
@@ -270,7 +272,7 @@ static int start(struct dev_node *node, const char *program, struct sr_err *err)
         sigset_t none;
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
-        setsid(); /* a command that got Ctrl-C may need the node while it ends */
+        setsid(); /* a command may still need the node while it handles Ctrl-C */
         fcntl(node->in_use, F_SETFD, 0);
         execl(program, "strongroomd", "--config", config, (char *)NULL);
         perror(program);
@@ -292,7 +294,7 @@ int dev_node_open(struct dev_node *node, const struct dev_settings *settings, st
     return start(node, program, err);
 }
 
-/* A node that has its cluster record leads, and has committed an entry. */
+/* A node that has initialized its membership is the leader and has committed an entry. */
 static bool reports_ready(struct strongroom_bytes packed)
 {
     Strongroom__V1__MemberStatusResponse *status = strongroom__v1__member_status_response__unpack(
@@ -320,7 +322,7 @@ static bool has_patterns(struct strongroom_bytes packed)
     return has;
 }
 
-/* Call @method once without arguments, and pass its response to @check. */
+/* Calls @method once without arguments, and passes its response to @check. */
 static bool call_and_check(struct strongroom *client, const char *method,
                            bool (*check)(struct strongroom_bytes packed))
 {
@@ -344,7 +346,7 @@ struct strongroom *dev_node_connect(const struct dev_node *node)
     return strongroom_open(&config, &client, NULL) == STRONGROOM_OK ? client : NULL;
 }
 
-/* Each try has a new client. An old one would back off from a port that was closed. */
+/* Each attempt uses a new client, because an old one would back off from the closed port. */
 bool dev_node_is_ready(const struct dev_node *node)
 {
     const struct record_policy *policy = &node->settings->policy;
@@ -370,7 +372,7 @@ bool dev_node_has_exited(struct dev_node *node)
 void dev_node_close(struct dev_node *node)
 {
     if (node->pid > 0) {
-        kill(node->pid, SIGKILL); /* it has nothing to save */
+        kill(node->pid, SIGKILL); /* its data is disposable */
         waitpid(node->pid, NULL, 0);
     }
     for (int i = 0; i < DEV_PORT_COUNT; i++) {

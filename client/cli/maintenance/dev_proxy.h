@@ -14,10 +14,10 @@ struct dev_proxy {
     pid_t pid;                      /* 0: not started */
 };
 
-/* Start a proxy for @node, with root's certificate, on @port as in struct dev_settings. It ends
- * with this process, which must have one thread. SR_NETWORK, SR_IO. */
+/* Starts a proxy for @node with root's certificate, on @port as in struct dev_settings. It exits
+ * with this process, which must be single-threaded. SR_NETWORK, SR_IO. */
 int dev_proxy_open(struct dev_proxy *proxy, struct dev_node *node, int port, struct sr_err *err);
-/* Kill it and wait for it. A @proxy that is all zero is fine. */
+/* Kills the proxy and waits for it. @proxy may be all zeros. */
 void dev_proxy_close(struct dev_proxy *proxy);
 
 #endif

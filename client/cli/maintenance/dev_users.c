@@ -48,7 +48,7 @@ static int call(struct strongroom *client, const char *method, const ProtobufCMe
     return status;
 }
 
-/* Let the role @name read and write the keys that start with @prefix. */
+/* Lets the role @name read and write the keys that start with @prefix. */
 static int grant_prefix(struct strongroom *client, char *name, const char *prefix,
                         struct sr_err *err)
 {
@@ -92,7 +92,7 @@ int dev_users_create(const struct dev_users *users, const struct dev_node *node,
     struct strongroom *client = users->count == 0 ? NULL : dev_node_connect(node);
     int status = users->count == 0 || client != NULL
                      ? SR_OK
-                     : sr_err_set(err, SR_NETWORK, "cannot open a client");
+                     : sr_err_set(err, SR_NETWORK, "failed to open a client");
     for (size_t i = 0; status == SR_OK && i < users->count; i++) {
         status = dev_node_certify(node, users->items[i].name, err);
         status = status == SR_OK ? create_user(client, users->items[i], err) : status;

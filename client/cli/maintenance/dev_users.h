@@ -17,9 +17,9 @@ struct dev_users {
     size_t count;
 };
 
-/* Add the user that @text, NAME=PREFIX, describes. Returns why that is rejected, or NULL. */
+/* Adds the user that @text, NAME=PREFIX, describes. Returns why it is invalid, or NULL. */
 const char *dev_users_add(struct dev_users *users, const char *text);
-/* Create @users on @node, which is ready, and write NAME.crt and NAME.key to its directory.
+/* Creates @users on @node, which must be ready, and writes NAME.crt and NAME.key to its directory.
  * SR_NETWORK: a call failed. Otherwise as sr_certificate_make. */
 int dev_users_create(const struct dev_users *users, const struct dev_node *node,
                      struct sr_err *err);

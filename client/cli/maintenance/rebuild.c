@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom rebuild: makes a new member out of a node whose disk is lost or damaged. The new
- * member has the name, zone and addresses of the old one, but another id. The old id never comes
- * back, and so the votes and acknowledgements that the disk may have forgotten do no harm.
+ * Implements `strongroom node rebuild`, which turns a node with a lost or corrupt disk into a new
+ * member with the same name, zone, and addresses. The old ID is never reused, so votes and
+ * acknowledgments that the disk has lost cannot affect safety.
  *
  *   check that the node is stopped ──► remove the old member ──► add a new one
- *     ──► move the old directory aside ──► write the token that the next start joins with
+ *     ──► move the old directory aside ──► write the join token for the next start
  *
- * If it is stopped anywhere on the way, it can be run again: it then removes the member that has
- * the name by then, and adds another one.
+ * It can be rerun after an interruption: it then removes whichever member has the name, and adds
+ * another.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -43,8 +43,8 @@ struct rebuild {
 
 /* ---- The data directory ---- */
 
-/* A running node holds the lock. This takes it for a moment only: nobody but the operator starts
- * the node, and the operator is here. */
+/* A running node holds the lock. It is released again at once, because only the operator, who is
+ * running this command, starts the node. */
 static int check_stopped(struct rebuild *rebuild)
 {
     char path[PATH_MAX];
@@ -56,12 +56,12 @@ static int check_stopped(struct rebuild *rebuild)
     int failed = flock(fd, LOCK_EX | LOCK_NB) != 0;
     close(fd);
     return failed ? sr_err_set(&rebuild->err, SR_REJECTED,
-                               "%s: strongroomd still runs on it: stop it first",
+                               "%s: strongroomd is still running on it: stop it first",
                                rebuild->config->data_dir)
                   : SR_OK;
 }
 
-/* The file "diverged" says that a leader contradicted this node's log (node/datadir/datadir.h). */
+/* The file "diverged" records a log conflict with a leader (node/datadir/datadir.h). */
 static int check_not_last_copy(struct rebuild *rebuild)
 {
     char path[PATH_MAX];
@@ -70,8 +70,8 @@ static int check_not_last_copy(struct rebuild *rebuild)
         return SR_OK;
     }
     return sr_err_set(&rebuild->err, SR_REJECTED,
-                      "data_dir %s may hold the last copy of acknowledged writes (%s says "
-                      "why): see docs/operations/diverged.md first",
+                      "data_dir %s may hold the last copy of acknowledged writes (details in %s): "
+                      "see docs/operations/diverged.md first",
                       rebuild->config->data_dir, path);
 }
 
@@ -95,7 +95,7 @@ static int write_file(struct rebuild *rebuild, const char *name, const char *tex
                            : status;
 }
 
-/* Write what the next start needs to join (node/cluster/rejoin.h): the token, and whom to ask. */
+/* Writes the token and the peers that the next start needs to join (node/cluster/rejoin.h). */
 static int write_token(struct rebuild *rebuild, const Members *members, uint64_t old_id,
                        const char *token)
 {
@@ -126,8 +126,8 @@ static bool is_up(const Member *member)
     return member != NULL && member->up;
 }
 
-/* The others miss a node a moment after its end, and a leader only after an election. Returns the
- * members as they are then, or at the timeout. NULL: nobody answers. */
+/* Waits until the member is reported as down, which takes a moment, or an election if it was the
+ * leader. Returns the members at that point or at the timeout, or NULL if no node responds. */
 static const Members *await_down(struct rebuild *rebuild, const Members *members)
 {
     uint64_t deadline_ns =
@@ -141,13 +141,13 @@ static const Members *await_down(struct rebuild *rebuild, const Members *members
     return members;
 }
 
-/* The leader must not see the member. If it does, the member runs, perhaps on another machine. */
+/* Fails if the leader is still in contact with the member, which may run on another machine. */
 static int check_is_down(struct rebuild *rebuild, const Members *members, const Member *old)
 {
     if (members->has_progress && old->up && !rebuild->force) {
         return sr_err_set(&rebuild->err, SR_REJECTED,
-                          "%s: the leader still talks to %s (%" PRIx64 "): it runs, perhaps on "
-                          "another machine; stop it first",
+                          "%s: the leader is still in contact with %s (%" PRIx64
+                          "), which may be running on another machine; stop it first",
                           rebuild->remote->last_endpoint, old->name, old->id);
     }
     return SR_OK;
@@ -159,8 +159,7 @@ static int remove_old(struct rebuild *rebuild, const Member *old)
     return status == SR_OK ? SR_OK : sr_err_prefix(&rebuild->err, "remove the old member");
 }
 
-/* Add a member with the zone and address of the old one. If there is no old one, both come from the
- * configuration. */
+/* Adds a member with the zone and address of the old one, or else of the configuration. */
 static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild, const Member *old)
 {
     const struct sr_config_member *self = rebuild->self;
@@ -177,7 +176,7 @@ static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild,
             rebuild->remote, "MemberAdd", REMOTE_CHANGE, &request.base,
             &strongroom__v1__member_add_response__descriptor, NULL, &rebuild->err);
     if (response != NULL && response->member == NULL) {
-        sr_err_set(&rebuild->err, SR_INVALID, "%s: an answer without the member",
+        sr_err_set(&rebuild->err, SR_INVALID, "%s: the response has no member",
                    rebuild->remote->last_endpoint);
     }
     if (response == NULL || response->member == NULL) {
@@ -190,7 +189,7 @@ static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild,
     return response;
 }
 
-/* Replace the member. @members is as it was before. */
+/* Replaces the member. @members is the membership before the change. */
 static int replace_member(struct rebuild *rebuild, const Members *members, const Member *old)
 {
     if (old != NULL) {
@@ -211,7 +210,7 @@ static int replace_member(struct rebuild *rebuild, const Members *members, const
     return write_token(rebuild, members, old == NULL ? 0 : old->id, response->token);
 }
 
-/* Whether one of cluster.join.peers is among @members. */
+/* Returns whether one of cluster.join.peers is among @members. */
 static bool is_same_cluster(const struct sr_config_join *join, const Members *members)
 {
     for (unsigned i = 0; join != NULL && i < join->peers_count; i++) {
@@ -249,11 +248,11 @@ static int rebuild_node(struct rebuild *rebuild)
     }
     if (members == NULL) {
         if (rebuild->remote->endpoints_guessed) {
-            rebuild->remote->hint = "name a member that runs with --endpoints";
+            rebuild->remote->hint = "specify a running member with --endpoints";
         }
         return SR_REJECTED;
     }
-    if (rebuild->remote->endpoints_guessed) { /* the other guesses may be of another cluster */
+    if (rebuild->remote->endpoints_guessed) { /* the other guesses may belong to another cluster */
         char *confirmed = sr_strdup(rebuild->remote->last_endpoint);
         sr_remote_redirect(rebuild->remote, &confirmed, 1);
         sr_free(confirmed);

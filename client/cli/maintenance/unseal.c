@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom unseal: asks the sealed node of this machine to start. No key passes through here.
+ * Implements `strongroom node unseal`, which signals this machine's sealed node to start. No key
+ * passes through this command.
  */
 #include <errno.h>
 #include <string.h>
@@ -14,14 +15,14 @@
 #include "node/datadir/lock.h"
 #include "node/datadir/seal_marker.h"
 
-/* A node that has just sealed itself, or started, does not listen yet. */
+/* A node that has just been sealed or started is not listening yet. */
 #define TRIES    100
 #define PAUSE_MS 100
 
 static int report_done(const struct sr_config *config, bool was_sealed)
 {
     output_result(json_pack("{sssb}", "member", config->name, "was_sealed", was_sealed), "%s: %s\n",
-                  config->name, was_sealed ? "unsealed" : "it was not sealed");
+                  config->name, was_sealed ? "unsealed" : "was not sealed");
     return EXIT_DONE;
 }
 
@@ -42,20 +43,20 @@ static int unseal(struct command_context *ctx)
     if (fd < 0) {
         return output_failure(ctx->command, EXIT_FAILED,
                               fd == -EACCES ? "run this as root"
-                                            : "start strongroomd, or read its log",
-                              "no sealed node answers at %s/unseal: %s", dir, strerror(-fd));
+                                            : "start strongroomd, or check its log",
+                              "no sealed node is listening at %s/unseal: %s", dir, strerror(-fd));
     }
     char response[SR_ERR_TEXT_MAX + 1] = "";
     bool has_response = send(fd, SR_UNSEAL_REQUEST, strlen(SR_UNSEAL_REQUEST), MSG_NOSIGNAL) > 0 &&
                         recv(fd, response, sizeof(response) - 1, 0) > 0;
     close(fd);
     if (!has_response) {
-        return output_failure(ctx->command, EXIT_UNKNOWN, "read its log, and try again",
-                              "%s gave no answer", config->name);
+        return output_failure(ctx->command, EXIT_UNKNOWN, "check its log, and try again",
+                              "%s did not respond", config->name);
     }
     return strcmp(response, SR_UNSEAL_DONE) == 0
                ? report_done(config, true)
-               : output_failure(ctx->command, EXIT_FAILED, "remove that cause, and unseal again",
+               : output_failure(ctx->command, EXIT_FAILED, "fix the cause, and unseal again",
                                 "%s stays sealed: %s", config->name, response);
 }
 

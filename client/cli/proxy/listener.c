@@ -61,7 +61,7 @@ static int listen_tcp(const char *text, struct proxy_listener *ret, struct sr_er
     return status;
 }
 
-/* Remove the socket of a proxy that has exited. */
+/* Removes the socket of a proxy that has exited. */
 static void remove_stale(const struct sockaddr_un *address)
 {
     struct stat file;

@@ -12,7 +12,7 @@ struct proxy_listener {
     char url[128]; /* "http://127.0.0.1:2379", or "unix:PATH" */
 };
 
-/* Listen on @address: a numeric loopback address with a port, which may be 0, or "unix:PATH". A
+/* Listens on @address: a numeric loopback address with a port, which may be 0, or "unix:PATH". A
  * Unix socket gets mode 0660, and replaces one that no process listens on. SR_INVALID: any other
  * address. SR_NETWORK. */
 int proxy_listen(const char *address, struct proxy_listener *ret, struct sr_err *err);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom proxy: a sidecar for clients that cannot use TLS.
+ * Implements `strongroom proxy`, a sidecar for clients that cannot use TLS.
  */
 #include <stdio.h>
 #include <unistd.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The main thread accepts connections and reloads the TLS files. Each connection has a thread. The
- * proxy does not parse what it relays and offers no ALPN, so the node tells HTTP/2 from HTTP/1.1 by
- * the first bytes.
+ * Implements the proxy. The main thread accepts connections and reloads the TLS files, and each
+ * connection has its own thread. The proxy parses nothing and offers no ALPN, so the node
+ * distinguishes HTTP/2 from HTTP/1.1 by the first bytes.
  */
 #include "client/cli/proxy/server.h"
 
@@ -67,7 +67,7 @@ static void warn(struct proxy_server *server, const char *subject, const char *t
 
 /* ---- The thread of a connection ---- */
 
-/* False: @endpoint cannot be reached, and nothing was read from @fd. */
+/* Returns false if @endpoint is unreachable; nothing was read from @fd then. */
 static bool relay_to(struct proxy_server *server, struct endpoint *endpoint, int fd,
                      unsigned timeout_ms)
 {
@@ -88,7 +88,7 @@ static bool relay_to(struct proxy_server *server, struct endpoint *endpoint, int
     return is_connected;
 }
 
-/* Try the endpoints in rotation: first those without a recent failure, then all, with more time. */
+/* Tries the endpoints round-robin: first those without a recent failure, then all, for longer. */
 static void *serve_connection(void *arg)
 {
     struct connection *connection = arg;
@@ -118,7 +118,7 @@ static void join(struct connection *connection)
     }
 }
 
-/* False: there is no slot or no thread for @fd. */
+/* Returns false if no slot or thread is available for @fd. */
 static bool start_connection(struct proxy_server *server, int fd)
 {
     struct connection *slot = server->connections;

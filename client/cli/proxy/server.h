@@ -19,13 +19,13 @@ struct proxy_options {
 
 struct proxy_server;
 
-/* Read the TLS files. @options need not outlive the call. SR_INVALID: an endpoint. Otherwise as
- * sr_tls_client_new. */
+/* Loads the TLS files. @options need not outlive the call. SR_INVALID: an invalid endpoint.
+ * Otherwise as sr_tls_client_new. */
 int proxy_server_new(const struct proxy_options *options, struct proxy_server **ret,
                      struct sr_err *err);
-/* Serve the listening socket @fd until SIGINT or SIGTERM, then close all connections. The process
- * must have one thread. Both signals stay blocked, and SIGPIPE ignored. */
+/* Serves the listening socket @fd until SIGINT or SIGTERM, then closes all connections. The process
+ * must be single-threaded. Both signals stay blocked, and SIGPIPE stays ignored. */
 void proxy_server_run(struct proxy_server *server, int fd);
-void proxy_server_free(struct proxy_server *server); /* NULL is fine */
+void proxy_server_free(struct proxy_server *server); /* accepts NULL */
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A thread and a client for each address.
+ * Calls all members concurrently, with a thread and a client for each address.
  */
 #include "client/cli/rpc/broadcast.h"
 
@@ -15,7 +15,7 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards the list, id
 
 static void *run_node_call(void *arg);
 
-/* The visit of @url, which begins now unless it has. NULL: there are too many. */
+/* Returns the call to @url, and starts it if necessary. Returns NULL if there are too many. */
 static struct node_call *find_or_start_call(struct broadcast *broadcast, char *url)
 {
     for (size_t i = 0; i < broadcast->count; i++) {
@@ -98,8 +98,8 @@ static void *run_node_call(void *arg)
     return NULL;
 }
 
-/* Of the visits of one member, the one with the most to tell counts: a second reload changes
- * nothing. */
+/* Of several calls to one member, the longest response counts, because a second reload reports no
+ * changes. */
 static size_t response_score(const struct node_call *node_call)
 {
     return node_call->response == NULL
@@ -117,8 +117,9 @@ static int compare_calls(const void *first, const void *second)
                : (response_score(a) < response_score(b)) - (response_score(a) > response_score(b));
 }
 
-/* A member may have addresses that we cannot reach. But one that lies must not answer for another:
- * so whoever has named the address that failed must have named the good one, too. */
+/* Returns whether @best makes @other redundant. A member may have unreachable addresses, but a
+ * malicious node must not respond in place of another. So every node that reported the failed
+ * address must also have reported the working one. */
 static bool supersedes(const struct node_call *best, const struct node_call *other)
 {
     if (other->id == 0 || other->id != best->id) {
@@ -156,8 +157,8 @@ int broadcast_call(struct broadcast *broadcast)
     return !broadcast->is_truncated
                ? EXIT_DONE
                : output_failure(broadcast->remote->command, EXIT_FAILED,
-                                "give all nodes as --endpoints, with --endpoints-only",
-                                "the answers name too many addresses: some were NOT CALLED");
+                                "list all nodes in --endpoints, and use --endpoints-only",
+                                "the responses list too many addresses: some were NOT CALLED");
 }
 
 void broadcast_close(struct broadcast *broadcast)

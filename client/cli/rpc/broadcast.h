@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Makes one call of strongroom.v1.Node at every member, all at once. It begins with the endpoints,
- * and each answer names the members. So a node that hangs delays no other, and one that lies hides
- * none that another knows of.
+ * Calls one strongroom.v1.Node method on all members concurrently. It starts with the endpoints,
+ * and each response lists more members. So a hung node delays no other, and a malicious node cannot
+ * hide a member that another node reports.
  */
 #ifndef SR_CLIENT_CLI_RPC_BROADCAST_H
 #define SR_CLIENT_CLI_RPC_BROADCAST_H
@@ -14,38 +14,38 @@
 
 #define BROADCAST_MAX 256
 
-/* One address. */
+/* The call to one address. */
 struct node_call {
     struct broadcast *broadcast;
     size_t number;                   /* the endpoints come first */
-    bool reported_by[BROADCAST_MAX]; /* by number: whose answers have named this address */
+    bool reported_by[BROADCAST_MAX]; /* by number: the calls whose responses listed this address */
     char *url;
     uint64_t id;                      /* of its member; 0: not known */
-    const char *name;                 /* likewise, or else the URL */
-    const ProtobufCMessage *response; /* NULL: err says why */
+    const char *name;                 /* of its member, or else the URL */
+    const ProtobufCMessage *response; /* NULL: see err */
     struct sr_err err;
-    bool is_duplicate; /* another visit tells what became of its member */
-    bool is_ambiguous; /* answers differ on whose it is: then it speaks for no member */
+    bool is_duplicate; /* another call has the result for this member */
+    bool is_ambiguous; /* responses disagree on its member, so it counts for none */
     struct sr_remote remote;
     pthread_t thread;
 };
 
 struct broadcast {
-    struct sr_remote *remote; /* with its command set */
+    struct sr_remote *remote; /* open; owned by the caller */
     const char *method;
     const ProtobufCMessage *request;
     const ProtobufCMessageDescriptor *response; /* has the fields header and members */
     bool only_endpoints;
-    /* Called on the thread of a visit after its answer. It may take the answer back. Or NULL. */
+    /* Optional. Called on the call's thread after a response, which it may reset to NULL. */
     void (*on_response)(struct node_call *node_call);
-    /* The rest begins as zeros. */
-    struct node_call *calls[BROADCAST_MAX]; /* by name, in the end */
+    /* Initialize the rest with zeros. */
+    struct node_call *calls[BROADCAST_MAX]; /* sorted by name afterward */
     size_t count;
     bool is_truncated;
 };
 
-/* Returns when all have answered, or their time is over. EXIT_FAILED, which is told: there were too
- * many addresses. */
+/* Returns once all calls have finished or timed out. If there were too many addresses, prints an
+ * error and returns EXIT_FAILED. */
 int broadcast_call(struct broadcast *broadcast);
 void broadcast_close(struct broadcast *broadcast);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Everything comes from one MemberStatus call: the node that answers tells what it knows,
- * also without a majority. So "?" and "not known" mean that this node has not heard from a leader.
+ * Fetches and prints the members with one MemberStatus call. A node responds even without a quorum,
+ * so "?" and "unknown" mean that it has no recent contact with a leader.
  */
 #include "client/cli/rpc/members.h"
 #include "proto/member.h"
@@ -42,7 +42,7 @@ const Member *members_by_id(const Members *members, uint64_t id)
     return NULL;
 }
 
-/* A text that is both a name and an id means the name. */
+/* A name takes precedence over an ID. */
 const Member *members_find(const Members *members, const char *name_or_id)
 {
     for (size_t i = 0; i < members->n_members; i++) {
@@ -105,8 +105,8 @@ void members_exclude_endpoint(struct sr_remote *remote, const Members *members,
     }
 }
 
-/* A node that was removed itself a moment ago still takes calls, and then stops. So the call may be
- * made again elsewhere. If the member is gone by then, it was removed. */
+/* A node that was just removed still accepts calls before it stops, so the call may be retried
+ * elsewhere. NOT_FOUND then means that the removal succeeded. */
 int members_remove(struct sr_remote *remote, const Member *member, bool force, struct sr_err *err)
 {
     enum sr_grpc_code code = SR_GRPC_OK;
@@ -130,7 +130,7 @@ json_t *member_change_json(const char *done, const char *name, uint64_t id)
 
 const char *member_name(const Member *member)
 {
-    return *member->name != 0 ? member->name : "(not taken)";
+    return *member->name != 0 ? member->name : "(not joined)";
 }
 
 const char *member_role(const Member *member)
@@ -146,7 +146,7 @@ const char *member_role(const Member *member)
     }
 }
 
-/* ---- For people ---- */
+/* ---- Text ---- */
 
 static void join_urls(const Member *member, char *out, size_t size)
 {
@@ -158,19 +158,19 @@ static void join_urls(const Member *member, char *out, size_t size)
     }
 }
 
-/* How far the member is; "?" when this is not known. */
+/* Sets the member's replication state, or "?" if it is unknown. */
 static void set_progress(struct output_table *table, size_t column, const Members *members,
                          const Member *member)
 {
     if (!members->has_progress) {
         output_table_set(table, column, "?");
     } else if (member->snapshot_total_bytes > 0) {
-        output_table_set(table, column, "image %u%%",
+        output_table_set(table, column, "snapshot %u%%",
                          (unsigned)(100 * member->snapshot_bytes / member->snapshot_total_bytes));
     } else if (!member->up) {
         output_table_set(table, column, "down");
     } else if (member->rolled_back) {
-        output_table_set(table, column, "set back");
+        output_table_set(table, column, "rolled back");
     } else if (member->caught_up) {
         output_table_set(table, column, "caught up");
     } else if (member->lag_entries == 0) {
@@ -182,8 +182,9 @@ static void set_progress(struct output_table *table, size_t column, const Member
 
 void members_print_table(const Members *members)
 {
-    static const char *const titles[] = {"NAME",  "ID",      "ZONE",         "ROLE",       "STATE",
-                                         "LEVEL", "VERSION", "PEER ADDRESS", "CLIENT URLS"};
+    static const char *const titles[] = {"NAME",    "ID",           "ZONE",
+                                         "ROLE",    "STATE",        "FEATURE LEVEL",
+                                         "VERSION", "PEER ADDRESS", "CLIENT URLS"};
     struct output_table table;
     output_table_open(&table, titles, sizeof(titles) / sizeof(titles[0]));
     for (size_t i = 0; i < members->n_members; i++) {
@@ -211,7 +212,7 @@ static void print_scrub(const char *name, const Strongroom__V1__Scrub *scrub)
     printf("last scrub        %s: %s", name,
            scrub->completed_ms == 0 ? "none yet" : sr_rfc3339_text(scrub->completed_ms, date));
     if (scrub->percent < 100) {
-        printf("; one runs, at %u%%", scrub->percent);
+        printf("; in progress, %u%%", scrub->percent);
     }
     puts("");
 }
@@ -220,16 +221,16 @@ void members_print_summary(const Members *members)
 {
     const Member *leader = members_by_id(members, members->leader);
     if (leader == NULL) {
-        puts("leader            none is known");
+        puts("leader            unknown");
     } else {
         printf("leader            %s, zone %s\n", member_name(leader), leader->zone);
     }
     if (members->has_progress && members->zone_failure_tolerance < 0) {
-        puts("zones survivable  none: there is no majority that is caught up");
+        puts("zones survivable  none: no quorum is caught up");
     } else if (members->has_progress) {
         printf("zones survivable  %d\n", members->zone_failure_tolerance);
     } else {
-        puts("zones survivable  not known: no leader has told the progress of the members lately");
+        puts("zones survivable  unknown: no recent progress report from a leader");
     }
     printf("feature level     %u\n", members->feature_level);
     for (size_t i = 0; i < members->n_alarms; i++) {
@@ -250,7 +251,7 @@ void members_print_summary(const Members *members)
     }
 }
 
-/* ---- For programs ---- */
+/* ---- JSON ---- */
 
 static const char *role_name(Strongroom__V1__Role role)
 {
@@ -286,7 +287,7 @@ static void print_member(struct sr_json *json, const Member *member, bool has_pr
     }
     sr_json_end(json, ']');
     sr_json_text(json, "role", role_name(member->role));
-    sr_json_text(json, "wanted", role_name(member->desired_role));
+    sr_json_text(json, "desired_role", role_name(member->desired_role));
     sr_json_bool(json, "started", member->started);
     if (has_progress) {
         sr_json_bool(json, "up", member->up);
@@ -295,13 +296,13 @@ static void print_member(struct sr_json *json, const Member *member, bool has_pr
         sr_json_null(json, "up");
         sr_json_null(json, "caught_up");
     }
-    sr_json_bool(json, "set_back", member->rolled_back);
+    sr_json_bool(json, "rolled_back", member->rolled_back);
     sr_json_number(json, "match_index", member->match_index);
     print_if_known(json, "lag_entries", member->up || member->match_index > 0, member->lag_entries);
     sr_json_text(json, "version", member->version);
     sr_json_number(json, "feature_level", member->feature_level);
-    sr_json_number(json, "image_bytes", member->snapshot_bytes);
-    sr_json_number(json, "image_total_bytes", member->snapshot_total_bytes);
+    sr_json_number(json, "snapshot_bytes", member->snapshot_bytes);
+    sr_json_number(json, "snapshot_total_bytes", member->snapshot_total_bytes);
     sr_json_end(json, '}');
 }
 
@@ -311,7 +312,7 @@ void members_print_json(const Members *members)
     struct sr_json json = {.out = &out};
     sr_json_begin(&json, NULL, '{');
     output_json_id(&json, "cluster_id", members->header == NULL ? 0 : members->header->cluster_id);
-    output_json_id(&json, "answered_by", members->header == NULL ? 0 : members->header->member_id);
+    output_json_id(&json, "member_id", members->header == NULL ? 0 : members->header->member_id);
     sr_json_text(&json, "version", members->version);
     output_json_id(&json, "leader", members->leader);
     sr_json_integer(&json, "zones_survivable", members->zone_failure_tolerance);

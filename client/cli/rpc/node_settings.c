@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The configuration of a node that has joined lists no other member. Its data directory does, as
- * long as there is one. Without that, only the hosts of cluster.join.peers are left.
+ * Derives connection settings from a node's configuration. A node that has joined lists the other
+ * members only in its data directory. If that is lost, only the hosts of cluster.join.peers remain.
  */
 #include "client/cli/rpc/node_settings.h"
 
@@ -84,7 +84,7 @@ int node_settings_load(struct sr_remote *remote, struct sr_err *err)
     if (remote->node_config == NULL || (remote->profile != NULL && *remote->profile != 0)) {
         return SR_OK;
     }
-    remote->profile = ""; /* the current one may be of another cluster than this node */
+    remote->profile = ""; /* the current profile may be for another cluster */
     int status = sr_config_load(remote->node_config, &config, err);
     if (status != SR_OK) {
         return status;
@@ -100,7 +100,7 @@ int node_settings_load(struct sr_remote *remote, struct sr_err *err)
         load_endpoints(remote);
     }
     return is_unset(remote, SETTING_ENDPOINTS)
-               ? sr_err_set(err, SR_INVALID, "%s names no member to ask: say --endpoints",
+               ? sr_err_set(err, SR_INVALID, "%s lists no member to call: use --endpoints",
                             remote->node_config)
                : SR_OK;
 }

@@ -7,9 +7,9 @@
 
 #include "client/cli/rpc/remote.h"
 
-/* Unless it is NULL or a profile is named, take from remote->node_config the settings that neither
- * an option nor the environment names. Call it once: the texts live as long as the process. Fails
- * as sr_config_load does. */
+/* Fills the settings that no option or variable provides from remote->node_config, unless that is
+ * NULL or a profile is named. Call it once: the strings last until exit. Errors as
+ * sr_config_load. */
 int node_settings_load(struct sr_remote *remote, struct sr_err *err);
 
 #endif

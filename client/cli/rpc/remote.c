@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Turns options, the environment and profiles into what is needed to call a cluster.
+ * Resolves connection settings from options, the environment, and profiles, and calls the
+ * endpoints.
+ *
+ * A change must not be applied twice, so it moves on to the next endpoint only if the previous one
+ * certainly did not execute it. Reads move on after any failure. Errors list each endpoint.
  */
 #include "client/cli/rpc/remote.h"
 
@@ -19,7 +23,7 @@
 #define DEFAULT_TIMEOUT    "10"
 #define RESPONSE_BYTES_MAX ((size_t)256 * 1024 * 1024)
 #define PASSWORD_HINT      "type it at a terminal, or use --password-file or STRONGROOM_PASSWORD"
-#define SETTINGS_HINT      "`strongroom profile --help` says where settings come from"
+#define SETTINGS_HINT      "`strongroom profile --help` describes where settings come from"
 
 static int parse_timeout(struct sr_remote *remote, const char *text)
 {
@@ -53,7 +57,7 @@ static void clear_endpoints(struct sr_remote *remote)
     remote->endpoint_count = 0;
 }
 
-/* Like etcdctl, this takes host:port as well as a URL. */
+/* Accepts host:port as well as a URL, like etcdctl. */
 static bool add_endpoint(struct sr_remote *remote, const char *text, size_t size)
 {
     static const char scheme[] = "https://";
@@ -116,7 +120,7 @@ static int read_password(struct sr_remote *remote)
 {
     struct sr_err err = {0};
     char prompt[96];
-    snprintf(prompt, sizeof(prompt), "Password of %s", remote->settings[SETTING_USER]);
+    snprintf(prompt, sizeof(prompt), "Password for %s", remote->settings[SETTING_USER]);
     remote->password = sr_secret_alloc(INPUT_PASSWORD_BYTES);
     if (input_password(remote->settings[SETTING_PASSWORD_FILE], "STRONGROOM_PASSWORD", prompt,
                        remote->password, &err) != SR_OK) {
@@ -198,7 +202,7 @@ struct strongroom_config sr_remote_config(const struct sr_remote *remote)
 }
 
 #define SERVICE "/strongroom.v1.Cluster/"
-/* Between two tries while the cluster is not ready for a change. */
+/* The retry interval while the cluster is not ready for a change. */
 #define PAUSE_MS 200
 
 /* ---- Failures ---- */
@@ -231,7 +235,7 @@ static bool is_error(const struct strongroom_result *result, enum sr_api_error e
            strcmp(result->message, sr_api_error_text(error)) == 0;
 }
 
-/* The library's own advice is for programmers. */
+/* The library's own hints are written for programmers. */
 const char *sr_remote_hint(const struct strongroom_result *result)
 {
     if (is_error(result, SR_API_ROOT_USER_NOT_FOUND)) {
@@ -243,31 +247,31 @@ const char *sr_remote_hint(const struct strongroom_result *result)
     }
     switch (result->code) {
     case STRONGROOM_OUTCOME_UNKNOWN:
-        return "look whether the change is there, before you make it again";
+        return "check whether the change was applied before you repeat it";
     case STRONGROOM_RESPONSE_LOST:
-        return "do not make the change again: read what is there now";
+        return "do not repeat the change: read the current state";
     case STRONGROOM_TIMEOUT:
-        return "see with `strongroom status` whether there is a leader, or raise --timeout";
+        return "check with `strongroom status` that there is a leader, or increase --timeout";
     case STRONGROOM_UNAVAILABLE:
-        return result->grpc_code != 0 ? "look at `strongroom status`, and try again"
-                                      : "check that the nodes run, and the settings that "
+        return result->grpc_code != 0 ? "check `strongroom status`, and try again"
+                                      : "check that the nodes are running, and the settings that "
                                         "`strongroom profile show` prints";
     case STRONGROOM_UNAUTHENTICATED:
-        return "check --user and the password; `strongroom user unlock` ends a lockout";
+        return "check --user and the password; `strongroom user unlock` lifts a lockout";
     case STRONGROOM_DENIED:
-        return "act as somebody who may, with --user or --cert, or ask for the permission";
+        return "use an authorized --user or --cert, or request the permission";
     case STRONGROOM_NOT_FOUND:
-        return "check the name or id; a lease may have expired";
+        return "check the name or ID; a lease may have expired";
     case STRONGROOM_COMPACTED:
-        return "ask for a later revision";
+        return "request a later revision";
     case STRONGROOM_EXPIRED:
         return "stop the work that depends on it, and get a new lock or lease";
     case STRONGROOM_REPLACED:
         return "the new cluster may lack recent writes: check the records, and run this again";
     case STRONGROOM_INVALID:
-        return "correct the command; --help has more";
+        return "correct the command; see --help";
     default:
-        return "remove that cause, and try again; `strongroom status` shows members and alarms";
+        return "fix the cause, and try again; `strongroom status` shows members and alarms";
     }
 }
 
@@ -278,7 +282,7 @@ int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err)
                           remote->hint, "%s", err->text);
 }
 
-/* Whether the same call may be tried at the next endpoint. */
+/* Returns whether the call may be retried at the next endpoint. */
 static bool can_try_next(const struct strongroom_result *result, enum sr_remote_use use)
 {
     bool is_unavailable =
@@ -324,8 +328,7 @@ static ProtobufCMessage *unpack_response(struct sr_remote *remote,
         sr_message_unpack(descriptor, &remote->arena, (const uint8_t *)result->packed.data,
                           result->packed.size, &reason);
     if (message == NULL) {
-        sr_err_set(err, SR_INVALID, "%s: the answer is not valid: %s", remote->last_endpoint,
-                   reason.text);
+        sr_err_set(err, SR_INVALID, "%s: invalid response: %s", remote->last_endpoint, reason.text);
     }
     return message;
 }
@@ -336,9 +339,8 @@ static void pack_request(struct sr_buf *out, const ProtobufCMessage *request)
     protobuf_c_message_pack(request, sr_buf_extend(out, size));
 }
 
-/* Whether the same call will soon work. A cluster that has just started has no record to change
- * yet. And one that is removing a member does not remove another one meanwhile. Neither call had an
- * effect. */
+/* Returns whether the call had no effect and will soon succeed: a new cluster has not initialized
+ * its state yet, or another member is still being removed. */
 static bool is_transient(const struct strongroom_result *result)
 {
     return is_error(result, SR_API_MEMBERSHIP_UNKNOWN) ||
@@ -358,7 +360,7 @@ struct call {
     bool outcome_unknown; /* at any endpoint */
 };
 
-/* The caller frees the result. A client that has failed is not used again: it would back off. */
+/* The caller frees the result. A client is replaced after a failure, because it would back off. */
 static const struct strongroom_result *call_endpoint(struct call *call, const char *url)
 {
     struct sr_remote *remote = call->remote;
@@ -426,7 +428,8 @@ ProtobufCMessage *sr_remote_call(struct sr_remote *remote, const char *method,
     pack_request(&call.packed, request);
     uint64_t deadline_ms = now_ms() + remote->timeout_ms;
     ProtobufCMessage *message = try_endpoints(&call, err);
-    /* The last try gets all of the timeout, too: cut short, its outcome would be unknown. */
+    /* The last attempt also gets the full timeout, because a shorter one risks an unknown
+     * outcome. */
     while (message == NULL && call.is_transient && now_ms() + PAUSE_MS < deadline_ms) {
         (void)sr_clock_sleep(PAUSE_MS, NULL);
         message = try_endpoints(&call, err);

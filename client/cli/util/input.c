@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A password is read byte by byte. So no buffer keeps a copy, and what follows it stays unread.
+ * Reads files and passwords. A password is read byte by byte, so that no buffer keeps a copy and
+ * the following input stays unread.
  */
 #include "client/cli/util/input.h"
 
@@ -27,14 +28,14 @@ int input_read_fd(int fd, size_t bytes_max, struct sr_buf *out, struct sr_err *e
         }
         out->size += (size_t)size;
     }
-    return sr_err_set(err, SR_LIMIT, "it has more than %zu bytes", bytes_max);
+    return sr_err_set(err, SR_LIMIT, "more than %zu bytes", bytes_max);
 }
 
 int input_read(const char *path, size_t bytes_max, struct sr_buf *out, struct sr_err *err)
 {
     if (path == NULL || strcmp(path, "-") == 0) {
         if (isatty(STDIN_FILENO)) {
-            fputs("reading from the terminal; end with Ctrl-D\n", stderr);
+            fputs("reading from the terminal; finish with Ctrl-D\n", stderr);
         }
         return input_read_fd(STDIN_FILENO, bytes_max, out, err) == SR_OK
                    ? SR_OK
@@ -70,7 +71,7 @@ static int read_line(int fd, char *ret, struct sr_err *err)
     return reject_length(err);
 }
 
-/* While the echo is off, these signals only end the wait, so that the terminal gets it back. */
+/* While echo is off, signals only interrupt the wait, so that the terminal is always restored. */
 static int prompt_terminal(int fd, const char *prompt, char *ret, struct sr_err *err)
 {
     struct termios saved;
@@ -83,7 +84,7 @@ static int prompt_terminal(int fd, const char *prompt, char *ret, struct sr_err 
     sigaddset(&signals, SIGTSTP);
     int signal_fd = tcgetattr(fd, &saved) == 0 ? signalfd(-1, &signals, SFD_CLOEXEC) : -1;
     if (signal_fd < 0) {
-        return sr_err_errno(err, SR_IO, errno, "hide what is typed");
+        return sr_err_errno(err, SR_IO, errno, "disable terminal echo");
     }
     struct termios hidden = saved;
     hidden.c_lflag &= ~(tcflag_t)ECHO;
@@ -112,7 +113,7 @@ int input_password(const char *path, const char *variable, const char *prompt,
     if (fd < 0) {
         return path != NULL
                    ? sr_err_errno(err, SR_IO, errno, "open %s", path)
-                   : sr_err_set(err, SR_INVALID, "there is no terminal to ask for the password");
+                   : sr_err_set(err, SR_INVALID, "no terminal is available for a password prompt");
     }
     int status = path != NULL ? read_line(fd, ret, err) : prompt_terminal(fd, prompt, ret, err);
     close(fd);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * O_EXCL makes the kernel refuse a file that exists, so nobody can put one there between a check
- * and the write.
+ * Creates files with O_EXCL, so that no other process can create one between a check and the write.
  */
 #include "client/cli/util/newfile.h"
 
@@ -27,12 +26,12 @@ int sr_newfile_write(const char *path, mode_t mode, const void *data, size_t siz
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, mode);
     if (fd < 0 && errno == EEXIST) {
-        return sr_err_set(err, SR_EXISTS, "%s: exists already, and is not overwritten", path);
+        return sr_err_set(err, SR_EXISTS, "%s: already exists, and is not overwritten", path);
     }
     if (fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "%s", path);
     }
-    /* fchmod sets exactly this mode, whatever the umask is. */
+    /* fchmod sets exactly this mode, regardless of the umask. */
     int status = fchmod(fd, mode) == 0 ? write_and_sync(fd, path, data, size, err)
                                        : sr_err_errno(err, SR_IO, errno, "%s", path);
     if (close(fd) != 0 && status == SR_OK) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes new files. It never overwrites one, since it may be a key that is needed.
+ * Writes new files. An existing file is never overwritten, because it may be a key in use.
  */
 #ifndef SR_CLIENT_CLI_NEWFILE_H
 #define SR_CLIENT_CLI_NEWFILE_H
@@ -10,8 +10,8 @@
 
 #include "base/err.h"
 
-/* Create the file @path with @mode, write @size bytes of @data, and sync file and directory. On
- * failure nothing is left of it. SR_EXISTS, SR_IO, SR_NO_SPACE. */
+/* Creates @path with @mode, writes @size bytes of @data, and syncs the file and its directory.
+ * Removes the file on failure. SR_EXISTS, SR_IO, SR_NO_SPACE. */
 int sr_newfile_write(const char *path, mode_t mode, const void *data, size_t size,
                      struct sr_err *err);
 

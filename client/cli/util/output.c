@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The cells of a table are one array, row by row. The titles are its first row.
+ * Prints results and errors. A table stores its cells in one array by row, starting with the
+ * header.
  */
 #include "client/cli/util/output.h"
 
@@ -15,7 +16,7 @@
 
 #define GAP 2 /* between columns */
 
-/* ---- Who reads ---- */
+/* ---- Format ---- */
 
 static bool is_json;
 static bool is_html;
@@ -38,7 +39,7 @@ bool output_is_json(void)
 
 bool output_is_terminal(void)
 {
-    static int known = -1; /* it is asked for each record */
+    static int known = -1; /* cached, because it is checked for each record */
     known = known < 0 ? isatty(STDOUT_FILENO) : known;
     return known == 1;
 }
@@ -152,7 +153,7 @@ void output_json_put(struct sr_json *json)
 
 void output_object_to(FILE *out, json_t *object)
 {
-    /* Beyond ASCII there are control characters, too. */
+    /* There are also control characters outside ASCII. */
     bool is_terminal = out == stderr || (out == stdout && output_is_terminal());
     json_dumpf(object, out, JSON_COMPACT | (is_terminal ? JSON_ENSURE_ASCII : 0));
     fputs("\n", out);
@@ -208,7 +209,7 @@ int output_failure(const char *command, int exit_code, const char *hint, const c
     va_end(arguments);
     snprintf(help, sizeof(help), "see `%s --help`", command);
     hint = hint != NULL ? hint : help;
-    struct sr_buf safe = {0}; /* a server may have chosen the words */
+    struct sr_buf safe = {0}; /* the text may come from a server */
     text_escape(strongroom_text(text), false, &safe);
     sr_buf_append_u8(&safe, 0);
     (void)fflush(stdout);

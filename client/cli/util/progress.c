@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A carriage return is all that this asks of a terminal.
+ * Draws the progress line. It needs no terminal feature other than a carriage return.
  */
 #include "client/cli/util/progress.h"
 

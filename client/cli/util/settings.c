@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * People edit the file of profiles. A name that is misspelt there is an error: otherwise a command
- * could go to another cluster than was meant.
+ * Loads the profiles file. It may be edited by hand, so an unknown setting is an error: a typo
+ * could otherwise send a command to the wrong cluster.
  */
 #include "client/cli/util/settings.h"
 

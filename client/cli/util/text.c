@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The C library knows which characters are printable, and how wide. It is asked in the locale
- * C.UTF-8, whatever the user's is, so that the output is the same everywhere.
+ * Escapes and parses text. Printability and width come from the C library, always in the locale
+ * C.UTF-8, so that the output is the same everywhere.
  */
 #include "client/cli/util/text.h"
 
@@ -18,7 +18,7 @@ struct strongroom_bytes text_of(const struct sr_buf *buf)
     return (struct strongroom_bytes){(const char *)buf->data, buf->size};
 }
 
-/* Such characters make a terminal show other ones in another order. */
+/* Bidirectional controls make a terminal reorder other characters. */
 static bool changes_direction(wchar_t character)
 {
     return (character >= 0x202a && character <= 0x202e) ||
@@ -36,7 +36,7 @@ static size_t escape_byte(char byte, struct sr_buf *out)
 
 size_t text_escape(struct strongroom_bytes bytes, bool keeps_lines, struct sr_buf *out)
 {
-    static locale_t utf8; /* if the system lacks it, all but ASCII is escaped */
+    static locale_t utf8; /* if it is unavailable, everything but ASCII is escaped */
     utf8 = utf8 != NULL ? utf8 : newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
     locale_t before = uselocale(utf8);
     size_t width = 0;
@@ -138,7 +138,7 @@ static bool has_control_byte(struct strongroom_bytes bytes)
 
 json_t *text_to_json(json_t *object, const char *name, struct strongroom_bytes bytes)
 {
-    /* Jansson refuses what is not UTF-8. */
+    /* Jansson rejects invalid UTF-8. */
     json_t *text =
         has_control_byte(bytes) ? NULL : json_stringn(bytes.size > 0 ? bytes.data : "", bytes.size);
     if (text != NULL) {
@@ -166,8 +166,8 @@ int text_from_json(const json_t *object, const char *name, struct sr_buf *out, s
         return SR_OK;
     }
     if (!json_is_string(coded) || plain != NULL) {
-        return sr_err_set(err, SR_INVALID, "it needs either \"%s\" or \"%s\", as a string", name,
-                          other);
+        return sr_err_set(err, SR_INVALID,
+                          "exactly one of \"%s\" and \"%s\" is required, as a string", name, other);
     }
     return sr_base64_decode(sr_json_utf8(coded), out)
                ? SR_OK

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keys and values are any bytes. This turns them into text for people and for JSON, and back.
+ * Converts keys and values, which are arbitrary bytes, to and from terminal text and JSON.
  */
 #ifndef SR_CLIENT_CLI_TEXT_H
 #define SR_CLIENT_CLI_TEXT_H
@@ -8,35 +8,35 @@
 #include "base/json_reader.h"
 #include "client/lib/strongroom.h"
 
-/* What @buf holds, until it changes. */
+/* Returns the contents of @buf, valid until it changes. */
 struct strongroom_bytes text_of(const struct sr_buf *buf);
-/* Append @bytes so that they cannot command a terminal: what is no printable UTF-8 becomes \n, \t
- * or \xNN, and a backslash is doubled. With @keeps_lines, newlines and tabs stay. Returns the width
- * in columns. */
+/* Appends @bytes so that they cannot control a terminal: anything but printable UTF-8 becomes \n,
+ * \t, or \xNN, and a backslash is doubled. @keeps_lines preserves newlines and tabs. Returns the
+ * width in columns. */
 size_t text_escape(struct strongroom_bytes bytes, bool keeps_lines, struct sr_buf *out);
-/* Print them like that on standard output. */
+/* Prints @bytes on standard output, escaped in the same way. */
 void text_print(struct strongroom_bytes bytes, bool keeps_lines);
 #define TEXT_SIZE_CHARS 24
-/* Write @bytes with a unit, as "1.5 MiB". Returns @out. */
+/* Formats @bytes with a unit, as "1.5 MiB". Returns @out. */
 const char *text_size(uint64_t bytes, char out[TEXT_SIZE_CHARS]);
-/* Read all of @text as a decimal number from @min to @max. False: it is none. */
+/* Parses all of @text as a decimal number from @min to @max. */
 bool text_to_number(const char *text, int64_t min, int64_t max, int64_t *ret);
-/* Read all of @text as a duration from 1 to @max seconds: a number, optionally followed by s, m,
- * h, or d. False: it is none. */
+/* Parses all of @text as a duration from 1 to @max seconds: a number with an optional s, m, h, or
+ * d. */
 bool text_to_seconds(const char *text, int64_t max, int64_t *ret);
-/* The number of characters to insert, delete, or replace to turn @a into @b (Levenshtein); SIZE_MAX
- * if @b has more than 63. */
+/* Returns the Levenshtein distance of @a and @b, or SIZE_MAX if @b has more than 63 characters. */
 size_t text_distance(const char *a, const char *b);
 /* Returns whether @word is one of @choices, which are written as "a|b|c". */
 bool text_is_one_of(const char *choices, const char *word);
-/* Read all of @text as the hexadecimal id of a lease. False: it is none. */
+/* Parses all of @text as a hexadecimal ID. */
 bool text_to_lease(const char *text, int64_t *ret);
 
-/* Set @name of @object to @bytes if they are text, or else "@name_base64". Returns @object. */
+/* Sets @name of @object to @bytes if they are text, or else "@name_base64". Returns @object. */
 json_t *text_to_json(json_t *object, const char *name, struct strongroom_bytes bytes);
-/* Replace what @out holds by such a field. SR_INVALID names it. */
+/* Replaces the contents of @out with such a field. SR_INVALID: it is missing or invalid. */
 int text_from_json(const json_t *object, const char *name, struct sr_buf *out, struct sr_err *err);
-/* A new JSON text of the id of a lease or member: many programs read numbers as floats. */
+/* Returns a lease or member ID as a new JSON string, because many programs parse numbers as
+ * floats. */
 json_t *text_json_id(uint64_t id);
 
 #endif

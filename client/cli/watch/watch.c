@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom watch: prints changes as they happen.
+ * Implements `strongroom watch`.
  */
 #include <inttypes.h>
 
@@ -40,7 +40,7 @@ static int watch_keys(struct command_context *ctx)
     enum strongroom_code code = strongroom_watch(client, command_arg(ctx, 0), &ctx->stream,
                                                  &ctx->options, command_result(ctx));
     if (code == STRONGROOM_OK && output_is_terminal()) {
-        fprintf(stderr, "watching after revision %" PRId64 "; end with Ctrl-C\n",
+        fprintf(stderr, "watching after revision %" PRId64 "; stop with Ctrl-C\n",
                 ctx->result->revision);
     }
     while (code == STRONGROOM_OK && left > 0 && fflush(stdout) == 0) {
@@ -50,10 +50,10 @@ static int watch_keys(struct command_context *ctx)
         }
     }
     if (code == STRONGROOM_COMPACTED) {
-        return output_failure(ctx->command, EXIT_FAILED,
-                              "read the records anew with `strongroom list`, and watch from there",
-                              "the history is compacted: it begins at revision %" PRId64,
-                              ctx->result->revision);
+        return output_failure(
+            ctx->command, EXIT_FAILED,
+            "read the records again with `strongroom list`, and watch from that revision",
+            "the history is compacted: it starts at revision %" PRId64, ctx->result->revision);
     }
     return code == STRONGROOM_OK ? EXIT_DONE : command_fail(ctx);
 }

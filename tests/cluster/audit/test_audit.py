@@ -176,8 +176,8 @@ def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
     wait_for(lambda: recorded + left_out() == 400, "the count of the others")
     assert len(search(audited, "--user", "app", "--operation", "delete_range", "--denied")) == 2
     page = Page(audited)
-    page.says("logins", "attention", "Some refusals were only counted.")
-    assert page["Refusals that were only counted"] == search(audited, "--operation", "audit.left_out")
+    page.says("logins", "attention", "Some denials were only counted.")
+    assert page["Denials that were only counted"] == search(audited, "--operation", "audit.left_out")
 
 
 def test_a_full_disk_refuses_audited_reads_but_not_the_way_out(audited):
@@ -222,13 +222,13 @@ def test_files_that_disagree_and_pruning(cluster, tmp_path):
         with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
             next(unrecorded)
     restart(third, enabled=True, read_prefixes=["b/"], retention="2s")
-    wait_for(lambda: status(cluster)["policy"]["reads"] == ["a/", "b/"], "both prefixes")
+    wait_for(lambda: status(cluster)["policy"]["read_prefixes"] == ["a/", "b/"], "both prefixes")
     restart(second)
-    assert status(cluster)["policy"] == {"enabled": True, "reads": ["a/", "b/"], "retention_ms": 2192 * 86400000}
+    assert status(cluster)["policy"] == {"enabled": True, "read_prefixes": ["a/", "b/"], "retention_ms": 2192 * 86400000}
     assert len(search(cluster, "--operation", "audit.extend")) == 2
 
     head = told(cluster, "audit", "export", early)[0]
-    assert told(cluster, "audit", "apply-policy", nodes=[third])[0]["policy"]["reads"] == ["b/"]
+    assert told(cluster, "audit", "apply-policy", nodes=[third])[0]["policy"]["read_prefixes"] == ["b/"]
     wait_for(lambda: status(cluster)["log"]["first"] > head["last"], "pruning")
     restart(third)
     cluster.strongroom("audit", "apply-policy")

@@ -80,7 +80,7 @@ def test_through_chaos_and_a_restore(there, record_property):
     assert "foreign" in sr.fails(1, "audit", "verify", export, "--nodes")
     assert len(verify(cluster, export, "--nodes", "--signed-by", signer, "--manifests", there.target)) == 2
     assert late_read in search(cluster) and len(search(cluster, "--operation", "restore")) == 1
-    assert status(cluster)["policy"]["reads"] == ["person/"]
+    assert status(cluster)["policy"]["read_prefixes"] == ["person/"]
 
 
 def test_through_a_lost_majority_and_new_members(there):

@@ -37,33 +37,33 @@ def seconds(text):
 def page(there):
     def healthy():
         made = Page(there.cluster, "--record", RECORD)
-        return made.answers["zones"]["verdict"] == "ok" and made
+        return made.answers["zones"]["result"] == "ok" and made
     return wait_for(healthy, "a page on which all members are up")
 
 
 def test_a_healthy_cluster_has_these_findings_and_no_other(there, page):
     expected = [("encryption", "ok", "Without the keys below, yes."),
                 *(("encryption", "attention", f"The master key of {node.name} is on its machine.") for node in there.nodes),
-                ("log", "ok", "The chain is whole since"), ("record", "ok", f"Reads and writes of {RECORD} are recorded."),
-                ("restores", "ok", "In a test, the cluster fetches a backup"), ("access", "ok", "Authentication is on.")]
-    found = [(question, one["verdict"], one["text"]) for question, answer in page.answers.items() for one in answer["findings"]]
+                ("log", "ok", "The hash chain is intact since"), ("record", "ok", f"Reads and writes of {RECORD} are recorded."),
+                ("restores", "ok", "In a restore test, the cluster downloads a backup"), ("access", "ok", "Authentication is enabled.")]
+    found = [(question, one["result"], one["text"]) for question, answer in page.answers.items() for one in answer["findings"]]
     assert len(found) == len(expected), found
     assert [(*one[:2], one[2][:len(start)]) for one, (*_, start) in zip(found, expected)] == expected
 
 
 def test_proofs_and_keys_grow_old(there, page):
-    assert page_in(6.9, there.cluster).answers["restores"]["verdict"] == "ok"
-    page_in(7.1, there.cluster).says("restores", "attention", "No restore from far was proven in the last 7 days.")
+    assert page_in(6.9, there.cluster).answers["restores"]["result"] == "ok"
+    page_in(7.1, there.cluster).says("restores", "attention", "No restore test at far has passed in the last 7 days.")
     due = {row["member"]: (seconds(row["due"]) - time.time()) / 86400 for row in page["Keys"] if row["key"] == "data"}
     name = min(due, key=due.get)
     page_in(due[name] - 0.1, there.cluster).lacks("keys", f"The data key of {name}")
-    page_in(due[name] + 0.1, there.cluster).says("keys", "attention", f"The data key of {name} is overdue.")
+    page_in(due[name] + 0.1, there.cluster).says("keys", "attention", f"The data key of {name} is overdue for rotation.")
 
 
 def test_disks_and_backups_need_the_keys_that_it_names(there, page):
     assert int(page.report["cluster"], 16) == there.nodes[0].status().header.cluster_id
     assert not search.in_directory(there.path, {"value": VALUE.encode(), "name": b"unheard-of"})
-    rows = {(row["member"], row["key"]): row for row in page["Keys that open them"]}
+    rows = {(row["member"], row["key"]): row for row in page["Decryption keys"]}
     assert len(rows) == 6
     for node in there.nodes:
         assert rows[node.name, "master"]["source"] == "encryption.master_key.file" and search.data_keys(node)
@@ -75,7 +75,7 @@ def test_disks_and_backups_need_the_keys_that_it_names(there, page):
 
 
 def test_the_log_has_its_heads(there, page):
-    page.says("log", "ok", "whole")
+    page.says("log", "ok", "intact")
     assert {row["source"] for row in page["Copies"]} == {node.endpoint for node in there.nodes}
     for row in page["Copies"]:
         assert row["first"] == 1
@@ -93,17 +93,17 @@ def test_who_touched_and_who_failed(there, page):
     since = datetime.datetime.fromtimestamp(there.middle, datetime.UTC).isoformat(timespec="milliseconds")
     assert "put" not in [row["operation"] for row in Page(there.cluster, "--record", RECORD, "--since", since)["Calls"]]
     wider = Page(there.cluster, "--prefix", "ward/", "--since", "2001-01-01T00:00:00Z")
-    wider.says("record", "attention", "who read it is not known")
+    wider.says("record", "attention", "its readers are unknown")
     wider.lacks("record", "are recorded")
-    wider.says("logins", "unknown", "says nothing of the time before")
+    wider.says("logins", "unknown", "does not cover the time before")
 
 
 def test_the_proven_backup_is_at_the_target(there, page):
     [row] = page["Restore tests"]
-    assert page.answers["restores"]["verdict"] == "ok" and row["locked_until"] is None
+    assert page.answers["restores"]["result"] == "ok" and row["locked_until"] is None
     assert row["bytes"] in [path.stat().st_size for path in there.target.glob(f"*/full/*-{row['revision']}.*")]
-    assert (round(seconds(row["proven"]) * 1000), row["took_ms"]) in [
-        (one["drilled_ms"], one["drill_duration_ms"]) for one in told(there.cluster, "backup", "list")[0]]
+    assert (round(seconds(row["tested"]) * 1000), row["duration_ms"]) in [
+        (one["tested_ms"], one["test_duration_ms"]) for one in told(there.cluster, "backup", "list")[0]]
     assert there.middle < seconds(row["restorable_until"]) < time.time()
 
 
@@ -113,8 +113,8 @@ def test_only_the_keys_that_were_changed_are_new(there, page):
     for row in active:
         is_new = row["key"] == "backup" or (row["member"], row["key"]) == (there.nodes[0].name, "master")
         assert there.began < seconds(row["since"]) and (seconds(row["since"]) > there.middle) == is_new, row
-    assert "keys.rewrap" in [row["operation"] for row in page["Changes of keys, and refused calls"]]
-    assert len(page["Changes of the archive secret"]) == 1
+    assert "keys.rewrap" in [row["operation"] for row in page["Key rotations, including denied requests"]]
+    assert len(page["Backup secret rotations"]) == 1
 
 
 def test_the_erased_person_is_gone(there, page):
@@ -132,10 +132,10 @@ def test_users_can_do_what_it_says(there, page):
         assert "permission denied" in as_ann(there.cluster, *words).stderr
     hers = Page(there.cluster, "--user", "ann", env={"STRONGROOM_PASSWORD": "right"})
     for question in ("encryption", "log", "keys", "logins", "access", "tls", "erasure"):
-        assert hers.answers[question]["verdict"] == "unknown"
-    hers.says("log", "unknown", "The audit log was not read")
-    hers.lacks("log", "is whole")
-    hers.says("access", "unknown", "The cluster did not tell")
+        assert hers.answers[question]["result"] == "unknown"
+    hers.says("log", "unknown", "The audit log could not be read")
+    hers.lacks("log", "is intact")
+    hers.says("access", "unknown", "The request to the cluster failed")
     hers.lacks("access", "Authentication is")
 
 
@@ -158,10 +158,10 @@ def test_ports_speak_what_it_says(there, page):
                     assert said["sha256"] == hashlib.sha256(der).hexdigest()
                     assert said["subject"] == real.subject.rfc4514_string()
                     assert said["issuer"] == real.issuer.rfc4514_string()
-                    assert said["ends"] == real.not_valid_after.isoformat() + "Z"
+                    assert said["expires"] == real.not_valid_after.isoformat() + "Z"
     [row] = page["Revocation lists"]
     real = x509.load_pem_x509_crl(there.cluster.pki.read("ca.crl"))
-    assert (row["revoked"], row["ends"]) == (len(real), real.next_update.isoformat() + "Z")
+    assert (row["revoked"], row["expires"]) == (len(real), real.next_update.isoformat() + "Z")
 
 
 def test_its_commands_show_the_same(there, page):
@@ -213,10 +213,10 @@ def test_zones_are_lost_as_it_says(there, page):
     def noticed():
         made = Page(cluster, "--timeout", "2")
         is_told = {"Zones", "Copies", "Subjects"} <= set(made.tables)
-        return is_told and [row["goes_on"] for row in made["Zones"]] == [False, False, True] and made
+        return is_told and [row["keeps_quorum"] for row in made["Zones"]] == [False, False, True] and made
     now = wait_for(noticed, "the page to know of the loss")
-    now.says("zones", "attention", f'"{second.zone}" the cluster stops')
-    now.says("tls", "unknown", f"Member {third.name} did not tell")
+    now.says("zones", "attention", f'"{second.zone}", the cluster loses its quorum')
+    now.says("tls", "unknown", f"Member {third.name} did not respond")
     now.lacks("zones", f'"{third.zone}"')
     now.says("log", "unknown", f"Not verified: {third.name}")
     now.says("erasure", "attention", "Erasures that are not complete: 1.")
@@ -224,25 +224,25 @@ def test_zones_are_lost_as_it_says(there, page):
     start_with_another_log(third)
     forked = Page(cluster, nodes=[first])
     for question in ("log", "keys", "logins", "erasure"):
-        forked.says(question, "attention", "The audit log is not whole")
-    forked.lacks("log", "The chain is whole")
+        forked.says(question, "attention", "The audit log is corrupt")
+    forked.lacks("log", "The hash chain is intact")
     assert not {"Copies", "Failed logins"} & set(forked.tables)
 
     second.kill()
     assert cluster.strongroom("put", "a", "b", "--timeout", "1", nodes=[first], check=False).returncode != 0
-    alone = wait_page(cluster, "zones", "hears from no leader", "--timeout", "1", nodes=[first])
-    alone.says("zones", "attention", "hears from no leader")
+    alone = wait_page(cluster, "zones", "no contact with a leader", "--timeout", "1", nodes=[first])
+    alone.says("zones", "attention", "no contact with a leader")
     assert "Zones" not in alone.tables
 
 
 def test_what_is_not_set_up_needs_attention(one_node):
     one_node.start()
     page = Page(one_node)
-    for question, text in (("log", "audit is off"), ("logins", "audit is off"), ("restores", "no backups"),
-                           ("zones", "stops"), ("access", "Authentication is off"), ("erasure", "No subjects")):
+    for question, text in (("log", "audit log is disabled"), ("logins", "audit log is disabled"), ("restores", "no backups"),
+                           ("zones", "stops"), ("access", "Authentication is disabled"), ("erasure", "No subjects")):
         page.says(question, "attention", text)
     assert "Failed logins" not in page.tables
-    page.says("record", "ok", "Not asked.")
+    page.says("record", "ok", "No record was specified.")
     assert "any client may remove members" in one_node.nodes[0].log()
 
 

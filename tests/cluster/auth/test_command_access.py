@@ -57,9 +57,9 @@ def test_users(sr, tmp_path):
         sr("user", "passwd", "ann", *root, STRONGROOM_NEW_PASSWORD="second")
         assert "check --user" in sr.fails(1, "member", "wait", "n1", "--user", "ann", STRONGROOM_PASSWORD="first")
         with sr.terminal("member", "wait", "n1", "--user", "ann") as terminal:
-            terminal.expect("Password of ann: ")
+            terminal.expect("Password for ann: ")
             terminal.type("second\n")
-            assert terminal.finish() == "Password of ann: \nn1 is ready\n"
+            assert terminal.finish() == "Password for ann: \nn1 is ready\n"
     finally:
         sr("auth", "disable", *root)
     sr("user", "revoke-role", "ann", "carer")

@@ -69,7 +69,7 @@ def test_a_list_that_has_expired(node, expired):
     revoke(node, "lost")
     lost, good = (cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
     faults.set_clock(node, 365 * 86400 - 200)
-    assert Page(cluster, env=node.environment).answers["tls"]["verdict"] == "ok"  # by the node's clock
+    assert Page(cluster, env=node.environment).answers["tls"]["result"] == "ok"  # by the node's clock
     before = connect(good, node.client_port)
     faults.set_clock(node, 365 * 86400 + 1)  # its ticket is still good
     assert bool(connect(good, node.client_port, before.session)) == (expired == "warn")

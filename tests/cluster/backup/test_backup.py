@@ -27,7 +27,7 @@ def shift_clocks(shipping, shift_ms):
 def kill_the_shipper(there):
     """As soon as somebody ships; the sequence that it had, or None if it was done by then."""
     ids = {there.member(node): node for node in there.cluster.nodes}
-    claim = wait_for(lambda: (status := there.status()["snapshots"]).get("claimed_by") and status,
+    claim = wait_for(lambda: (status := there.status()["full"]).get("claimed_by") and status,
                      "somebody to ship", timeout=120)
     node, sequence = ids[claim["claimed_by"]], claim["claimed_sequence"]
     before = {one["sequence"] for one in there.list()}
@@ -63,7 +63,7 @@ def test_a_day_and_the_shipper_killed_during_three(shipping):
             killed += [sequence] if sequence is not None else []
         found = there.wait_snapshots(made + 1)
         assert len(found) == made + 1  # one for each slot
-    assert len({one["begun_ms"] // SLOT_MS for one in found}) == slots + 1
+    assert len({one["started_ms"] // SLOT_MS for one in found}) == slots + 1
     assert len({one["sequence"] for one in found}) == len(found)
     assert [one["revision"] for one in found] == sorted(one["revision"] for one in found)
     listed = {one["sequence"] for one in found}
@@ -85,7 +85,7 @@ def test_missed_ones_are_made_up(shipping):
         node.start()
     cluster.wait_ready()
     found = there.wait_snapshots(2)
-    assert found[-1]["begun_ms"] - first[0]["begun_ms"] > 2 * DAY_MS
+    assert found[-1]["started_ms"] - first[0]["started_ms"] > 2 * DAY_MS
     assert len(there.list()) == 2  # one makes up for all three
 
 
@@ -100,7 +100,7 @@ def test_changes_follow_and_are_told_of(shipping):
 
     def is_there():
         status = there.status(cluster.nodes[0])
-        return status["changes"].get("revision") == revision and status["lag_revisions"] == 0
+        return status["incremental"].get("revision") == revision and status["lag_revisions"] == 0
 
     wait_for(is_there, "all changes to be shipped")
     whole, unfinished = there.objects("incremental")
@@ -134,10 +134,10 @@ def test_now(shipping):
         said = cluster.strongroom("backup", "create", "--wait-timeout", "120", nodes=[node]).stdout
         found = there.list()
         assert len(found) == made + 1
-        assert said == f"far: snapshot {found[-1]['sequence']}, " \
+        assert said == f"far: full backup {found[-1]['sequence']}, " \
                        f"revision {found[-1]['revision']}\n"
     assert "B  " in cluster.strongroom("backup", "list").stdout
-    assert there.command("create", "--no-wait") == {"done": "asked", "target": "far"}
+    assert there.command("create", "--no-wait") == {"done": "requested", "target": "far"}
 
 
 def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
@@ -149,12 +149,12 @@ def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
     there.target.rename(away)
     asked = cluster.strongroom("backup", "create", "--wait-timeout", "1", check=False)
     assert asked.returncode == 1
-    failure = wait_for(lambda: there.status()["snapshots"].get("failure"), "the failure to be told")
+    failure = wait_for(lambda: there.status()["full"].get("failure"), "the failure to be told")
     assert str(there.target) in failure
     assert "warning: far: " in cluster.strongroom("backup", "create", "--wait-timeout", "1", check=False).stderr
     away.rename(there.target)
     there.wait_snapshots(2)
-    assert there.status()["snapshots"]["failure"] == ""
+    assert there.status()["full"]["failure"] == ""
 
 
 def test_what_need_not_be_kept_goes(shipping):
@@ -194,7 +194,7 @@ def test_a_target_that_is_no_more_is_forgotten(shipping):
     cluster.start()
     wait_for(lambda: {one["target"] for one in there.list()} == {"far", "new"}, "both to be known")
     said = wait_for(lambda: forget("far").stdout, "far to be forgotten")
-    assert json.loads(said) == {"done": "forgotten", "name": "far"}
+    assert json.loads(said) == {"done": "removed", "name": "far"}
     assert {one["target"] for one in there.list()} == {"new"}
     assert len(there.objects("full")[0]) == 2  # what lies there stays
 
@@ -233,11 +233,11 @@ def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
     after = pictures(there)
     assert all(after.get(path) == data for path, data in before.items())
     status = there.status()
-    assert status["displaced"]
+    assert status["prefix_conflict"]
     wait_metric(there, 'prefix_conflict{target="far",type="full"} 1')
     assert any("using a separate prefix" in node.log() for node in cluster.nodes)
     assert "backups signed by another key" in cluster.strongroom("backup", "status").stdout
-    for place in lost, status["place"]:
+    for place in lost, status["prefix_id"]:
         subprocess.run([STRONGROOM, "backup", "verify", "--from", f"file://{there.target}", "--cluster", place],
                        check=True, capture_output=True)
 

@@ -12,4 +12,4 @@ def test_a_follower_ships_alone(cluster, tmp_path):
     node.write_config()
     node.start()
     cluster.wait_ready()
-    assert "far: snapshot" in cluster.strongroom("backup", "create", "--timeout=40").stdout
+    assert "far: full backup" in cluster.strongroom("backup", "create", "--timeout=40").stdout

@@ -19,7 +19,7 @@ def test_nodes_start_while_the_file_server_is_late(shipping):
     there.target.rmdir()
     cluster.start()
     cluster.put("a", "1")
-    failure = wait_for(lambda: there.status()["snapshots"].get("failure"), "the failure to be told")
+    failure = wait_for(lambda: there.status()["full"].get("failure"), "the failure to be told")
     assert "No such file" in failure
     there.target.mkdir()
     there.wait_snapshots(1)
@@ -35,7 +35,7 @@ def test_a_node_stops_although_a_mount_hangs(shipping, faults):
                             "STRONGROOM_FAULTS": str(node.dir / "faults")}
         (node.dir / "faults").write_text("sync /target/ 0\n")
     cluster.start()
-    wait_for(lambda: there.status()["snapshots"].get("claimed_by"), "somebody to ship")
+    wait_for(lambda: there.status()["full"].get("claimed_by"), "somebody to ship")
     time.sleep(1)  # until the first put ends, which is a probe
     for node in cluster.nodes:
         began = time.monotonic()

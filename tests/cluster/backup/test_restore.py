@@ -59,15 +59,15 @@ def test_a_cluster_comes_back_from_what_it_shipped(shipped):
     assert listing(shipped.path) == files  # nothing was changed, or made
     assert not node.data_dir.exists()
 
-    made = findings(shipped.restore("--to", node.dir / "for-a-program", "-o", "json"))["made"]
+    made = findings(shipped.restore("--to", node.dir / "for-a-program", "-o", "json"))["created"]
     assert (made["restored_revision"], made["revision"]) == (revision, revision + BUMP)
 
     result = shipped.restore("--signed-by", fingerprint, "--known", str(revision))
     assert result.returncode == 0, result.stderr
-    assert f"made {node.data_dir}: member" in result.stdout
+    assert f"created {node.data_dir}: member" in result.stdout
     assert f"revision {revision}, written at" in result.stdout
-    assert "as the manifest says" in result.stdout
-    assert f"at revision {revision + BUMP}, all before it compacted" in result.stdout
+    assert "matches the manifest" in result.stdout
+    assert f"at revision {revision + BUMP}, with all earlier ones compacted" in result.stdout
     assert not node.data_dir.with_name(node.data_dir.name + ".restoring").exists()
     assert listing(shipped.target) == stored
 
@@ -150,7 +150,7 @@ def test_a_restore_stops_where_it_is_told_to(shipped):
         result = shipped.restore("--at", at, "--to", shipped.path / name, "--bump", "0",
                                  "--parallel", parallel)
         assert result.returncode == 0, result.stderr
-        places[name] = int(re.search(r"goes on      at revision (\d+)\n", result.stdout).group(1))
+        places[name] = int(re.search(r"continues    at revision (\d+)\n", result.stdout).group(1))
     assert places == {"revision": first + 7, "time": first}
     node.data_dir = shipped.path / "revision"
     shipped.start()
@@ -247,11 +247,11 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
     shutil.rmtree(work)  # they were fetched beside the snapshot, and would do
     newest = sorted(shipped.target.glob("*/incremental/*.sra"))[-1]
     newest.write_bytes(newest.read_bytes()[:-1])
-    refused("--salvage restores what is not damaged")
+    refused("--salvage restores what is not corrupt")
     work.mkdir(exist_ok=True)
     with open(work / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        refused("another restore works in", "--salvage")
+        refused("another restore is running in", "--salvage")
         assert (work / "lock").exists()
     result = shipped.restore("--salvage")
     assert result.returncode == 0, result.stderr
@@ -274,18 +274,18 @@ def test_all_that_is_there_is_verified(shipped):
 
     result = verify()
     assert result.returncode == 0, result.stdout + result.stderr
-    assert "good snapshot 1: revision " in result.stdout and "BAD" not in result.stdout
+    assert "good full backup 1: revision " in result.stdout and "BAD" not in result.stdout
     assert re.search(r"signed by    SHA256:[0-9a-f]{64}\n", result.stdout)
     result = verify(key=None)
-    assert result.returncode == 0 and "nothing was looked into" in result.stdout
+    assert result.returncode == 0 and "nothing was decrypted" in result.stdout
     archive = sorted(shipped.target.glob("*/incremental/*.sra"))[0]
     good = archive.read_bytes()
     archive.write_bytes(good[:-1])
     for key in (shipped.key, None):
         result = verify(key=key)
-        assert result.returncode == 1 and "NOT ALL IS AS IT SHOULD BE: 1 fault" in result.stderr
+        assert result.returncode == 1 and "VERIFICATION FAILED: 1 fault" in result.stderr
         assert re.search(rf"BAD  \S+/{archive.name}: truncated: ", result.stdout), result.stdout
-        assert "good snapshot 1: revision " in result.stdout
+        assert "good full backup 1: revision " in result.stdout
     archive.write_bytes(good)
     assert verify("--known", 1000000).returncode == 1
     for words, code, sentence in (
@@ -293,7 +293,7 @@ def test_all_that_is_there_is_verified(shipped):
             (("--parallel", "33"), 2, "--parallel 33: must be a number from 1 to 32"),
             (("more",), 2, "too many arguments"),
             (("--cluster", "00000000000000aa"), 1, "there are no backups of cluster 00000000000000aa"),
-            (("--signed-by", "SHA256:" + "ab" * 32), 1, "NOT ALL IS AS IT SHOULD BE")):
+            (("--signed-by", "SHA256:" + "ab" * 32), 1, "VERIFICATION FAILED")):
         result = verify(*words)
         assert (result.returncode, sentence in result.stderr) == (code, True), result.stderr
     result = verify(url=f"file://{shipped.path}/missing")

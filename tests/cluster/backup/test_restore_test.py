@@ -41,7 +41,7 @@ class Drilling(Shipping):
 
     def wait_drilled(self):
         """The newest snapshot, once a drill has looked at it."""
-        return wait_for(lambda: (found := self.list()) and found[-1]["drilled_ms"] and found[-1],
+        return wait_for(lambda: (found := self.list()) and found[-1]["tested_ms"] and found[-1],
                         "a drill of the newest snapshot", timeout=120)
 
     def told(self, node):
@@ -95,7 +95,7 @@ def test_each_snapshot_is_restored_and_that_is_told(drilling):
     there.wait_snapshots(1)
     cluster.strongroom("backup", "create")
     first = there.wait_drilled()
-    assert first["proven"] and first["drill_failure"] == ""
+    assert first["test_passed"] and first["test_failure"] == ""
     assert len(list(there.target.glob(f"*/restore-tests/{first['sequence']:010}.srp"))) == 1
     assert f"drill: snapshot {first['sequence']} was restored 20" \
         in cluster.strongroom("backup", "status").stdout
@@ -103,7 +103,7 @@ def test_each_snapshot_is_restored_and_that_is_told(drilling):
         wait_for(lambda node=node: there.told(node)["restore_test"].get("sequence") == first["sequence"],
                  "the result to be told by all")
         told = there.told(node)
-        assert told["restore_test"]["success"] and told["last_test_success_ms"] == first["drilled_ms"]
+        assert told["restore_test"]["success"] and told["last_test_success_ms"] == first["tested_ms"]
         metrics = there.page(node, "metrics")
         assert 'strongroom_restore_test_last_successful{target="far"} 1\n' in metrics
         assert 'strongroom_restore_test_failures_total{target="far",reason="bad"} 0\n' in metrics
@@ -112,7 +112,7 @@ def test_each_snapshot_is_restored_and_that_is_told(drilling):
              "what was restored to be gone")
     cluster.strongroom("backup", "create")  # and the next one
     second = there.wait_drilled()
-    assert second["proven"] and second["sequence"] > first["sequence"]
+    assert second["test_passed"] and second["sequence"] > first["sequence"]
 
 
 def test_a_flipped_bit_is_found_and_published(drilling):
@@ -128,21 +128,21 @@ def test_a_flipped_bit_is_found_and_published(drilling):
         node.start()
         cluster.wait_ready()
     bad = there.wait_drilled()
-    assert not bad["proven"] and "edited" in bad["drill_failure"]
-    assert f"snapshot {bad['sequence']} COULD NOT BE RESTORED" \
+    assert not bad["test_passed"] and "edited" in bad["test_failure"]
+    assert f"full backup {bad['sequence']} COULD NOT BE RESTORED" \
         in cluster.strongroom("backup", "status").stdout
     node = cluster.nodes[0]
     wait_for(lambda: 'strongroom_restore_test_last_successful{target="far"} 0\n'
              in there.page(node, "metrics"), "the metric that wakes somebody up")
     assert not there.told(node)["restore_test"]["success"]
     page = Page(cluster, nodes=[node])
-    page.says("restores", "attention", f"The last restore test at far failed: {bad['drill_failure']}")
-    page.says("restores", "attention", "No restore from far was proven")
+    page.says("restores", "attention", f"The last restore test at far failed: {bad['test_failure']}")
+    page.says("restores", "attention", "No restore test at far has passed")
     cluster.strongroom("backup", "create")
-    good = wait_for(lambda: (found := there.list()[-1])["proven"] and found, "a good one",
+    good = wait_for(lambda: (found := there.list()[-1])["test_passed"] and found, "a good one",
                     timeout=120)
     assert good["sequence"] > bad["sequence"]
-    wait_for(lambda: Page(cluster).answers["restores"]["verdict"] == "ok", "the page to forget the failure")
+    wait_for(lambda: Page(cluster).answers["restores"]["result"] == "ok", "the page to forget the failure")
 
 
 def test_the_evidence_tells_of_a_failure_after_a_proof_and_of_its_loss(drilling):
@@ -152,14 +152,14 @@ def test_the_evidence_tells_of_a_failure_after_a_proof_and_of_its_loss(drilling)
     there.configure()
     cluster.start()
     there.wait_snapshots(1)
-    Page(cluster).says("restores", "attention", "No restore from far was proven")
+    Page(cluster).says("restores", "attention", "No restore test at far has passed")
 
     def look_again():  # it looks at its target when it starts, and later only now and then
         assert cluster.nodes[0].stop() == 0
         cluster.start()
     there.drill()
     look_again()
-    assert there.wait_drilled()["proven"] and Page(cluster).answers["restores"]["verdict"] == "ok"
+    assert there.wait_drilled()["test_passed"] and Page(cluster).answers["restores"]["result"] == "ok"
     [proven] = there.target.glob("*/full/*.sra")
 
     cluster.strongroom("backup", "create")
@@ -173,7 +173,7 @@ def test_the_evidence_tells_of_a_failure_after_a_proof_and_of_its_loss(drilling)
 
     proven.unlink()
     look_again()
-    wait_page(cluster, "restores", "missing").says("restores", "attention", "The proven backup is missing at far.")
+    wait_page(cluster, "restores", "missing").says("restores", "attention", "The tested backup is missing at far.")
 
 
 def test_a_machine_with_nothing_but_the_recovery_key(drilling):
@@ -184,24 +184,24 @@ def test_a_machine_with_nothing_but_the_recovery_key(drilling):
     for i in range(10):
         cluster.put(f"record-{i}", "value")
     revision = cluster.revision()
-    wait_for(lambda: there.status()["changes"].get("revision") == revision, "all to be shipped")
+    wait_for(lambda: there.status()["incremental"].get("revision") == revision, "all to be shipped")
     said = there.drill("--no-upload").stdout
-    assert f"up to revision {revision}\n" in said and "as was signed" in said
+    assert f"up to revision {revision}\n" in said and "matches the manifest" in said
     assert findings(there.drill("--no-upload", "-o", "json"))["restored"]["revision"] == revision
     verified = findings(cluster.strongroom("backup", "verify", "--from", f"file://{there.target}", "--json"))
-    assert verified["verified"]["snapshots"] > 0 and "fault" not in verified
+    assert verified["verified"]["full"] > 0 and "fault" not in verified
     assert not list(there.target.glob("*/restore-tests/*"))
     fingerprint = there.command("status", nodes=there.running())["fingerprint"]
     assert f"signed by      {fingerprint}\n" in there.drill("--signed-by", fingerprint).stdout
     proven = there.wait_drilled()  # the cluster took it over
-    assert proven["proven"]
+    assert proven["test_passed"]
 
     there.flip()
     refused = there.drill(code=1)
-    assert "IT CANNOT BE RESTORED: edited" in refused.stderr
-    bad = wait_for(lambda: not (found := there.list()[-1])["proven"] and found,
+    assert "BACKUP CANNOT BE RESTORED: edited" in refused.stderr
+    bad = wait_for(lambda: not (found := there.list()[-1])["test_passed"] and found,
                    "the cluster to take that over", timeout=120)
-    assert "edited" in bad["drill_failure"]
+    assert "edited" in bad["test_failure"]
 
 
 def test_what_cannot_be_looked_at_is_no_result(drilling):
@@ -223,4 +223,4 @@ def test_what_cannot_be_looked_at_is_no_result(drilling):
     assert "No such file or directory" in there.drill(code=1).stderr
     there.target.with_name("away").rename(there.target)
     assert not list(there.target.glob("*/restore-tests/*"))
-    assert there.list()[-1]["drilled_ms"] == 0
+    assert there.list()[-1]["tested_ms"] == 0

@@ -26,7 +26,7 @@ def test_status(shared):
         assert member["zone"] == node.zone
         assert member["peer_address"] == f"127.0.0.1:{node.peer_port}"
         assert member["client_urls"] == [node.endpoint]
-        assert member["role"] == member["wanted"] == "voter"
+        assert member["role"] == member["desired_role"] == "voter"
     assert status["leader"] == members[leader.name]["id"]
     table = shared.strongroom("status").stdout
     assert f"leader            {leader.name}, zone {leader.zone}" in table
@@ -58,9 +58,9 @@ def test_endpoints_are_tried_in_turn(shared):
 def test_move_leader(shared):
     leader = shared.wait_leader()
     target = shared.followers()[0]
-    assert shared.strongroom("cluster", "move-leader", target.name).stdout == f"{target.name} leads\n"
+    assert shared.strongroom("cluster", "move-leader", target.name).stdout == f"{target.name} is the leader\n"
     wait_for(lambda: shared.leader() is target, "the new leader")
-    assert "leads already" in shared.strongroom("cluster", "move-leader", target.name).stdout
+    assert "is already the leader" in shared.strongroom("cluster", "move-leader", target.name).stdout
     member_id = shared.members()["members"][leader.name]["id"]
     shared.strongroom("cluster", "move-leader", member_id)
     wait_for(lambda: shared.leader() is leader, "the old leader")

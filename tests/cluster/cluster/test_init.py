@@ -78,7 +78,7 @@ def test_init_asks_at_a_terminal():
     made = subprocess.run([STRONGROOM, "cluster", "init"], stdin=terminal, capture_output=True, text=True, timeout=60)
     os.close(keyboard)
     os.close(terminal)
-    assert made.returncode == 0 and made.stderr.count("Name of") == 2 and "no port" in made.stderr
+    assert made.returncode == 0 and made.stderr.count("Name of") == 2 and "not have a port" in made.stderr
     os.rename("r", "asked")
     assert run(*INIT, "--node=c,c,c").stdout == made.stdout
     assert pathlib.Path("asked/b/strongroom.yaml").read_text() == pathlib.Path("r/b/strongroom.yaml").read_text()
@@ -91,7 +91,7 @@ def test_init_warns():
 
 @pytest.mark.parametrize("word, reason", [
     ("--backup=ftp://x", "must be s3://"), ("--backup=s3://bucket --credentials=none", "file none"),
-    ("--region=x", "need --backup"), ("--node=d,d,d:1", "no port"), ("--name=r-", "--name"),
+    ("--region=x", "require --backup"), ("--node=d,d,d:1", "not have a port"), ("--name=r-", "--name"),
     ("--subjects=person", "--subjects"), ("--subjects=a/*/ --subjects=a/b/*/", "overlaps"),
     ("--history-days=366", "1 to 365"), ("--ca-cert=x", "each other"), ("--ca-cert=x --ca-key=y", "No such file")])
 def test_a_failed_init_leaves_nothing(word, reason):

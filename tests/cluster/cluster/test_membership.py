@@ -99,7 +99,7 @@ def test_a_new_voter_learns_first(settled):
     assert len(token) == 64 and token not in output
     assert (cluster.dir / "token").stat().st_mode & 0o777 == 0o600
     member = cluster.members()["members"]["n4"]
-    assert member["wanted"] == "voter" and member["role"] != "voter" and not member["started"]
+    assert member["desired_role"] == "voter" and member["role"] != "voter" and not member["started"]
     for i in range(20):  # a majority of those that are there
         cluster.put("while-waiting", str(i))
     node.start()

@@ -47,20 +47,20 @@ def test_a_cluster_is_made_of_what_is_left(ruins):
     before = [fingerprint(one.data_dir) for one in left]
     cluster_ids = {first.stored_cluster_id()}
     move(first, "for-a-program")
-    made = findings(recover(cluster, first, left, "--i-know-they-are-gone", "-o", "json"))["made"]
+    made = findings(recover(cluster, first, left, "--i-know-they-are-gone", "-o", "json"))["created"]
     assert made["revision"] == cluster.before[0]
     cluster_ids.add(first.stored_cluster_id())
     move(first, "recovered")
 
     result = recover(cluster, first, left, "--report")
     assert result.returncode == 0, result.stderr
-    assert set(findings(recover(cluster, first, left, "--report", "--json"))) == {"survivor", "best"}
+    assert set(findings(recover(cluster, first, left, "--report", "--json"))) == {"source", "best"}
     assert "may be lost" in result.stdout and not first.data_dir.exists()
 
     result = recover(cluster, first, left)
     assert result.returncode == 1
     assert "a file was changed in the last minute" in result.stderr, result.stderr
-    assert "the old cluster may be alive" in result.stderr
+    assert "the old cluster may be running" in result.stderr
     assert not first.data_dir.exists()
 
     first.data_dir.write_text("in the way")
@@ -70,7 +70,7 @@ def test_a_cluster_is_made_of_what_is_left(ruins):
 
     result = recover(cluster, first, left, "--i-know-they-are-gone")
     assert result.returncode == 0, result.stderr
-    assert f"made {first.data_dir}" in result.stdout
+    assert f"created {first.data_dir}" in result.stdout
     assert len(cluster_ids | {first.stored_cluster_id()}) == 3
     assert [fingerprint(one.data_dir) for one in left] == before  # only read
     assert not first.data_dir.with_name("recovered.recovering").exists()
@@ -145,7 +145,7 @@ def test_the_survivor_with_the_most_is_taken(cluster):
     move(first, "recovered")
     result = recover(cluster, first, left, "--i-know-they-are-gone")
     assert result.returncode == 0, result.stderr
-    assert f"most is in {third.data_dir}" in result.stdout
+    assert f"most recent is {third.data_dir}" in result.stdout
     cluster.nodes = [first]
     first.start()
     cluster.wait_ready()

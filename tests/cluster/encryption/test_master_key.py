@@ -80,12 +80,12 @@ def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
 def test_the_evidence_does_not_vouch_for_a_command(one_node):
     start_with(one_node, command=f"env TOKEN=hunter2 cat {one_node.nodes[0].master_key_path}")
     page = Page(one_node)
-    page.says("encryption", "unknown", "The master key of n1 comes from a command. This page cannot see where")
+    page.says("encryption", "unknown", "The master key of n1 comes from a command, whose source this report cannot determine")
     page.lacks("encryption", "is on its machine")
-    assert [row["source"] for row in page["Keys that open them"]] == ["encryption.master_key.command"]
+    assert [row["source"] for row in page["Decryption keys"]] == ["encryption.master_key.command"]
     assert "hunter2" not in str(page.report)
     page = Page(one_node, "--key-service", "Vault in London")
-    page.says("encryption", "ok", "The operator states, and this page has not checked, that it asks: Vault in London")
+    page.says("encryption", "ok", "The operator states that it uses the following service, which this report has not verified: Vault in London")
 
 
 def test_a_command_that_misbehaves_changes_nothing(one_node):
@@ -119,9 +119,9 @@ def test_a_command_that_misbehaves_changes_nothing(one_node):
 def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
     one_node.nodes[0].encryption = {"master_key.max_age": "1ms"}
     node = start_with(one_node)
-    wait_for(lambda: "overdue" in keys(one_node, "master")[0]["obstacle"], "the key to be overdue")
-    obstacle = keys(one_node, "master")[0]["obstacle"]
-    Page(one_node).says("keys", "attention", f"The change of the master key of n1 does not go on: {obstacle}")
+    wait_for(lambda: "overdue" in keys(one_node, "master")[0]["blocked_reason"], "the key to be overdue")
+    obstacle = keys(one_node, "master")[0]["blocked_reason"]
+    Page(one_node).says("keys", "attention", f"The rotation of the master key of n1 is blocked: {obstacle}")
     write_keys(node.master_key_path, new := os.urandom(32), search.master_key(node))
     wait_for(lambda: "keyring rewrapped" in node.log(), "the new key")
     assert search.data_keys(node, new)

@@ -155,14 +155,14 @@ def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three
     wait_for((node.data_dir / "reencrypt" / "state" / "data.mdb").exists, "the copy to begin")
     node.kill()
     node.start()
-    wait_for(lambda: "cannot safely restart" in former(node).get("obstacle", ""), "the node to wait")
+    wait_for(lambda: "cannot safely restart" in former(node).get("blocked_reason", ""), "the node to wait")
     assert former(node)["state"] == "waiting" and "re-encrypted state installed" not in node.log()
     assert "cannot safely restart" in three.strongroom("key", "wait", node.name, "--wait-timeout", "1", check=False).stderr
     three.strongroom("key", "rotate", "data", node.name)  # its copy is of no use now
 
     hidden = node.master_key_path.rename(node.dir / "hidden")
     other.start()
-    wait_for(lambda: "key file" in former(node).get("obstacle", ""), "the source to be missed")
+    wait_for(lambda: "key file" in former(node).get("blocked_reason", ""), "the source to be missed")
     assert former(node)["state"] == "waiting"  # it keeps its copy, and does not stop
     hidden.rename(node.master_key_path)
     wait_for(lambda: "re-encrypted state installed" in node.log(), "the exchange")
@@ -208,7 +208,7 @@ def test_a_single_node_counts_uses_across_starts_and_needs_room(one_node):
     node.encryption = {"data_key.max_uses": 250}
     one_node.storage = {"disk_reserve_bytes": min(shutil.disk_usage(node.dir).free * 3 // 4, 1 << 40)}
     start(one_node)
-    wait_for(lambda: "of free disk" in former(node).get("obstacle", ""), "the lack of room")
+    wait_for(lambda: "of free disk" in former(node).get("blocked_reason", ""), "the lack of room")
     one_node.put("still", "writes")
     wait_for(lambda: any(name.startswith("records 2.") for name in search.node_keys(node)),
              "the old state to seal under the new key")

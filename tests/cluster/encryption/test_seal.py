@@ -123,7 +123,7 @@ def test_it_needs_no_majority_and_names_whom_it_has_not_reached(three):
         wait_sealed(last)  # while the first endpoint hangs
         hung.kill()
         output, errors = command.communicate()
-    assert command.returncode == 1 and b"2 of the nodes MAY STILL SERVE" in errors
+    assert command.returncode == 1 and b"2 of the nodes MAY STILL BE SERVING" in errors
     assert [line.split(b": ")[:2] for line in output.splitlines()] == [
         [b"n1", b"NOT CONFIRMED"], [b"n2", b"NOT CONFIRMED"], [b"n3", b"sealed"]]
     (dead.data_dir / "sealed").touch()

@@ -123,7 +123,7 @@ def test_a_year_of_backups_is_noise_for_her_alone(there, record_property):
     for revision, state in states.items():
         done = restore_anew(there, "--at", str(revision), "--bump", "0")
         assert "1 records of erased subjects, and 0" in done.stdout, done.stderr
-        assert "as the manifest says" in done.stdout
+        assert "matches the manifest" in done.stdout
         after.read_node(there.nodes[0])
         node = there.start()
         assert records(node) == records(node, revision=revision) == others(state)

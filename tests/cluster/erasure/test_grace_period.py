@@ -198,7 +198,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
 
     def verdict():
         report = json.loads(cluster.strongroom("audit", "report", "-o", "json", check=False).stdout)
-        return json.dumps(next(one for one in report["answers"] if one["id"] == "erasure")["findings"])
+        return json.dumps(next(one for one in report["sections"] if one["id"] == "erasure")["findings"])
     assert "The last backup with such values expires by 2" in verdict()
     assert "MAY HOLD READABLE VALUES" in cluster.strongroom("erase", "--status").stdout
     assert node.stop() == 0

@@ -112,7 +112,7 @@ def test_txn(sr):
     (["lease"], "keep-alive"), (["txn", "put", "a", "b", "put", "c"], "word 4, put: too few"),
     (["txn", "put", "a", "b", "if", "value", "a", "=", "b"], "order"), (["txn"], "empty"),
     (["txn", *["get", "a"] * 129], "128"), (["import"], "FILE"), (["import", "/dev/zero"], "10 MiB"),
-    (["stauts"], "did you mean `strongroom status`?"), (["backup"], "did you mean `strongroom backup`?"),
+    (["stauts"], "did you mean `strongroom status`?"), (["ls"], "did you mean `strongroom list`?"),
     (["lease", "revok"], "did you mean `strongroom lease revoke`?"), (["del", "a", "--prefx"], "did you mean `--prefix`?"),
     (["lease", "grant", "1w"], "DURATION"), (["lease", "grant", "h"], "DURATION"), (["get", "a", "--limit", "1"], "--prefix"),
 ])
@@ -144,7 +144,7 @@ def test_watch_outlives_a_restart(sr):
         assert next_line(watch) == f"{at + 1}\tdelete\tw/1\t\ta"
         assert watch.wait(PATIENCE_S) == 0
     sr.cluster.etcdctl("compact", str(at + 1))
-    assert f"begins at revision {at + 1}" in sr.fails(1, "watch", "w/1", "--revision", str(at))
+    assert f"starts at revision {at + 1}" in sr.fails(1, "watch", "w/1", "--revision", str(at))
 
 
 def test_leases(sr):
@@ -156,7 +156,7 @@ def test_leases(sr):
     exported = sr("export", "leased")
     sr("lease", "revoke", lease)
     sr.fails(3, "lease", "get", lease)
-    assert sr.json("import", "-", stdin=exported) == [{"imported": 0, "left_out": 1}]
+    assert sr.json("import", "-", stdin=exported) == [{"imported": 0, "skipped": 1}]
     sr.fails(3, "get", "leased")
     sr("import", "-", "--with-leased", stdin=exported)
     assert sr("get", "leased") == b"x"
@@ -220,13 +220,13 @@ def test_a_slow_pipe_is_not_waited_for(sr):
         process.stdin.write(lines_of([("slow", "x")]))
         wait_for(lambda: sr("list", "slow"), "the first record")
         _, error = process.communicate(b"{", PATIENCE_S)
-        assert process.returncode == 1 and b"line 2" in error and b"before it are written" in error
+        assert process.returncode == 1 and b"line 2" in error and b"earlier lines were written" in error
 
 
 @pytest.mark.parametrize("line, says", [
     ('{"key": "secret", "val', "invalid JSON"), ('{"key": "secret"}', '"value"'), ("[]", '"key"'),
     ('{"key": "", "value": ""}', "1 to 32768"), ('{"key": "secret", "value_base64": "*"}', "not base64"),
-    ('{"key": "secret", "value": ""} {}', "follows"),
+    ('{"key": "secret", "value": ""} {}', "after the record"),
 ])
 def test_a_bad_file_changes_nothing(sr, tmp_path, line, says):
     (tmp_path / "file").write_bytes(lines_of((f"bad/{i}", "") for i in range(300)) + line.encode())

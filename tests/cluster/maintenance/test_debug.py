@@ -25,7 +25,7 @@ def collect(node, name, *options):
         parts = {one.name.partition("/")[2]: archive.extractfile(one).read().decode() for one in archive}
     for text in parts.values():
         assert not re.findall(f".*(?:planted|{b'planted'.hex()}|cGxhbnRl|PRIVATE KEY).*", text)
-    missing = {line["part"] for line in lines[:-1]}
+    missing = {line["section"] for line in lines[:-1]}
     assert missing == {line.split(":")[0] for line in parts.get("missing.txt", "").splitlines()}
     assert str(node.data_dir) in parts["config.yaml"] and "login refused" in parts["log.txt"]
     return parts, missing

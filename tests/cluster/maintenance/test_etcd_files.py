@@ -80,7 +80,7 @@ def test_users_move_in_with_their_passwords(one_node, tmp_path):
         etcd.etcdctl("auth", "enable")
         etcd.etcdctl("--user", "root:of all", "snapshot", "save", tmp_path / "snapshot")
     [made] = told(one_node, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path)
-    assert (made["type"], made["versions"]) == ("made", 1)
+    assert (made["type"], made["versions"]) == ("created", 1)
     first_id = node.stored_cluster_id()
     node.data_dir.rename(node.dir / "first")
     told(one_node, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path)
@@ -234,7 +234,7 @@ def test_a_live_etcd_moves_in_and_out_again(one_node, tmp_path):
         refused = one_node.strongroom(*command, check=False)
         assert "user name is empty" in refused.stderr and not node.data_dir.exists()
         made = one_node.strongroom(*command, "--user", "root", "--password-file", tmp_path / "password")
-        assert "STILL WRITES" not in made.stderr
+        assert "STILL RECEIVING WRITES" not in made.stderr
     node.start()
     wait_for(lambda: one_node.etcdctl(*root, "role", "add", "export", check=False).returncode == 0,
              "root to be let in")

@@ -16,22 +16,22 @@ class Page:
         assert done.stdout, done.stderr
         self.code = done.returncode
         self.report = json.loads(done.stdout)
-        self.answers = {answer["id"]: answer for answer in self.report["answers"]}
+        self.answers = {answer["id"]: answer for answer in self.report["sections"]}
         self.tables = {table["title"]: table for answer in self.answers.values() for table in answer["tables"]}
         for answer in self.answers.values():  # each is as bad as its worst finding
-            assert answer["verdict"] == max(["ok", *(one["verdict"] for one in answer["findings"])], key=VERDICTS.index)
+            assert answer["result"] == max(["ok", *(one["result"] for one in answer["findings"])], key=VERDICTS.index)
 
     def __getitem__(self, title):
         return self.tables[title]["rows"]
 
     def verdicts(self, question, text):
         """Of the findings that have this text."""
-        return [one["verdict"] for one in self.answers[question]["findings"] if text in one["text"]]
+        return [one["result"] for one in self.answers[question]["findings"] if text in one["text"]]
 
     def says(self, question, verdict, text):
         """The answer has this verdict, and so has a finding with this text."""
         answer = self.answers[question]
-        assert answer["verdict"] == verdict and verdict in self.verdicts(question, text), answer["findings"]
+        assert answer["result"] == verdict and verdict in self.verdicts(question, text), answer["findings"]
 
     def lacks(self, question, text):
         assert not self.verdicts(question, text), self.answers[question]["findings"]

@@ -61,7 +61,7 @@ def there(tmp_path_factory):
         cluster.pki.make("revoke", cluster.pki.path("lost.crt"))
         reload(cluster.nodes[0], {"client.tls.crl": cluster.pki.path("ca.crl")})
         made.wait_shipped()
-        wait_for(lambda: any(one["proven"] for one in told(cluster, "backup", "list")[0]), "a restore test")
+        wait_for(lambda: any(one["test_passed"] for one in told(cluster, "backup", "list")[0]), "a restore test")
         yield made
     finally:
         cluster.close()

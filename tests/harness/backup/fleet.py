@@ -53,7 +53,7 @@ class Fleet:
 
     def start(self):
         self.cluster.start()
-        wait_for(lambda: self.status()["snapshots"].get("revision"), "the first snapshot")
+        wait_for(lambda: self.status()["full"].get("revision"), "the first snapshot")
 
     def status(self):
         """Of the target, as people are told."""
@@ -62,7 +62,7 @@ class Fleet:
 
     def shipped_revision(self):
         status = self.status()
-        return max(status[kind].get("revision", 0) for kind in ("snapshots", "changes"))
+        return max(status[kind].get("revision", 0) for kind in ("full", "incremental"))
 
     def wait_shipped(self, revision):
         return wait_for(lambda: (found := self.shipped_revision()) >= revision and found,

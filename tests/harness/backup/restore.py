@@ -58,7 +58,7 @@ class Shipped:
             text = self.cluster.strongroom("backup", "status", "--json").stdout
             target = json.loads(text)["targets"][0]
             return max(target[kind].get("revision", 0)
-                       for kind in ("snapshots", "changes")) >= revision
+                       for kind in ("full", "incremental")) >= revision
         wait_for(reached, f"revision {revision} to be shipped", timeout=120)
         return revision
 

@@ -117,7 +117,7 @@ static void test_keygen_never_overwrites(void **state)
     assert_int_equal(run("key generate master --out a"), 0);
     read_file("a", before, sizeof(before));
     assert_int_equal(run("key generate master --out a"), 1);
-    assert_non_null(strstr(output, "a: exists already, and is not overwritten"));
+    assert_non_null(strstr(output, "a: already exists, and is not overwritten"));
     read_file("a", after, sizeof(after));
     assert_string_equal(before, after);
     assert_int_equal(run("key generate master --out no/such/a"), 1);
@@ -155,7 +155,7 @@ static void test_recovery_keys_come_in_halves(void **state)
     assert_null(strstr(output, first)); /* another one */
 }
 
-static void test_a_recovery_key_that_is_not_seen_is_not_made(void **state)
+static void test_a_recovery_key_that_is_not_printed_is_not_kept(void **state)
 {
     (void)state;
     struct stat status;
@@ -163,7 +163,7 @@ static void test_a_recovery_key_that_is_not_seen_is_not_made(void **state)
     assert_int_equal(stat(in_dir("r.pub"), &status), -1);
     assert_int_equal(run("key generate recovery --out r.pub"), 0);
     assert_int_equal(run("key generate recovery --out r.pub"), 1);
-    assert_non_null(strstr(output, "r.pub: exists already, and is not overwritten"));
+    assert_non_null(strstr(output, "r.pub: already exists, and is not overwritten"));
     assert_null(strstr(output, "strongroom-recovery-private-1"));
 }
 
@@ -266,7 +266,7 @@ static void test_cert_never_overwrites(void **state)
     assert_int_equal(run("cert create-ca --dir pki"), 0);
     read_file("pki/ca.crt", before, sizeof(before) - 1);
     assert_int_equal(run("cert create-ca --dir pki"), 1);
-    assert_non_null(strstr(output, "exists already"));
+    assert_non_null(strstr(output, "already exists"));
     read_file("pki/ca.crt", after, sizeof(after) - 1);
     assert_string_equal(before, after);
 
@@ -278,15 +278,15 @@ static void test_cert_never_overwrites(void **state)
     assert_int_equal(access(in_dir("pki/alice.key"), F_OK), 0);
 }
 
-static void test_cert_wants_its_authority(void **state)
+static void test_cert_requires_its_ca(void **state)
 {
     (void)state;
     assert_int_equal(run("cert create-node n1 --dir pki"), 1);
-    assert_non_null(strstr(output, "`strongroom cert create-ca` makes one"));
+    assert_non_null(strstr(output, "create it with `strongroom cert create-ca`"));
     assert_int_equal(run("cert create-ca --dir pki"), 0);
     assert_int_equal(chmod(in_dir("pki/ca.key"), 0644), 0);
     assert_int_equal(run("cert create-node n1 --dir pki"), 1);
-    assert_non_null(strstr(output, "others than its owner may read it"));
+    assert_non_null(strstr(output, "readable by other users"));
     assert_int_equal(run("cert create-ca --dir other"), 0);
     assert_int_equal(rename(in_dir("other/ca.key"), in_dir("pki/ca.key")), 0);
     assert_int_equal(run("cert create-node n1 --dir pki"), 1);
@@ -351,13 +351,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_keygen_never_prints_the_key, setup, teardown),
         cmocka_unit_test_setup_teardown(test_keygen_never_overwrites, setup, teardown),
         cmocka_unit_test_setup_teardown(test_recovery_keys_come_in_halves, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_recovery_key_that_is_not_seen_is_not_made, setup,
+        cmocka_unit_test_setup_teardown(test_a_recovery_key_that_is_not_printed_is_not_kept, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_cert_chain, setup, teardown),
         cmocka_unit_test_setup_teardown(test_cert_names, setup, teardown),
         cmocka_unit_test_setup_teardown(test_cert_days, setup, teardown),
         cmocka_unit_test_setup_teardown(test_cert_never_overwrites, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_cert_wants_its_authority, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cert_requires_its_ca, setup, teardown),
         cmocka_unit_test_setup_teardown(test_usage, setup, teardown),
         cmocka_unit_test_setup_teardown(test_help_and_version, setup, teardown),
     };
