@@ -36,6 +36,7 @@ struct sr_planner {
     const struct sr_restore_options *options;
     struct sr_plan *plan;
     struct sr_buf listed;         /* struct sr_object_parts for the manifests of all clusters */
+    bool has_old_names;           /* the target has manifests that an earlier build named */
     struct sr_object_parts *full; /* of the chosen cluster, by sequence; points into listed */
     size_t full_count;
     struct sr_object_parts *incrementals; /* likewise, by revision */

@@ -3,6 +3,7 @@
  * Lists a target, whose object names give the cluster, kind, sequence, and revision. Also checks
  * that the manifests form chains.
  */
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/level.h"
 #include "storage/backup/restore/plan_internal.h"
 
 /* One month with an incremental backup every five seconds has half a million. */
@@ -49,6 +51,7 @@ static int add_name(void *arg, const struct sr_target_object *object, struct sr_
     if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
         sr_buf_append(&planner->listed, &parts, sizeof(parts));
     }
+    planner->has_old_names |= fnmatch("*/snapshots/*.srm", object->name, 0) == 0;
     return SR_OK;
 }
 
@@ -101,6 +104,9 @@ static int choose_cluster(struct sr_planner *planner, struct sr_err *err)
     const struct sr_restore_options *options = planner->options;
     struct sr_plan *plan = planner->plan;
     const char *title = sr_target_title(planner->target);
+    if (plan->cluster_count == 0 && planner->has_old_names) {
+        return sr_err_set(err, SR_FORMAT, "%s: the backups were " SR_OLD_FORMAT_HINT, title);
+    }
     if (plan->cluster_count == 0 && options->cluster_id != 0) {
         return sr_err_set(err, SR_NOT_FOUND, "%s: there are no backups of cluster %016" PRIx64,
                           title, options->cluster_id);

@@ -135,6 +135,13 @@ static void test_no_backups(void **state)
     assert_plan_fails(world, &anything, SR_NOT_FOUND, "there are no backups");
     assert_plan_fails(world, &options, SR_NOT_FOUND,
                       "there are no backups of cluster 00000000000000aa");
+    char path[256];
+    uploaded_path(world, "00000000000000aa", path);
+    assert_int_equal(mkdir(path, 0700), 0);
+    uploaded_path(world, "00000000000000aa/snapshots", path);
+    assert_int_equal(mkdir(path, 0700), 0);
+    uploaded_write(world, "00000000000000aa/snapshots/0000000001-7.srm", "old", 3);
+    assert_plan_fails(world, &anything, SR_FORMAT, "strongroom cluster import-etcd");
     world_run(world, MINUTE, SECOND);
     run_incremental_backup(world, 3);
     uploaded_name(world, SR_ARCHIVE_FULL, SR_OBJECT_MANIFEST, 0, name);
