@@ -141,7 +141,7 @@ def test_an_erasure_stays_open_until_the_server_shows_that_no_version_is_left(fl
         wait_for(lambda: "failed to verify" in status(node).holders[-1].problem, "the denied listing to be reported")
         del faulty["versions="]  # now deletions are acknowledged, and have no effect
         wait_for(lambda: "after its deletion" in status(node).holders[-1].problem, "the version to be reported")
-        assert status(node).record.completed == 0 and 1 in readable(fleet)
+        assert status(node).state.completed == 0 and 1 in readable(fleet)
         faulty.clear()
         wait_complete(node, 1)
         assert readable(fleet) == [2, 3, 4]

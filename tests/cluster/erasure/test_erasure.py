@@ -91,7 +91,7 @@ def test_a_year_of_backups_is_noise_for_her_alone(there, record_property):
     assert told["records"] == 1 and told["had_key"] and not told["complete"]
     wait_for(lambda: [one.name for one in status(here[0]).holders if not one.destroyed] == [away.name],
              "all but the member that is away")
-    assert status(here[0]).record.completed == 0
+    assert status(here[0]).state.completed == 0
     away.start()
     wait_complete(here[0], 1)
     for node in cluster.nodes:
@@ -149,7 +149,7 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     there.wait_shipped()
     # The only full backup knows no pattern.
     reload(node, {"erasure.subjects": ["person/*/"], "erasure.grace_period": "0"})
-    wait_for(lambda: status(node).record.patterns, "the pattern")
+    wait_for(lambda: status(node).state.patterns, "the pattern")
     put(node, HER + b"notes", SECRET)
     put(node, b"person/1/notes", b"one")
     put(node, b"ward/1", b"nobody's")
@@ -196,7 +196,7 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     there.wait_shipped()
     erase(cluster, "person/1/", "--wait", "0")
     wait_for(lambda: status(node).holders[0].destroyed == 2, "the member")
-    assert old_cluster in status(node).holders[-1].problem and status(node).record.completed == 1
+    assert old_cluster in status(node).holders[-1].problem and status(node).state.completed == 1
     assert second.read_bytes() == new_keys
     second.unlink()
     wait_complete(node, 2)
@@ -263,7 +263,7 @@ def test_a_cluster_that_was_set_back_takes_nobodys_key(there):
     cluster.start()
     cluster.strongroom("backup", "create")
     assert Investigator(there.key).read_target(there.target).opens(b"person/tuesday/")
-    assert status(node).record.completed == 0
+    assert status(node).state.completed == 0
 
 
 @pytest.mark.skipif(not SOAK, reason="takes long: STRONGROOM_SOAK")

@@ -103,7 +103,7 @@ def test_only_a_second_listed_administrator_confirms(there, node):
         cluster.strongroom("user", "grant-role", user, "root")
     cluster.strongroom("auth", "enable")
     assert "other than its requester" in as_client(cluster, "app", "--confirm").stderr
-    assert status(node).record.erasures == 0 and Investigator(there.key).read_target(there.target).opens(HER.encode())
+    assert status(node).state.erasures == 0 and Investigator(there.key).read_target(there.target).opens(HER.encode())
 
     reload(node, {"cluster.administrators": ["root", "app"]})
     assert "complete." in as_client(cluster, "app", "--confirm").stdout
@@ -121,9 +121,9 @@ def test_a_full_disk_rejects_a_request_but_not_a_cancellation(there, node):
     node.start()
     wait_for(lambda: "NOSPACE" in cluster.etcdctl("alarm", "list", check=False).stdout, "the alarm")
     assert "space exceeded" in refusal(node, messages.EraseRequest(subject=b"person/2/", reason="article 17"))
-    assert [hidden.subject for hidden in status(node).record.hidden] == [HER.encode()]
+    assert [hidden.subject for hidden in status(node).state.hidden] == [HER.encode()]
     assert "visible again" in as_client(cluster, "app", "--cancel", "--wait", "0").stdout
-    assert not status(node).record.hidden
+    assert not status(node).state.hidden
 
 
 def test_a_new_leader_ends_the_grace_period(there):
@@ -136,7 +136,7 @@ def test_a_new_leader_ends_the_grace_period(there):
     assert ask(leader, messages.EraseRequest(subject=HER.encode(), reason="x")).hidden.records == 1
     leader.kill()
     successor = cluster.wait_leader()
-    wait_for(lambda: status(successor).record.erasures == 1, "the grace period to expire")
+    wait_for(lambda: status(successor).state.erasures == 1, "the grace period to expire")
     leader.start()
     wait_complete(successor, 1)
     cluster.wait_ready()
@@ -147,10 +147,10 @@ def test_a_clock_jump_does_not_end_the_grace_period(there, node):
     erase(there.cluster, HER)
     set_clock(node, 8 * DAY_S)
     wait_rounds(node)
-    assert status(node).record.erasures == 0
+    assert status(node).state.erasures == 0
     confirm(node, 8 * DAY_S)
     wait_complete(node, 1)
-    assert records(node) == OTHERS and not status(node).record.hidden
+    assert records(node) == OTHERS and not status(node).state.hidden
     assert steps(there.cluster) == [(f"erasure.{step}", "ok") for step in ("erase", "destroy", "complete")]
 
 
@@ -161,8 +161,8 @@ def test_a_restored_cluster_hides_the_subject_and_restarts_the_grace_period(ther
     assert restore_anew(there, "--at", str(early)).returncode == 0
     set_clock(node, 30 * DAY_S)  # long after the due date, and a new data directory trusts its clock
     there.start()
-    wait_for(lambda: all(one.due_ms for one in status(node).record.hidden), "new due dates")
-    assert [one.due_ms > (time.time() + 36 * DAY_S) * 1000 for one in status(node).record.hidden] == [True, True]
+    wait_for(lambda: all(one.due_ms for one in status(node).state.hidden), "new due dates")
+    assert [one.due_ms > (time.time() + 36 * DAY_S) * 1000 for one in status(node).state.hidden] == [True, True]
     assert records(node) == {}
     erase(cluster, "person/2/", "--cancel")
     assert records(node) == OTHERS
@@ -177,7 +177,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
     node.subjects = ["staff/*/"]  # the first erasure of a cluster truncates the log for another reason
     node.write_config()
     cluster.start()
-    wait_for(lambda: status(node).record.patterns, "the first pattern")
+    wait_for(lambda: status(node).state.patterns, "the first pattern")
     erase(cluster, "staff/1/", "--wait", "0")
     wait_for(lambda: status(node).holders[0].destroyed == 1, "the first erasure")
     put(node, b"person/1/old", b"legacy value")
@@ -187,7 +187,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
     needles = {"value": b"legacy value"}
     assert Investigator(there.key).read_node(node).finds(needles)
     start_with_subjects(cluster)
-    wait_for(lambda: len(status(node).record.patterns) == 2, "the second pattern")
+    wait_for(lambda: len(status(node).state.patterns) == 2, "the second pattern")
     assert not status(node).readable_backups and records(node, revision=old)
 
     told = erase(cluster, HER)
@@ -229,13 +229,13 @@ def test_values_that_were_put_again_and_compacted_leave_the_log_too(there):
     node.subjects = ["staff/*/"]  # the first erasure of a cluster truncates the log for another reason
     node.write_config()
     cluster.start()
-    wait_for(lambda: status(node).record.patterns, "the first pattern")
+    wait_for(lambda: status(node).state.patterns, "the first pattern")
     erase(cluster, "staff/1/", "--wait", "0")
     wait_for(lambda: status(node).holders[0].destroyed == 1, "the first erasure")
     put(node, b"person/1/old", b"legacy value")
     assert node.stop() == 0
     start_with_subjects(cluster)
-    wait_for(lambda: len(status(node).record.patterns) == 2, "the second pattern")
+    wait_for(lambda: len(status(node).state.patterns) == 2, "the second pattern")
     cluster.etcdctl("compact", str(put(node, b"person/1/old", b"encrypted by subject")))
     cluster.strongroom("backup", "create")
 

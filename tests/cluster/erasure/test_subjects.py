@@ -200,6 +200,6 @@ def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
     cluster.strongroom("cluster", "recover", "--config", first.config_path, "--from-dir",
                        f"{first.dir}/old={first.master_key_path}", "--i-know-they-are-gone")
     assert is_whole(there.start())
-    wait_for(lambda: status(first).record.former_clusters, "the record to be its own")
+    wait_for(lambda: status(first).state.previous_clusters, "the record to be its own")
     assert erase(cluster, next(iter(kept)).decode())["had_key"]
     record_property("figures", f"{len(kept)} subjects kept, {len(gone)} erased")

@@ -54,7 +54,7 @@ def status(node):
 
 
 def wait_complete(node, number):
-    wait_for(lambda: status(node).record.completed >= number, f"erasure {number} to be complete")
+    wait_for(lambda: status(node).state.completed >= number, f"erasure {number} to be complete")
 
 
 def erase(cluster, subject, *options, code=0):
@@ -69,7 +69,7 @@ def start_with_subjects(cluster):
         node.subjects = [PATTERN]
         node.write_config()
     cluster.start()
-    wait_for(lambda: all(status(node).record.patterns for node in cluster.nodes), "the pattern")
+    wait_for(lambda: all(status(node).state.patterns for node in cluster.nodes), "the pattern")
 
 
 @pytest.fixture
