@@ -138,9 +138,9 @@ def test_an_erasure_stays_open_until_the_server_shows_that_no_version_is_left(fl
             fleet.s3.client.call("DELETE", f"/{fleet.s3.bucket}/{key}")
         faulty.update({"versions=": error(403, "AccessDenied"), "versionId=": Fault(answer=(204, {}, b""))})
         erase(fleet.cluster, "person/1/", "--wait", "0")
-        wait_for(lambda: "failed to verify" in status(node).holders[-1].problem, "the denied listing to be reported")
+        wait_for(lambda: "failed to verify" in status(node).holders[-1].error, "the denied listing to be reported")
         del faulty["versions="]  # now deletions are acknowledged, and have no effect
-        wait_for(lambda: "after its deletion" in status(node).holders[-1].problem, "the version to be reported")
+        wait_for(lambda: "after its deletion" in status(node).holders[-1].error, "the version to be reported")
         assert status(node).state.completed == 0 and 1 in readable(fleet)
         faulty.clear()
         wait_complete(node, 1)

@@ -59,7 +59,7 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     del target["subject_keys_url"]
     start_with_subjects(cluster)
     assert records(node) == {b"person/3/a": b"3"}
-    wait_for(lambda: "default retention" in status(node).holders[-1].problem, "the problem")
+    wait_for(lambda: "default retention" in status(node).holders[-1].error, "the problem")
     fleet.wait_shipped(erase(cluster, "person/3/", "--wait", "0")["revision"])
     holder = status(node).holders[-1]
-    assert holder.destroyed == 2 and "subject_keys_url" in holder.problem
+    assert holder.destroyed == 2 and "subject_keys_url" in holder.error

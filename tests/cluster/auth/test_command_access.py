@@ -31,7 +31,7 @@ def test_passwords_stay_hidden(sr):
         with sr.terminal("user", "add", "bob") as terminal:
             terminal.expect("New password: ")
             terminal.type("hunter2\n")
-            terminal.expect("again: ")
+            terminal.expect("Repeat the password: ")
             terminal.type(again)
             assert "hunter" not in terminal.finish(code)
             assert termios.tcgetattr(terminal.fd)[3] & termios.ECHO

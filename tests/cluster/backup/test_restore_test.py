@@ -97,7 +97,7 @@ def test_each_snapshot_is_restored_and_that_is_told(drilling):
     first = there.wait_drilled()
     assert first["test_passed"] and first["test_failure"] == ""
     assert len(list(there.target.glob(f"*/restore-tests/{first['sequence']:010}.srp"))) == 1
-    assert f"drill: snapshot {first['sequence']} was restored 20" \
+    assert f"restore test: full backup {first['sequence']} was restored 20" \
         in cluster.strongroom("backup", "status").stdout
     for node in cluster.nodes:  # it is in the record: all of them tell
         wait_for(lambda node=node: there.told(node)["restore_test"].get("sequence") == first["sequence"],

@@ -37,7 +37,7 @@ def findings(node, *prefix):
 
 def test_init_prints_the_documented_commands():
     page = (pathlib.Path(__file__).parents[3] / "docs/operations/install.md").read_text()
-    words, rest = re.search(r"^strongroom (init .*?)\n(.*?)```", page, re.M | re.S).groups()
+    words, rest = re.search(r"^strongroom (cluster init .*?)\n(.*?)```", page, re.M | re.S).groups()
     assert json.loads(run(*words.split(), "--json").stdout)["commands"] == rest.splitlines()
 
 
@@ -86,7 +86,7 @@ def test_init_asks_at_a_terminal():
 
 def test_init_warns():
     made = run(*INIT, "--node=c,b,c")
-    assert made.returncode == 0 and "zone b is lost" in made.stderr and "--backup" in made.stderr
+    assert made.returncode == 0 and "zone b fails" in made.stderr and "--backup" in made.stderr
 
 
 @pytest.mark.parametrize("word, reason", [

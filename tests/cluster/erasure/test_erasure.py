@@ -196,7 +196,7 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     there.wait_shipped()
     erase(cluster, "person/1/", "--wait", "0")
     wait_for(lambda: status(node).holders[0].destroyed == 2, "the member")
-    assert old_cluster in status(node).holders[-1].problem and status(node).state.completed == 1
+    assert old_cluster in status(node).holders[-1].error and status(node).state.completed == 1
     assert second.read_bytes() == new_keys
     second.unlink()
     wait_complete(node, 2)
@@ -256,7 +256,7 @@ def test_a_cluster_that_was_set_back_takes_nobodys_key(there):
     (node.dir / "monday").rename(node.data_dir)
     cluster.start()
     erase(cluster, HER.decode(), "--wait", "0")
-    wait_for(lambda: "set back" in status(node).holders[-1].problem, "the hold")
+    wait_for(lambda: "rolled back" in status(node).holders[-1].error, "the hold")
     for _ in range(10):  # past the old revisions
         put(node, b"ward/1", b"")
     assert node.stop() == 0

@@ -32,7 +32,7 @@ def test_a_pipe_gets_the_value_alone(sr, tmp_path):
         {"key": "one", "value": "blue", "version": 1, "create_revision": first["revision"],
          "mod_revision": first["revision"]}]
     assert sr.json("del", "one")[0]["deleted"] == 1
-    assert "no record" in sr.fails(3, "get", "one")
+    assert "key not found" in sr.fails(3, "get", "one")
     assert json.loads(sr.run(["get", "one", "--json"], 3, b"", {}).stderr)["exit_code"] == 3
 
 

@@ -30,7 +30,7 @@ def node(one_node):
 def test_settings_take_effect(node):
     cluster = node.cluster
     node.master_key_path.unlink()
-    assert "nothing has changed" in Runbook(cluster, "reload", node).run()
+    assert "no changes" in Runbook(cluster, "reload", node).run()
     node.zone = "moved"
     result = reload(node, {"log.format": "json", "client.threads": 1, "cluster.administrators": ["app"]})
     assert result["changed"] == ["cluster.members.zone", "cluster.administrators", "log.format"]

@@ -211,7 +211,7 @@ def test_lost_majority(cluster):
 
 
 def test_no_runbook_without_a_test():
-    tested = {name for test in (ROOT / "tests").glob("*/*.py") for name in re.findall(
+    tested = {name for test in (ROOT / "tests").rglob("*.py") for name in re.findall(
         r'(?:Runbook\([\w.]+, |blocks\()"([\w-]+)"', test.read_text())}
     for path in (ROOT / "docs" / "operations").glob("*.md"):
         if "```sh" in path.read_text():
