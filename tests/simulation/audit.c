@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Enables the audit, and compares each member's audit log with the history of the clients.
+ * Enables auditing, and compares each member's audit log with the client history.
  */
 #include "tests/simulation/audit.h"
 
@@ -9,7 +9,7 @@
 #include "storage/mvcc/audit/audit_table.h"
 #include "tests/simulation/world.h"
 
-#define AUDITED_KEY 0 /* reads of this register are audited in some lives */
+#define AUDITED_KEY 0 /* reads of this register are audited in some runs */
 
 void audit_init(struct world *world)
 {
@@ -46,7 +46,7 @@ void audit_step(struct world *world)
     member_propose_own(&world->members[leader], &command);
 }
 
-/* ---- The rule ---- */
+/* ---- Invariant ---- */
 
 /* The entries of one operation. */
 struct tally {
@@ -56,7 +56,7 @@ struct tally {
 };
 
 struct tallies {
-    struct tally *list; /* by the number of the operation; 0: all other clients */
+    struct tally *list; /* indexed by operation number; 0: all other clients */
     size_t count;
 };
 

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The rules. Some are held as things happen, some over the whole history at the end.
+ * Declares the invariant checks. Some run after each event, others over the entire history at the
+ * end.
  *
- *   check_durable.c   P1: what was acknowledged is there, on every member, after all that befell
- *   check_order.c     P2: there is one order of all operations, it is real time's, and every
- *                     answer follows from it
- *   check_once.c      P3: a command takes effect once, and never if it was refused
- *   check_state.c     P5: the same log gives the same state and the same answers
- *   check_storage.c   one leader a term, one vote a term, one log; nothing applied before it is in
- *                     the own log; what was made durable is found at a start, and fits together
+ *   durability.c       P1: every acknowledged write is on every member, despite all faults
+ *   linearizability.c  P2: one order of operations matches real time and explains every response
+ *   at_most_once.c     P3: a command takes effect at most once, and never if it was rejected
+ *   determinism.c      P5: the same log yields the same state and the same results
+ *   storage.c          one leader and one vote per term; logs match; an entry is applied only once
+ *                      it is in the local log; durable data survives a restart and is consistent
  */
 #ifndef SR_TESTS_SIMULATION_CHECK_H
 #define SR_TESTS_SIMULATION_CHECK_H
@@ -21,27 +21,27 @@
 struct world;
 struct member;
 
-/* What is known of one index of the log; 0: nothing yet. */
+/* What has been observed at one log index; 0: nothing yet. */
 struct check_index {
-    uint64_t entry;    /* hash of its content, with its term */
-    uint64_t state;    /* hash of the state when it was applied */
-    uint64_t outcomes; /* hash of its answers */
+    uint64_t entry;    /* hash of its content and term */
+    uint64_t state;    /* hash of the state after it was applied */
+    uint64_t outcomes; /* hash of its results */
     int64_t revision;
-    int64_t model_revision; /* what the model has after it */
+    int64_t model_revision; /* the model's revision after this entry */
     int64_t model_compacted;
 };
 
 struct check_member {
-    uint64_t term; /* promised: it survives */
+    uint64_t term; /* durable: must survive a crash */
     uint64_t voted_for;
-    uint64_t written;  /* the log has been told to hold entries up to here */
-    uint64_t outcomes; /* hash in the making */
+    uint64_t written;  /* last index submitted to the log */
+    uint64_t outcomes; /* running hash */
 };
 
 struct check {
     struct check_index *indexes;
     size_t index_count;
-    uint64_t *leaders; /* by term; 0: nobody yet */
+    uint64_t *leaders; /* indexed by term; 0: no leader yet */
     size_t leader_count;
     uint64_t last; /* the highest index that was applied anywhere */
     uint64_t reigns;
@@ -56,36 +56,36 @@ struct check_entry {
 };
 
 void check_close(struct check *check);
-uint64_t check_hash(uint64_t hash, const void *data, size_t size); /* begin with 0 */
-/* The place of @index, made if it is new. */
+uint64_t check_hash(uint64_t hash, const void *data, size_t size); /* start with 0 */
+/* Returns the record for @index, creating it if necessary. */
 struct check_index *check_at(struct check *check, uint64_t index);
 
-/* @member applies an entry: the one that everybody has there? */
+/* Checks that @member applies the same entry at this index as all other members. */
 void check_entry(struct member *member, const struct check_entry *entry);
-/* It has applied it: the state that everybody has? */
+/* Checks that @member has the same state after the entry as all other members. */
 void check_state(struct member *member);
-/* What became of one command of the entry that is being applied. */
+/* Records the outcome of one command in the entry that is being applied. */
 void check_outcome(struct member *member, const struct sr_outcome *outcome);
 
-/* A command in the log, seen for the first time. */
+/* Records a command the first time that any member applies it. */
 void check_once_applied(struct world *world, uint64_t index, struct sr_bytes command);
 void check_once_outcome(struct world *world, const struct sr_outcome *outcome);
-/* The attempt at @position was refused: it did not happen and will not. */
+/* Records that the attempt at @position was rejected, so it must never take effect. */
 void check_refused(struct world *world, uint64_t position);
 
 void check_storage_opened(struct member *member, const struct sr_raftlog_state *state);
-/* A snapshot takes the place of state and log. */
+/* Records that a snapshot replaces the state and the log. */
 void check_storage_adopts(struct member *member);
 void check_storage_set_back(struct member *member);
 void check_storage_voted(struct member *member, uint64_t term, uint64_t voted_for);
 void check_storage_written(struct member *member, uint64_t index, unsigned count);
-/* Entries from @index on are about to become void. */
+/* Records that the entries from @index on are about to be truncated. */
 void check_storage_truncates(struct member *member, uint64_t index);
 void check_storage_handed_over(struct member *member, uint64_t index);
-/* After each turn. */
+/* Checks a member after each iteration. */
 void check_member(struct member *member);
 
-/* At the end, when all members run and agree. */
+/* Runs at the end, when all members are up and have converged. */
 void check_durable(struct world *world);
 void check_order(struct world *world);
 void check_once(struct world *world);

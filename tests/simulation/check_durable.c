@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * P1. Every write that was acknowledged is read back from every member, at the revision at which
- * it was acknowledged; or, where that is compacted, something at least as new is there.
+ * Checks durability (P1). Every acknowledged write is read back from every member at its
+ * acknowledged revision. If that revision is compacted, the key must be at least as new.
  */
 #include "base/check.h"
 #include "tests/simulation/check.h"
@@ -15,7 +15,7 @@ static void lost(const struct member *member, const struct op *op)
         (unsigned long long)op->number, (long long)op->revision, member->at + 1);
 }
 
-/* As the operation left @key, or, if @compacted, as anything after it did. */
+/* Whether @found is what the operation wrote or, if @compacted, the result of a later write. */
 static bool fits(const struct op *op, const struct found *found, bool compacted)
 {
     if (compacted) {
@@ -64,7 +64,7 @@ static void check_member_has_all(struct member *member)
     sr_view_close(view);
 }
 
-/* An answer that came without a revision must be for something that is in the log. */
+/* An operation that was acknowledged without a revision must be in the log. */
 static void check_without_revision(struct world *world)
 {
     for (size_t i = 0; i < world->history.op_count; i++) {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * P3. Seen from inside: an attempt is in the log once, and not if it was refused; all attempts
- * under one request id have the same effect. And from outside: the version of a counter's key is
- * how many puts were acknowledged.
+ * Checks at-most-once execution (P3). In the log, an attempt appears at most once, and never if it
+ * was rejected; all attempts with one request ID have the same effect. For clients, the version of
+ * a counter key equals the number of acknowledged puts.
  */
 #include "base/check.h"
 #include "proto/command.pb-c.h"
@@ -11,7 +11,7 @@
 
 static void refused_but_happened(struct world *world, const struct attempt *attempt)
 {
-    world_violate(world, "P3: an attempt of operation %llu happened at %llu, but was refused",
+    world_violate(world, "P3: an attempt of operation %llu was applied at %llu, but was rejected",
                   (unsigned long long)attempt->op, (unsigned long long)attempt->applied_at);
 }
 
@@ -33,11 +33,11 @@ void check_once_applied(struct world *world, uint64_t index, struct sr_bytes pac
     uint64_t origin = command->origin;
     strongroom__command__free_unpacked(command, NULL);
     if (origin == 0 || origin == USERS_ORIGIN) {
-        return; /* expiries and users have rules of their own */
+        return; /* lease expiries and user calls are checked separately */
     }
     struct attempt *attempt = history_find(history, origin, sequence);
     if (attempt == NULL) {
-        world_violate(world, "P3: entry %llu has a command that nobody sent",
+        world_violate(world, "P3: entry %llu has a command that no client sent",
                       (unsigned long long)index);
         return;
     }
@@ -90,7 +90,7 @@ void check_once_outcome(struct world *world, const struct sr_outcome *outcome)
     op->applied_revision = outcome->revision;
 }
 
-/* ---- at the end ---- */
+/* ---- Final checks ---- */
 
 static void count_effects(const struct history *history, size_t key, int64_t *ret_least,
                           int64_t *ret_most)
@@ -117,7 +117,7 @@ static void check_counter(struct member *member, struct sr_view *view, size_t ke
     }
     if (found.version < least || found.version > most) {
         world_violate(member->world,
-                      "P3: %s was put %lld times on member %zu, but clients know of %lld to %lld",
+                      "P3: %s was put %lld times on member %zu, but clients expect %lld to %lld",
                       history_key(key), (long long)found.version, member->at + 1, (long long)least,
                       (long long)most);
     }

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * P2. Only what clients know is looked at. An answer says at which revision it was given, so the
- * order to check is given, and what is left is whether it can be:
+ * Checks linearizability (P2), using only what clients observed. Each response carries a revision,
+ * which fixes the order, so it remains to check that this order is valid:
  *
- *   1. Each write has a revision of its own.
- *   2. What was answered before an operation began comes before it: a write has a higher revision
- *      than all that, a linearizable read at least as high a one. Over all keys at once, which is
- *      more than linearizability of each.
- *   3. A read finds, at its revision, the last write before it; a compare-and-swap that succeeded
- *      found what it expected. Serializable reads too: they may be old, but never wrong.
+ *  1. Each write has a unique revision.
+ *  2. An operation is ordered after all operations that completed before it started: a write has
+ *     a higher revision, and a linearizable read at least the same one. This is checked across
+ *     all keys, which is stronger than linearizability per key.
+ *  3. A read returns the last write at or before its revision, and a successful compare-and-swap
+ *     saw the expected revision. Serializable reads may be stale, but must also satisfy this.
  *
- * Writes whose outcome a client does not know may show in a read; then their revision is known.
+ * A write with an unknown outcome may appear in a read, which then reveals its revision.
  */
 #include <stdlib.h>
 
@@ -18,7 +18,7 @@
 #include "tests/simulation/check.h"
 #include "tests/simulation/world.h"
 
-/* A write to one key that certainly happened. */
+/* A write to one key that is known to have taken effect. */
 struct effect {
     size_t key;
     int64_t revision;
@@ -41,7 +41,7 @@ static bool reads(const struct op *op)
     return op->kind == OP_READ || op->kind == OP_SERIAL || (op->kind == OP_CAS && !op->wrote);
 }
 
-/* ---- which writes happened, and when ---- */
+/* ---- Collecting writes and their revisions ---- */
 
 static void add_effect(struct effects *effects, size_t key, int64_t revision, const struct op *op)
 {
@@ -71,7 +71,7 @@ static void add_acknowledged(const struct world *world, struct effects *effects)
     }
 }
 
-/* What @reader found was written by an operation that might have written it. */
+/* Attributes the value that @reader found to an operation that could have written it. */
 static void learn(struct world *world, struct effects *effects, const struct op *reader, size_t key,
                   const struct found *found)
 {
@@ -80,7 +80,7 @@ static void learn(struct world *world, struct effects *effects, const struct op 
     }
     if (found->value < 1 || found->value > world->history.op_count ||
         !touches(history_op(&world->history, found->value), key)) {
-        world_violate(world, "P2: operation %llu finds in %s what nobody wrote there",
+        world_violate(world, "P2: operation %llu reads a value in %s that was never written there",
                       (unsigned long long)reader->number, history_key(key));
         return;
     }
@@ -128,7 +128,7 @@ static int by_key_and_revision(const void *a, const void *b)
     return (x->revision > y->revision) - (x->revision < y->revision);
 }
 
-/* 1. */
+/* Condition 1: unique revisions. */
 static void check_distinct(struct world *world, const struct effects *effects)
 {
     for (size_t i = 1; i < effects->count; i++) {
@@ -142,7 +142,7 @@ static void check_distinct(struct world *world, const struct effects *effects)
     }
 }
 
-/* ---- 2. real time ---- */
+/* ---- Condition 2: real-time order ---- */
 
 static int by_invocation(const void *a, const void *b)
 {
@@ -163,8 +163,8 @@ static void check_after(struct world *world, const struct op *op, const struct o
     bool good = op->wrote ? op->revision > before->revision : op->revision >= before->revision;
     if (!good) {
         world_violate(world,
-                      "P2: operation %llu (kind %d) is at revision %lld, though operation %llu "
-                      "(kind %d) had been answered at %lld before it began",
+                      "P2: operation %llu (kind %d) is at revision %lld, although operation %llu "
+                      "(kind %d) had completed at %lld before it started",
                       (unsigned long long)op->number, (int)op->kind, (long long)op->revision,
                       (unsigned long long)before->number, (int)before->kind,
                       (long long)before->revision);
@@ -201,9 +201,9 @@ static void check_real_time(struct world *world)
     sr_free(ended);
 }
 
-/* ---- 3. what is found ---- */
+/* ---- Condition 3: values read ---- */
 
-/* The last one on @key at or below @revision; NULL: none. */
+/* Returns the last write to @key at or below @revision, or NULL. */
 static const struct effect *last_effect(const struct effects *effects, size_t key, int64_t revision)
 {
     size_t low = 0;
@@ -220,7 +220,7 @@ static const struct effect *last_effect(const struct effects *effects, size_t ke
     return low > 0 && effects->list[low - 1].key == key ? &effects->list[low - 1] : NULL;
 }
 
-/* A delete whose fate is not known may explain that a key is gone. */
+/* A delete with an unknown outcome may explain a missing key. */
 static bool may_be_deleted(const struct history *history, size_t key, uint64_t before_ns)
 {
     for (size_t i = 0; i < history->op_count; i++) {

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * P5. Whoever comes first to an index says what must be found there by all others, and by itself
- * after a restart: the entry, the hash of the state after it, the answers to its commands.
+ * Checks determinism (P5). The first member to apply an index records the entry, the state hash
+ * after it, and the results of its commands. All other members must match, as must the same member
+ * after a restart.
  */
 #include "tests/simulation/check.h"
 
@@ -92,7 +93,7 @@ static void compare(struct member *member, uint64_t index, uint64_t *known, uint
     if (*known == 0) {
         *known = found;
     } else if (*known != found) {
-        world_violate(member->world, "P5: at %llu member %zu has another %s than others",
+        world_violate(member->world, "P5: at %llu member %zu has a different %s than the others",
                       (unsigned long long)index, member->at + 1, what);
     }
 }

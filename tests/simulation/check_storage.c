@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What log and state owe each other and the cluster, whatever befell the node.
+ * Checks the Raft invariants of each member's log and state, across crashes and restarts.
  */
 #include <string.h>
 
@@ -27,14 +27,14 @@ void check_storage_voted(struct member *member, uint64_t term, uint64_t voted_fo
     kept->voted_for = voted_for;
 }
 
-/* What the log held beyond the snapshot, if anything, was of no leader that could commit it: if it
- * was, what it held is missing at the end. */
+/* Log entries beyond the snapshot cannot have been committed. If they were, the final durability
+ * check reports them as lost. */
 void check_storage_adopts(struct member *member)
 {
     kept_of(member)->written = 0;
 }
 
-/* Its directory is an older one. */
+/* The data directory was replaced by an older copy. */
 void check_storage_set_back(struct member *member)
 {
     struct check_member *kept = kept_of(member);
@@ -43,8 +43,8 @@ void check_storage_set_back(struct member *member)
     kept->written = 0;
 }
 
-/* Entries @index .. @index + @count - 1 are durable, and nothing is after them; @count 0: what is
- * from @index on is void. */
+/* Entries @index .. @index + @count - 1 are durable, and the log ends there. @count 0: the log was
+ * truncated from @index on. */
 void check_storage_written(struct member *member, uint64_t index, unsigned count)
 {
     kept_of(member)->written = index + count - 1;
@@ -59,7 +59,7 @@ void check_storage_truncates(struct member *member, uint64_t index)
 void check_storage_handed_over(struct member *member, uint64_t index)
 {
     if (member->posted != 0 && index != member->posted + 1) {
-        world_violate(member->world, "member %zu hands over entry %llu after %llu", member->at + 1,
+        world_violate(member->world, "member %zu submits entry %llu after %llu", member->at + 1,
                       (unsigned long long)index, (unsigned long long)member->posted);
     }
     if (index > kept_of(member)->written) {
@@ -70,7 +70,7 @@ void check_storage_handed_over(struct member *member, uint64_t index)
     }
 }
 
-/* ---- at a start ---- */
+/* ---- Checks at startup ---- */
 
 static void check_entries(struct member *member, const struct sr_raftlog_state *state)
 {
@@ -88,7 +88,7 @@ static void check_entries(struct member *member, const struct sr_raftlog_state *
         uint64_t hash = check_hash(entry.term * 8 + entry.type,
                                    entry.type == SR_ENTRY_BARRIER ? NULL : entry.data.data,
                                    entry.type == SR_ENTRY_BARRIER ? 0 : entry.data.size);
-        /* One that was applied somewhere, and that this member may not have had yet. */
+        /* Another entry was applied at this index, which this member may not have received yet. */
         bool replaced = known != 0 && hash != known;
         if (replaced && index <= sr_store_durable_index(member->store)) {
             world_violate(world, "member %zu starts with another entry at %llu", member->at + 1,
@@ -125,7 +125,7 @@ void check_storage_opened(struct member *member, const struct sr_raftlog_state *
                       member->at + 1, (unsigned long long)kept->voted_for,
                       (unsigned long long)kept->term, (unsigned long long)state->term);
     }
-    /* An initial member's first entry is made at each start until it is there. */
+    /* An initial member recreates its first entry at each start until it is durable. */
     if (state->last_index < kept->written && kept->written > 1) {
         world_violate(member->world, "P1: member %zu had entries up to %llu, but starts with %llu",
                       member->at + 1, (unsigned long long)kept->written,
@@ -133,15 +133,15 @@ void check_storage_opened(struct member *member, const struct sr_raftlog_state *
     }
     kept->term = state->term;
     kept->voted_for = state->voted_for;
-    /* What was written and not heard of is durable as well; the first entry of an initial member's
-     * log will be, once its core has started. */
+    /* Writes whose completion was never reported are durable too. The first log entry of an initial
+     * member becomes durable once its core has started. */
     bool initial_member = member->at < member->world->roster.initial_members;
     kept->written = initial_member && state->last_index == 0 ? 1 : state->last_index;
     check_opened_state(member, state);
     check_entries(member, state);
 }
 
-/* ---- as it runs ---- */
+/* ---- Checks while running ---- */
 
 static void check_leader(struct member *member, uint64_t term)
 {

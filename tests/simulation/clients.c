@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Generates KV operations, sends and retries them, and records their outcomes in the history.
+ */
 #include "tests/simulation/clients.h"
 
 #include <string.h>
@@ -36,7 +39,7 @@ void clients_init(struct world *world)
     }
 }
 
-/* ---- the end of an operation ---- */
+/* ---- Completing an operation ---- */
 
 static void finish(struct world *world, struct client *client, enum op_state state)
 {
@@ -68,7 +71,7 @@ static void try_again(struct world *world, struct client *client)
     set(client, CLIENT_AGAIN, world->now_ns + world_random(world, 500 * WORLD_MS));
 }
 
-/* It did not happen, and will not. */
+/* The attempt was rejected and will never take effect. */
 static void refused(struct world *world, struct client *client)
 {
     if (client->with_id || world_chance(world, 2)) {
@@ -78,7 +81,7 @@ static void refused(struct world *world, struct client *client)
     }
 }
 
-/* The connection broke, or nothing came. */
+/* The connection broke or timed out, so the outcome is unknown. */
 static void lost(struct world *world, struct client *client)
 {
     struct op *op = op_of(world, client);
@@ -93,7 +96,7 @@ static void lost(struct world *world, struct client *client)
     }
 }
 
-/* ---- the beginning ---- */
+/* ---- Starting an operation ---- */
 
 static enum op_kind draw_kind(struct world *world, const struct client *client)
 {
@@ -151,7 +154,7 @@ static void begin(struct world *world, struct client *client, enum op_kind kind)
     set(client, CLIENT_AGAIN, world->now_ns);
 }
 
-/* ---- attempts ---- */
+/* ---- Attempts ---- */
 
 static void on_response(struct world *world, void *arg, const void *response)
 {
@@ -161,7 +164,7 @@ static void on_response(struct world *world, void *arg, const void *response)
         world_violate(world, "P3: operation %llu is acknowledged under the request ID of another",
                       (unsigned long long)op->number);
     } else if (!request_take_response(op, response)) {
-        world_violate(world, "operation %llu is answered as another kind of operation would be",
+        world_violate(world, "operation %llu got a response of the wrong type",
                       (unsigned long long)op->number);
     }
     if (client->with_id && (op->kind == OP_PUT || op->kind == OP_COUNT)) { /* IDs are per method */
@@ -223,7 +226,7 @@ void clients_member_resumed(struct world *world, struct member *member)
 {
     for (size_t i = 0; i < world->clients.count; i++) {
         struct client *client = &world->clients.list[i];
-        /* The member does not know yet what happened during its pause. */
+        /* The member has not yet learned what happened during its pause. */
         if (client->state == CLIENT_IDLE && !world->clients.leaving && world_chance(world, 2)) {
             begin(world, client, OP_READ);
             client->member = member->at;
@@ -232,7 +235,7 @@ void clients_member_resumed(struct world *world, struct member *member)
     }
 }
 
-/* ---- time ---- */
+/* ---- Scheduling ---- */
 
 uint64_t clients_next(const struct world *world)
 {

@@ -18,9 +18,9 @@ struct sr_view;
 #define CLIENTS_MAX 8
 
 enum client_state {
-    CLIENT_IDLE,  /* until at_ns, then the next operation begins */
-    CLIENT_WAITS, /* for its call */
-    CLIENT_AGAIN  /* tries once more at at_ns */
+    CLIENT_IDLE,  /* the next operation starts at at_ns */
+    CLIENT_WAITS, /* a call is in progress */
+    CLIENT_AGAIN  /* retries at at_ns */
 };
 
 struct client {
@@ -28,7 +28,7 @@ struct client {
     uint64_t at_ns;
     size_t member;
     struct rpc *call;
-    uint64_t op; /* its number */
+    uint64_t op; /* operation number */
     bool with_id;
     uint64_t used_id; /* the request ID of its last acknowledged put that had one */
     uint64_t attempt;
@@ -42,7 +42,7 @@ struct clients {
     uint64_t think_ns;
     size_t value_bytes;
     uint64_t compact_every; /* operations, on average */
-    bool leaving;           /* nothing new begins */
+    bool leaving;           /* no new operations start */
     uint64_t done;
     uint64_t reads;
     uint64_t unknown;
@@ -51,15 +51,15 @@ struct clients {
 void clients_init(struct world *world);
 uint64_t clients_next(const struct world *world);
 void clients_step(struct world *world);
-/* All have an answer, and begin nothing new. */
+/* Whether all operations have completed and no new ones will start. */
 bool clients_rest(const struct world *world);
 /* @member continues after a pause: idle clients may read there at once. */
 void clients_member_resumed(struct world *world, struct member *member);
 
 /* ---- clients_read.c ---- */
 
-/* For the checkers: read @key of @member as of @view; @at_revision 0: the newest. False: compacted.
- */
+/* Reads @key from @member's @view, for the checks. @at_revision 0: the newest. Returns false if
+ * that revision is compacted. */
 bool clients_read_key(struct member *member, struct sr_view *view, size_t key, int64_t at_revision,
                       struct found *ret);
 

@@ -29,7 +29,7 @@ bool clients_read_key(struct member *member, struct sr_view *view, size_t key, i
         *ret = request_found(response->n_kvs == 0 ? NULL : response->kvs[0]);
         etcdserverpb__range_response__free_unpacked(response, NULL);
     } else if (error != SR_API_COMPACTED) {
-        world_violate(member->world, "member %zu does not read: status %d, error %d, %.200s",
+        world_violate(member->world, "member %zu failed to read: status %d, error %d, %.200s",
                       member->at + 1, status, (int)error, err.text);
     }
     sr_range_free(range);

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tracks unsynced writes and renames, and undoes a random subset of them on a power failure.
+ */
 #include "tests/simulation/disk.h"
 
 #include <dirent.h>
@@ -21,7 +24,7 @@ static void path_in(char out[128], const char *dir, const char *name)
     snprintf(out, 128, "%s/%s", dir, name);
 }
 
-/* ---- files ---- */
+/* ---- Files ---- */
 
 static void name_of(int fd, char out[32])
 {
@@ -80,7 +83,7 @@ static void forget_file(struct disk *disk, struct disk_file *file)
     sr_free(file);
 }
 
-/* ---- the power ---- */
+/* ---- Power state ---- */
 
 static int gone(struct disk *disk)
 {
@@ -89,19 +92,19 @@ static int gone(struct disk *disk)
     return -EIO;
 }
 
-/* Whether the power goes with this operation. */
+/* Whether the power fails during this operation. */
 static bool goes(struct disk *disk)
 {
     if (disk->cut_after == 0 || --disk->cut_after > 0) {
         return false;
     }
-    world_trace(disk->world, "power goes in mid-operation");
+    world_trace(disk->world, "power fails during a disk operation");
     return true;
 }
 
-/* ---- operations ---- */
+/* ---- Operations ---- */
 
-/* What is there now, zeros past the end; @fd may be for writing only. */
+/* Reads the current contents, with zeros past the end. @fd may be write-only. */
 static void read_before(int fd, uint8_t *out, size_t size, uint64_t offset)
 {
     char link[64];
@@ -197,7 +200,7 @@ static int disk_sync(void *arg, int fd)
     return 0;
 }
 
-/* Move what is called @name out of the way; @saved stays empty when there is nothing. */
+/* Moves the file @name to the trash directory. @saved stays empty if it does not exist. */
 static void bury(struct disk *disk, const char *name, char saved[32])
 {
     char from[128];
@@ -256,9 +259,9 @@ static int disk_unlink(void *arg, int dir_fd, const char *name)
     return goes(disk) ? gone(disk) : 0;
 }
 
-/* ---- a power cut ---- */
+/* ---- Power failure ---- */
 
-/* Of each sector of an unsynced write, what was before is there again, or what was written. */
+/* Each sector of an unsynced write keeps either its old or its new contents. */
 static void undo_sectors(struct disk *disk, const struct disk_undo *undo, FILE *file)
 {
     size_t at = 0;
@@ -278,7 +281,7 @@ static void cut_file(struct disk *disk, struct disk_file *file, const char *path
     struct stat stat;
     FILE *stream = fopen(path, "r+");
     sr_check(stream != NULL);
-    bool all = world_chance(disk->world, 3); /* nothing of it was written yet */
+    bool all = world_chance(disk->world, 3); /* none of it reached the disk */
     for (const struct disk_undo *undo = file->undo; undo != NULL; undo = undo->older) {
         if (all) {
             sr_check(pwrite(fileno(stream), undo->data, undo->size, (off_t)undo->offset) ==
@@ -343,7 +346,7 @@ void disk_cut(struct disk *disk)
     for (struct disk_file *file = disk->files; file != NULL; file = next) {
         next = file->next;
         if (is_buried(file)) {
-            continue; /* deleted, and that was durable: sync_names forgets it */
+            continue; /* durably deleted: sync_names drops it */
         }
         path_in(path, disk->dir, file->name);
         if (!file->name_durable && world_chance(disk->world, 2)) {

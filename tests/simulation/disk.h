@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The disk under one member's log. Files are real, in memory; what is not yet synced is known, and
- * a power cut takes it back: any of its 512-byte sectors, and names that no sync of the directory
- * has made durable. That a process dies takes nothing back.
+ * Simulates the disk under one member's log, using real files in memory. A power failure can undo
+ * any unsynced 512-byte sector, and any name change whose directory was not synced. A process crash
+ * loses nothing.
  */
 #ifndef SR_TESTS_SIMULATION_DISK_H
 #define SR_TESTS_SIMULATION_DISK_H
@@ -13,7 +13,7 @@
 
 struct world;
 
-/* Bytes as they were before an unsynced write, the newest first. */
+/* The previous contents of an unsynced write. Listed newest first. */
 struct disk_undo {
     struct disk_undo *older;
     uint64_t offset;
@@ -30,35 +30,35 @@ struct disk_file {
     struct disk_undo *undo;
 };
 
-/* A name that was changed and not yet synced, the newest first. */
+/* An unsynced rename or delete. Listed newest first. */
 struct disk_rename {
     struct disk_rename *older;
     char from[32];
     char to[32];    /* empty: deleted */
-    char saved[32]; /* what was under the name before, in the grave; empty: nothing */
+    char saved[32]; /* trash name of the file that was replaced; empty: none */
 };
 
 struct disk {
     struct world *world;
     char dir[80];   /* of the log */
-    char grave[80]; /* where deleted files wait until that is durable */
+    char grave[80]; /* holds deleted files until the deletion is durable */
     struct disk_file *files;
     struct disk_rename *renames;
     unsigned graves;
-    bool full;                 /* nothing new can be allocated */
-    bool fails;                /* the next sync does */
-    bool dead;                 /* the power is gone */
-    unsigned cut_after;        /* operations until it goes; 0: not decided */
-    bool cut_came;             /* by cut_after, or a failure that must look like it */
+    bool full;          /* nothing new can be allocated */
+    bool fails;         /* the next sync fails */
+    bool dead;          /* the power is off */
+    unsigned cut_after; /* operations until the power fails; 0: not scheduled */
+    bool cut_came;      /* the power failed by cut_after, or an error must be treated that way */
     struct sr_raftlog_disk io; /* for sr_raftlog_open */
 };
 
 void disk_init(struct disk *disk, struct world *world, const char *dir);
-/* Take back some of what was not synced; the directory is as a start finds it. */
+/* Undoes a random part of the unsynced changes, as a power failure would. */
 void disk_cut(struct disk *disk);
-/* The power is back. */
+/* Restores the power. */
 void disk_revive(struct disk *disk);
-/* Other files are in its directory, all of them durable. */
+/* Records that the directory's files were replaced, and that all of them are durable. */
 void disk_replaced(struct disk *disk);
 void disk_close(struct disk *disk); /* deletes what is left */
 

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Schedules random faults and injects them into members and links.
+ */
 #include "tests/simulation/faults.h"
 
 #include "tests/simulation/world.h"
@@ -33,7 +36,7 @@ void faults_init(struct world *world)
     }
 }
 
-/* ---- members ---- */
+/* ---- Members ---- */
 
 static bool runs(const struct member *member)
 {
@@ -55,7 +58,7 @@ static void resume(struct world *world, size_t at)
     struct member *member = &world->members[at];
     world->faults.resume_at_ns[at] = WORLD_NEVER;
     if (member->alive && member->paused) {
-        world_trace(world, "member %zu goes on", at + 1);
+        world_trace(world, "member %zu resumes", at + 1);
         member->paused = false;
         clients_member_resumed(world, member);
         if (!member->failed) {
@@ -97,7 +100,7 @@ static void roll_back(struct world *world, struct member *member)
     }
 }
 
-/* Mostly where the watchers are. */
+/* Prefers the member that most watchers use. */
 static void stall_loop(struct world *world)
 {
     struct member *member =
@@ -115,12 +118,12 @@ static void move_leader(struct world *world, struct member *to)
 {
     size_t leader = world_leader(world);
     if (leader != WORLD_MEMBERS_MAX && runs(&world->members[leader]) && leader != to->at) {
-        world_trace(world, "leadership shall go to member %zu", to->at + 1);
+        world_trace(world, "transferring leadership to member %zu", to->at + 1);
         member_move_leader(&world->members[leader], to->id);
     }
 }
 
-/* ---- links ---- */
+/* ---- Links ---- */
 
 static void isolate(struct world *world, size_t at)
 {
@@ -227,7 +230,7 @@ static enum fault draw(struct world *world)
     return (enum fault)fault;
 }
 
-/* Whoever leads has the most to lose. */
+/* Prefers the leader, where a fault has the most effect. */
 static size_t draw_member(struct world *world)
 {
     size_t leader = world_leader(world);
@@ -235,7 +238,7 @@ static size_t draw_member(struct world *world)
     return leader != WORLD_MEMBERS_MAX && world_chance(world, 3) ? leader : any;
 }
 
-/* ---- aimed faults ---- */
+/* ---- Targeted faults ---- */
 
 void faults_aim(struct member *member, enum step step)
 {
@@ -245,7 +248,7 @@ void faults_aim(struct member *member, enum step step)
     if (faults->on && faults->aim_at_ns == WORLD_NEVER && faults->aim_odds[step] != 0 &&
         world->now_ns > faults->aimed_ns + AIM_PAUSE_NS &&
         world_chance(world, faults->aim_odds[step])) {
-        world_trace(world, "a fault is aimed at step %d of member %zu", (int)step, member->at + 1);
+        world_trace(world, "a fault targets step %d of member %zu", (int)step, member->at + 1);
         faults->aim_member = member->at;
         faults->aim_at_ns = world->now_ns + world_skewed(world, 0, 4 * world->network.delay_max_ns);
     }
@@ -258,7 +261,7 @@ static void strike(struct world *world, enum fault fault, size_t at)
     do_fault(world, fault, &world->members[at]);
 }
 
-/* Only faults that take effect at once, and that end by themselves. */
+/* Uses only faults that take effect immediately and clear by themselves. */
 static void strike_aimed(struct world *world)
 {
     static const enum fault sudden[] = {FAULT_KILL,     FAULT_POWER,      FAULT_PAUSE,
@@ -272,7 +275,7 @@ static void strike_aimed(struct world *world)
     strike(world, fault, fault == FAULT_MOVE_LEADER ? world_any_member(world) : faults->aim_member);
 }
 
-/* ---- time ---- */
+/* ---- Scheduling ---- */
 
 uint64_t faults_next(const struct world *world)
 {

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Copies and removes flat directories.
+ */
 #include "tests/simulation/files.h"
 
 #include <dirent.h>

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Directories of a simulation.
+ * Directory helpers for the simulator.
  */
 #ifndef SR_TESTS_SIMULATION_FILES_H
 #define SR_TESTS_SIMULATION_FILES_H
 
 void files_make_dir(const char *path);
-/* With the files in it, but no directories. */
+/* Removes a directory and its files. It must have no subdirectories. */
 void files_remove_dir(const char *path);
 
-/* The files of @from into @to, which is there. */
+/* Copies the files of @from into the existing directory @to. */
 void files_copy(const char *from, const char *to);
 
 #endif

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Stores the operations and attempts of a run.
+ */
 #include "tests/simulation/history.h"
 
 #include "base/alloc.h"

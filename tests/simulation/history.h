@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What clients asked for and what they were told: all that the rules about clients know. Beside
- * it, each attempt as the log shows it, so that what was refused can be held against what was
- * applied.
+ * Records each client operation and its response, which is all that the client-side checks use.
+ * Also records each attempt as it appears in the log, so that rejections can be compared with what
+ * was applied.
  */
 #ifndef SR_TESTS_SIMULATION_HISTORY_H
 #define SR_TESTS_SIMULATION_HISTORY_H
@@ -12,22 +12,22 @@
 #include <stdint.h>
 
 enum op_kind {
-    OP_PUT,     /* a register: a value that nobody else writes */
+    OP_PUT,     /* writes a unique value to a register */
     OP_DELETE,  /* a register */
     OP_CAS,     /* a register: put if its revision is as expected, otherwise read it */
-    OP_PAIR,    /* two keys in one transaction: never seen apart */
-    OP_COUNT,   /* a put whose effects its key's version counts; always with a request id */
-    OP_COMPACT, /* forget what is superseded */
+    OP_PAIR,    /* writes two keys in one transaction, which must appear atomic */
+    OP_COUNT,   /* a put counted by its key's version; always has a request ID */
+    OP_COMPACT, /* compacts the history */
     OP_REUSE,   /* a put under the request ID of another, acknowledged put */
     OP_READ,    /* linearizable */
-    OP_SERIAL   /* what one member has, at a revision */
+    OP_SERIAL   /* serializable read from one member, at a revision */
 };
 
 enum op_state {
     OP_WAITS,
     OP_DONE,
-    OP_UNKNOWN, /* it may have happened, or still */
-    OP_NEVER    /* the cluster said that it will not */
+    OP_UNKNOWN, /* may have taken effect, or still may */
+    OP_NEVER    /* rejected: will never take effect */
 };
 
 /* Keys: registers, then counters, then the two of the pair. */
@@ -44,21 +44,22 @@ struct found {
 };
 
 struct op {
-    uint64_t number; /* from 1; its value says it */
+    uint64_t number; /* from 1; encoded in the value that it writes */
     enum op_kind kind;
     enum op_state state;
     size_t key;
     size_t client;
     uint64_t invoked_ns;
     uint64_t returned_ns;
-    int64_t revision;         /* of the answer's header; 0: the answer has none */
-    bool wrote;               /* at that revision, which is its own */
+    int64_t revision;         /* from the response header; 0: none */
+    bool wrote;               /* it created that revision */
     size_t value_bytes;       /* of padding */
     int64_t at_revision;      /* of a compaction or a read; 0: the newest */
     int64_t expected;         /* CAS: mod_revision */
     struct found found;       /* reads, and a CAS that failed */
     struct found other;       /* a read of the pair: its second key */
-    int64_t applied_revision; /* as members found it in the log; 0: not, or it wrote nothing */
+    int64_t applied_revision; /* the revision at which it was applied; 0: not applied, or it wrote
+                                 nothing */
     bool applied;
 };
 
@@ -82,7 +83,7 @@ struct history {
 };
 
 void history_close(struct history *history);
-/* The pointer is good until the next one is added. Number 0 is nobody's. */
+/* The pointer is valid until the next call. Operation number 0 is unused. */
 struct op *history_add(struct history *history, enum op_kind kind);
 struct op *history_op(struct history *history, uint64_t number);
 /* Add an attempt, and return its position. */

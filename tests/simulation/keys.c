@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Creates and caches one keyring per member.
+ */
 #include "tests/simulation/keys.h"
 
 #include <stdio.h>

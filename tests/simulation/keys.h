@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keyrings of the members: made once a process, since no rule depends on what keys are drawn.
+ * Provides the members' keyrings. They are created once per process, because no check depends on
+ * the key values.
  */
 #ifndef SR_TESTS_SIMULATION_KEYS_H
 #define SR_TESTS_SIMULATION_KEYS_H
@@ -9,7 +10,7 @@
 
 #include "storage/encryption/keyring.h"
 
-/* Of member @at; kept until keys_close. @dir is where its file is for a moment. */
+/* Returns the keyring of member @at, valid until keys_close. @dir holds its file temporarily. */
 struct sr_keyring *keys_of(const char *dir, size_t at);
 void keys_close(void);
 

@@ -17,7 +17,7 @@
 #define SECOND_NS  (1000 * WORLD_MS)
 #define TIMEOUT_NS SECOND_NS
 
-/* ---- The rule ---- */
+/* ---- Invariant ---- */
 
 static struct lease_record *record_of(const struct world *world, int64_t id)
 {
@@ -57,7 +57,7 @@ static void promise(struct world *world, int64_t id, uint64_t sent_ns, int64_t t
     check_promise(world, id);
 }
 
-/* A response says that the lease, whose grant was acknowledged before, does not exist. */
+/* Checks a response reporting that a lease with an acknowledged grant does not exist. */
 static void check_gone(struct world *world, int64_t id)
 {
     if (record_of(world, id)->ended_ns == 0) {
@@ -189,7 +189,8 @@ static void on_renewed(struct world *world, void *arg, const void *message)
     const Etcdserverpb__LeaseKeepAliveResponse *response = message;
     struct lease_holder *holder = arg;
     if (holder->sent == 0 || response->id != holder->id) {
-        world_violate(world, "lease %lld gets a response to no keepalive", (long long)holder->id);
+        world_violate(world, "lease %lld gets an unexpected keepalive response",
+                      (long long)holder->id);
     } else if (response->ttl > 0) {
         promise(world, holder->id, holder->sent_ns[0], response->ttl);
         memmove(holder->sent_ns, holder->sent_ns + 1, --holder->sent * sizeof(uint64_t));
@@ -295,7 +296,7 @@ static void renew(struct world *world, struct lease_holder *holder)
                               .arg = holder});
 }
 
-/* ---- Time ---- */
+/* ---- Scheduling ---- */
 
 /* Up to a round trip between members. */
 static uint64_t soon(struct world *world)

@@ -28,7 +28,7 @@ static void set(struct world *world, struct locker *locker, enum locker_state st
     locker->at_ns = world->now_ns + 1 + world_skewed(world, 0, within_ns);
 }
 
-/* ---- The rule ---- */
+/* ---- Invariant ---- */
 
 static bool holds(const struct world *world, const struct locker *locker)
 {
@@ -53,7 +53,7 @@ static void acquired(struct world *world, struct locker *locker, ProtobufCBinary
     }
 }
 
-/* A response says that @locker is not, or no longer, first in the queue. */
+/* Handles a response reporting that @locker is not first in the queue. */
 static void deposed(struct world *world, struct locker *locker)
 {
     if (holds(world, locker)) {
@@ -208,7 +208,7 @@ static void release(struct world *world, struct locker *locker)
                                     .on_response = on_released});
 }
 
-/* ---- Time ---- */
+/* ---- Scheduling ---- */
 
 static void begin(struct world *world, struct locker *locker)
 {

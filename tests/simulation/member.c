@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Starts, stops, and crashes a simulated member, and runs its timers.
+ */
 #include "tests/simulation/member.h"
 
 #include <stdio.h>
@@ -17,9 +20,9 @@ static uint64_t tick_ns(const struct world *world)
     return world->config.raft.tick_interval_ms * WORLD_MS;
 }
 
-/* ---- life ---- */
+/* ---- Lifecycle ---- */
 
-/* Small enough that everything which happens once in a gigabyte happens here all the time. */
+/* Picks sizes so small that events which normally occur once per gigabyte occur constantly. */
 static void draw_sizes(struct member *member)
 {
     struct world *world = member->world;
@@ -62,7 +65,7 @@ void member_init(struct member *member, struct world *world, size_t at)
     member_state_reset(member);
 }
 
-/* What was staged takes the place of the state, then both are opened. */
+/* Installs a staged snapshot, if any, then opens the log and the store. */
 static bool open_storage(struct member *member, struct sr_raftlog_state *ret, struct sr_err *err)
 {
     struct sr_raftlog_options log = {.dir = member->disk.dir,
@@ -91,7 +94,7 @@ static void close_storage(struct member *member)
     member->log = NULL;
 }
 
-/* Only a disk that is full or broken just now excuses a node that does not start. */
+/* A failed start is a violation unless the disk is currently full or faulty. */
 static void refused(struct member *member, const struct sr_err *err)
 {
     struct world *world = member->world;
@@ -146,11 +149,11 @@ bool member_start(struct member *member)
     return true;
 }
 
-/* Everything of the process is gone. */
+/* Discards all in-memory state of the process. */
 static void vanish(struct member *member)
 {
     struct world *world = member->world;
-    member->alive = false; /* first: what the core says now, nobody hears */
+    member->alive = false; /* first, so that further output of the core is discarded */
     member_api_stop(member);
     sr_access_free(member->access);
     member_log_crash(member);
@@ -171,7 +174,7 @@ void member_crash(struct member *member, bool power)
     sr_check(member->alive);
     power = power || member->disk.cut_came;
     world_trace(world, "member %zu %s", member->at + 1, power ? "loses power" : "is killed");
-    /* The disk may be done with what the core has not heard of. */
+    /* The disk may have completed a write that the core has not been notified of. */
     if (member->group != NULL && !member->disk.dead && world_chance(world, 3)) {
         member_log_write(member, false);
         power = power || member->disk.cut_came;
@@ -185,7 +188,7 @@ void member_crash(struct member *member, bool power)
 
 void member_stop(struct member *member)
 {
-    world_trace(member->world, "member %zu is to stop", member->at + 1);
+    world_trace(member->world, "member %zu starts a graceful shutdown", member->at + 1);
     member_api_drain(member);
     sr_core_step_down(member->core);
     sr_core_step(member->core);
@@ -197,7 +200,7 @@ void member_stop(struct member *member)
 static void end_stop(struct member *member)
 {
     world_trace(member->world, "member %zu stops", member->at + 1);
-    /* As consensus.c: first the core, then the applier, which finishes what it has. */
+    /* As in consensus.c: stop the core first, then let the applier finish its queue. */
     member_state_flush_all(member);
     vanish(member);
 }
@@ -216,7 +219,7 @@ void member_close(struct member *member)
     files_remove_dir(member->dir);
 }
 
-/* ---- time ---- */
+/* ---- Scheduling ---- */
 
 uint64_t member_next(const struct member *member)
 {
@@ -242,7 +245,7 @@ uint64_t member_next(const struct member *member)
 
 static void tick(struct member *member)
 {
-    /* As libuv's: a timer that is late fires once. */
+    /* As in libuv, a late timer fires only once. */
     member->tick_at_ns = member->world->now_ns + tick_ns(member->world);
     sr_core_tick(member->core);
 }
@@ -255,7 +258,7 @@ static bool wants_end(const struct member *member)
            (member->stopping && (!info.is_leader || member->stop_at_ns <= member->world->now_ns));
 }
 
-/* A node that says it must stop, is stopped; the reason must be its disk. */
+/* Stops a node that reported a fatal error. Only a disk fault may cause one. */
 static void end_failed(struct member *member)
 {
     if (!member->disk.cut_came) {

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A node of the cluster: what node/consensus, its writer and the applier do on threads of their
- * own happens here as events of one.
+ * Simulates one cluster member. The work of the consensus, log writer, and applier threads runs as
+ * events on a single thread.
  *
- *   member.c           life: start, stop, crash; time
- *   member_core.c      the core, its environment, and its inputs
+ *   member.c           lifecycle (start, stop, crash) and timers
+ *   member_core.c      the consensus core, its environment, and its inputs
  *   member_api.h       the client loops, with the real services
- *   member_log.c       the writer and its worker: groups, full disks, tasks, segments ahead
- *   member_copy.c      an older copy of its directory that comes back
- *   member_snapshot.c  snapshots for members beyond the log
- *   member_state.c     the applier: entries in order, answers, freezing, flushing
+ *   member_log.c       the log writer and its worker: group commit, full disks, tasks,
+ * preallocation member_rollback.c  rollback of the data directory to an older copy
+ *   member_snapshot.c  snapshots for members that the log cannot catch up
+ *   member_state.c     the applier: ordered apply, results, freezing, and flushing
  */
 #ifndef SR_TESTS_SIMULATION_MEMBER_H
 #define SR_TESTS_SIMULATION_MEMBER_H
@@ -29,7 +29,7 @@
 struct world;
 struct member_entry; /* committed, waiting to be applied */
 
-/* Who must wait longer than a healthy machine would. */
+/* The maximum delays of this member's threads. */
 struct member_pace {
     uint64_t write_min_ns;
     uint64_t write_max_ns;
@@ -43,30 +43,30 @@ struct member {
     size_t at;
     uint64_t id; /* at + 1 */
     char dir[64];
-    struct sr_keyring *keyring; /* borrowed: made once a process */
+    struct sr_keyring *keyring; /* borrowed: created once per process */
     struct disk disk;
-    /* A clock of its own: it began elsewhere and is a little fast or slow. */
+    /* Each member's clock has its own offset and drift. */
     uint64_t clock_offset_ns;
     int64_t clock_drift_ppm;
 
     bool alive;
-    bool paused;   /* as by SIGSTOP: nothing happens here */
-    bool stopping; /* hands over leadership, then stops */
+    bool paused;   /* as by SIGSTOP */
+    bool stopping; /* transfers leadership, then stops */
     uint64_t stop_at_ns;
     uint64_t start_at_ns; /* when it is started again */
     uint64_t runs;
-    struct roster_record record; /* as told to the core */
-    struct roster_record heard;  /* of another */
-    bool failed;                 /* the core or storage said that the node must stop */
+    struct roster_record record; /* as last reported to the core */
+    struct roster_record heard;  /* membership hint from a peer */
+    bool failed;                 /* the core or the storage reported a fatal error */
     struct sr_err failure;
 
     struct sr_core *core;
     struct sr_consensus_metrics metrics;
     struct sr_raftlog *log;
     struct sr_store *store;
-    struct sr_access *access; /* as a client loop has one; only while it is alive */
+    struct sr_access *access; /* as in a client loop; valid only while the member is alive */
     struct member_api api;
-    bool curious; /* builds every answer, not only its own clients' */
+    bool curious; /* builds every response, not only those for its own clients */
     uint64_t tick_at_ns;
     struct member_pace pace;
     struct {
@@ -75,11 +75,11 @@ struct member {
         size_t trailing_bytes;
         size_t memtable_entries;
         size_t unindexed_entries;
-        uint64_t keep_bytes; /* of log, behind the flushed state */
+        uint64_t keep_bytes; /* log bytes retained before the flushed state */
         uint64_t keep_entries;
     } sizes;
 
-    /* The writer: what was submitted, and the group that it is at. */
+    /* The log writer: submitted operations, and the group being written. */
     struct sr_msg *ops;
     struct sr_msg **ops_end;
     struct sr_msg *group;
@@ -97,33 +97,33 @@ struct member {
     struct member_entry **entries_end;
     size_t entry_count;
     size_t entry_bytes;
-    uint64_t posted; /* last index handed over in this run */
+    uint64_t posted; /* last index submitted for apply since startup */
     uint64_t apply_at_ns;
     uint64_t freeze_at_ns;
     uint64_t flush_at_ns;
-    uint64_t entries_applied; /* in all runs */
+    uint64_t entries_applied; /* across restarts */
 
     bool has_copy; /* of its directory, taken earlier in this life */
 
-    /* Images. */
+    /* Snapshots. */
     struct sr_datadir place;
     size_t snapshot_from;
     uint64_t snapshot_at_ns;
-    bool snapshot_due; /* staged: this node starts anew */
+    bool snapshot_due; /* a snapshot is staged: the node restarts to install it */
 };
 
 void member_init(struct member *member, struct world *world, size_t at);
 void member_close(struct member *member); /* crashes it; removes its files */
 
-/* Open log and store, start the core. False when it may not start now, or broke a rule. */
+/* Opens the log and the store, and starts the core. Returns false if the member cannot start now,
+ * or violated an invariant. */
 bool member_start(struct member *member);
-/* The process dies. With @power, what was not synced may be lost. It is started again after a
- * while. */
+/* Kills the process, which restarts later. With @power, unsynced data may be lost. */
 void member_crash(struct member *member, bool power);
-/* Hand over leadership, then stop in order. */
+/* Transfers leadership, then shuts down gracefully. */
 void member_stop(struct member *member);
 
-/* Whether it can be asked now. */
+/* Whether the member can serve requests now. */
 static inline bool member_serves(const struct member *member)
 {
     return member->alive && !member->paused && !member->failed;
@@ -154,15 +154,15 @@ void member_fail(void *arg, const struct sr_err *err);
 /* member_log.c */
 void member_log_env(struct sr_core_env *env);
 void member_log_reset(struct member *member);
-/* Write and sync the group, and give it back to the core if @done. */
+/* Writes and syncs the group. If @done, reports its completion to the core. */
 void member_log_write(struct member *member, bool done);
 void member_log_work(struct member *member);
 void member_log_crash(struct member *member);
 
 /* member_copy.c */
-/* Its process is gone: perhaps its directory is copied, or the copy put back. */
+/* Called after a crash. May copy the data directory, or roll it back to the copy. */
 void member_copy_crashed(struct member *member);
-/* Copy its directory, as a snapshot of the volume does, unless there is a copy. */
+/* Copies the data directory, like a volume snapshot, unless a copy exists. */
 void member_copy_take(struct member *member);
 /* Whether the rollback timeout of the rolled-back member has expired since a rollback. Only then
  * may acknowledged writes be lost (decision 0025). */
@@ -174,7 +174,7 @@ void member_snapshot_env(struct sr_core_env *env);
 void member_snapshot_init(struct member *member);
 void member_snapshot_close(struct member *member);
 void member_snapshot_fetch(struct member *member);
-/* At a start: take what was staged, if it is complete. */
+/* Installs the staged snapshot at startup, if it is complete. */
 int member_snapshot_install(struct member *member, const struct sr_store_options *store,
                             const struct sr_raftlog_options *log, struct sr_err *err);
 

@@ -48,7 +48,7 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
     return true;
 }
 
-/* The planted bugs: @read is answered without the leader. */
+/* Implements the planted bugs that complete @read without contacting the leader. */
 static bool is_answered_locally(struct member *member, const struct sr_read *read)
 {
     const struct world *world = member->world;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Rolls back the data directory of one member per life (struct world.forgetful) to an older copy.
- * An empty directory is not simulated: it has a new incarnation, which the peer layer rejects.
+ * Rolls back the data directory of one member per run (struct world.rollback_member) to an older
+ * copy. An empty directory is not simulated: it has a new incarnation, which the peer layer
+ * rejects.
  */
 #include <limits.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #define OWN_ORIGIN UINT64_C(0x0a11) /* of commands that no client loop proposes */
 #define EPOCH_MS   UINT64_C(1800000000000)
 
-/* ---- environment of the core ---- */
+/* ---- Core environment ---- */
 
 uint64_t member_clock_ns(const struct member *member)
 {
@@ -66,7 +66,7 @@ static void env_read_done(void *arg, struct sr_read *read, enum sr_api_error err
 {
     struct member *member = arg;
     if (error == SR_API_NONE && sr_store_applied_index(member->store) < read->index) {
-        world_violate(member->world, "member %zu lets a read at %llu through, but has applied %llu",
+        world_violate(member->world, "member %zu allows a read at %llu, but has applied %llu",
                       member->at + 1, (unsigned long long)read->index,
                       (unsigned long long)sr_store_applied_index(member->store));
     }
@@ -112,7 +112,7 @@ bool member_core_start(struct member *member, const struct sr_raftlog_state *sta
     return sr_core_start(&options, &member->core, err) == SR_OK;
 }
 
-/* ---- inputs ---- */
+/* ---- Inputs ---- */
 
 void member_receive(struct member *member, uint64_t from, const struct sr_frame *frame)
 {

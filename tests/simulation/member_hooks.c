@@ -47,7 +47,7 @@ WRAP(uint64_t, sr_clock_wall_ms, (void))
     return current_loop != NULL ? member_wall_ms(current_loop->member) : __real_sr_clock_wall_ms();
 }
 
-/* Salts and keys of the storage stay random: nothing that can be observed follows from them. */
+/* Storage salts and keys stay random: no observable behavior depends on them. */
 WRAP(void, sr_random_bytes, (void *out, size_t size))
 {
     if (current_loop == NULL) {

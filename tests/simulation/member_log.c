@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What node/consensus/writer.c does with two threads: one writes and syncs groups, the other does
- * what may take its time.
+ * Simulates the two threads of node/consensus/writer.c: one writes and syncs groups of operations,
+ * and the other runs slow tasks.
  */
 #include "base/alloc.h"
 #include "base/check.h"
@@ -73,7 +73,7 @@ static void log_submit(void *arg, struct sr_core_op *op)
 {
     struct member *member = arg;
     push(&member->ops_end, &op->msg);
-    /* Some members do, so that a wrong lookup makes the states differ. */
+    /* Only some members prefetch, so that a wrong lookup makes the states diverge. */
     for (unsigned i = 0; op->kind == SR_CORE_APPEND && member->id % 2 == 1 && i < op->count; i++) {
         sr_store_prefetch(member->store, op->entries[i].buf.base, op->entries[i].buf.len);
     }
@@ -148,7 +148,7 @@ void member_log_reset(struct member *member)
     member->work_at_ns = WORLD_NEVER;
 }
 
-/* ---- the writer ---- */
+/* ---- Writer ---- */
 
 static struct sr_core_op *op_of(struct sr_msg *mail)
 {
@@ -232,7 +232,7 @@ void member_log_write(struct member *member, bool done)
     }
 }
 
-/* ---- the worker ---- */
+/* ---- Worker ---- */
 
 static void prepare(struct member *member)
 {
@@ -267,7 +267,7 @@ void member_log_work(struct member *member)
     }
 }
 
-/* The ops are the core's, which frees them; tasks are whoever's has them. */
+/* The core owns and frees the operations. A task is freed by its current holder. */
 void member_log_crash(struct member *member)
 {
     while (member->tasks != NULL) {

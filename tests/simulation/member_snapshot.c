@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What node/snapshot/snapshots.c does with threads and connections: a follower that its leader's
- * log can no longer bring up to date stages a snapshot of the leader's state, and starts anew with
- * it. Image, staging and adoption are the real ones; the bytes pass in a moment, or are cut off and
- * gone on with at the next attempt.
+ * Simulates the threads and connections of node/snapshot/snapshots.c. A follower that the leader's
+ * log cannot catch up stages a snapshot of the leader's state, and restarts to install it.
+ *
+ * Reading, staging, and installation use the real code. A transfer is instantaneous, or is
+ * interrupted and resumed by the next attempt.
  */
 #include <stdio.h>
 #include <string.h>
@@ -59,7 +60,8 @@ static bool reachable(const struct member *member)
            network->links[member->at][from->at].up && network->links[from->at][member->at].up;
 }
 
-/* Chunks from @reader to @writer, from where the writer is; some of them if it is cut off. */
+/* Copies chunks from @reader to @writer, from the writer's position. May stop early to simulate an
+ * interruption. */
 static int transfer(struct member *member, struct sr_snapshot_reader *reader,
                     struct sr_snapshot_writer *writer, bool cut_off, struct sr_err *err)
 {
@@ -69,7 +71,7 @@ static int transfer(struct member *member, struct sr_snapshot_reader *reader,
     sr_snapshot_writer_position(writer, &position);
     int status = sr_snapshot_reader_seek(reader, &position, err);
     if (status == SR_NOT_FOUND) {
-        return SR_REJECTED; /* what is staged is of another snapshot */
+        return SR_REJECTED; /* the staged data belongs to another snapshot */
     }
     while (status == SR_OK && left-- > 0) {
         status = sr_snapshot_reader_next(reader, &chunk, err);
@@ -111,7 +113,7 @@ void member_snapshot_fetch(struct member *member)
     struct world *world = member->world;
     member->snapshot_at_ns = WORLD_NEVER;
     if (!reachable(member)) {
-        return; /* the leader will say so again */
+        return; /* the leader will offer it again */
     }
     int status =
         sr_snapshot_reader_open(world->members[member->snapshot_from].store, &reader, &err);
@@ -119,7 +121,7 @@ void member_snapshot_fetch(struct member *member)
         status = stage(member, reader, &err);
         sr_snapshot_reader_close(reader);
     }
-    world_trace(world, "member %zu takes an image of member %zu: %d", member->at + 1,
+    world_trace(world, "member %zu fetches a snapshot from member %zu: %d", member->at + 1,
                 member->snapshot_from + 1, status);
     if (status == SR_OK) {
         member->snapshot_due = true;
@@ -127,7 +129,8 @@ void member_snapshot_fetch(struct member *member)
     } else if (status == SR_REJECTED) {
         sr_check(sr_incoming_discard(&member->place, &err) == SR_OK);
     } else if (status != SR_AGAIN && status != SR_NOT_FOUND && status != SR_LIMIT) {
-        world_violate(world, "member %zu cannot take an image: %.300s", member->at + 1, err.text);
+        world_violate(world, "member %zu failed to fetch a snapshot: %.300s", member->at + 1,
+                      err.text);
     }
 }
 
@@ -138,7 +141,7 @@ int member_snapshot_install(struct member *member, const struct sr_store_options
     bool waits = sr_incoming_is_complete(&member->place);
     int status = sr_install(&member->place, &options, err);
     if (waits) {
-        world_trace(member->world, "member %zu adopts an image: %d", member->at + 1, status);
+        world_trace(member->world, "member %zu installs a snapshot: %d", member->at + 1, status);
         member->world->snapshots += status == SR_OK;
         check_storage_adopts(member);
     }

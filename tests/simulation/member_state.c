@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What node/consensus/applier.c does with two threads: entries are applied in order some while
- * after they were handed over; a frozen memtable is flushed some while after that.
+ * Simulates the two threads of node/consensus/applier.c. Submitted entries are applied in order
+ * after a delay, and a frozen memtable is flushed after a further delay.
  */
 #include <string.h>
 
@@ -79,7 +79,7 @@ void member_state_reset(struct member *member)
     member->flush_at_ns = WORLD_NEVER;
 }
 
-/* ---- applying ---- */
+/* ---- Apply ---- */
 
 static void freeze(struct member *member, bool force)
 {
@@ -115,7 +115,7 @@ static void deliver(void *arg, struct sr_outcome *outcome)
     }
 }
 
-/* The planted bug: a batch whose commands carry no ids. */
+/* The planted bug: applies a batch with its request IDs removed. */
 static void apply_without_ids(struct member *member, const struct member_entry *entry,
                               struct sr_buf *ret)
 {
@@ -215,7 +215,7 @@ static void apply_some(struct member *member, size_t count)
          count--) {
         if (sr_store_is_full(member->store)) {
             freeze(member, false);
-            break; /* the flush goes on with it */
+            break; /* resumes after the flush */
         }
         apply_one(member);
         freeze(member, false);
@@ -232,7 +232,7 @@ void member_state_apply(struct member *member)
     }
 }
 
-/* The core learns of the progress at apply_at_ns, as it would by mail. */
+/* The core learns of the progress at apply_at_ns, as it would through its mailbox. */
 void member_state_preempt(struct member *member)
 {
     struct world *world = member->world;
@@ -246,7 +246,7 @@ void member_state_preempt(struct member *member)
     }
 }
 
-/* ---- flushing ---- */
+/* ---- Flush ---- */
 
 void member_state_freeze(struct member *member)
 {

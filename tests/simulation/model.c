@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Commands, as plainly as they can be done: lists that are searched from end to end.
+ * Implements the reference model as simply as possible, with lists and linear search.
  */
 #include "tests/simulation/model.h"
 
@@ -13,7 +13,7 @@
 
 /* ---- Lists ---- */
 
-/* @list with room for one more: it doubles at each power of two. */
+/* Returns @list with capacity for one more element. It doubles at each power of two. */
 static void *with_room(void *list, size_t count, size_t size)
 {
     return (count & (count - 1)) == 0 ? sr_realloc(list, (2 * count + 1) * size) : list;
@@ -221,8 +221,8 @@ static void execute(struct world *world, const Strongroom__Command *command, uin
     model->revision += model->event_count > before;
 }
 
-/* Returns the revision of the answer. Where request ids are dropped on purpose, the model drops
- * them too: that bug is planted to try the rule of check_once.c. */
+/* Returns the revision of the response. If the planted bug drops request IDs, the model drops them
+ * too, so that checks/at_most_once.c has to find the bug. */
 static int64_t execute_once(struct world *world, const Strongroom__Command *command, uint64_t term)
 {
     struct model *model = &world->model;

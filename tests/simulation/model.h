@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the log must have done to the keys, worked out from its commands alone: a list of events. It
- * asks no store, and knows only such commands as the simulation sends.
+ * A reference model that derives the expected key events from the logged commands alone. It does
+ * not use the store, and supports only the commands that the simulator sends.
  */
 #ifndef SR_TESTS_SIMULATION_MODEL_H
 #define SR_TESTS_SIMULATION_MODEL_H
@@ -25,7 +25,7 @@ struct model_event {
     bool by_lease;   /* a delete, because a lease has ended */
 };
 
-/* A lease and its number, or a request id and the revision of its answer. */
+/* A lease and its number, or a request ID and the revision of its response. */
 struct model_pair {
     int64_t id;
     int64_t value;
@@ -48,11 +48,11 @@ struct model {
 };
 
 void model_close(struct model *model);
-/* The next command of the log, in an entry of @term. */
+/* Applies the next command of the log, from an entry of @term. */
 void model_apply(struct world *world, uint64_t term, struct sr_bytes packed);
-/* @member has applied one more entry: is it at the revision of the model? */
+/* Checks that @member is at the model's revision after it has applied an entry. */
 void model_check(struct member *member);
-/* Whether @key is @begin, if @end is empty, or else lies from @begin to before @end. */
+/* Whether @key is in [@begin, @end) or, if @end is empty, equals @begin. */
 bool model_is_within(const char *key, struct sr_bytes begin, struct sr_bytes end);
 
 #endif

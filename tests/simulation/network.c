@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Queues, delays, and delivers the frames between members.
+ */
 #include "tests/simulation/network.h"
 
 #include <string.h>
@@ -141,7 +144,7 @@ void network_heal(struct world *world)
     }
 }
 
-/* ---- time ---- */
+/* ---- Scheduling ---- */
 
 static bool runs(const struct member *member)
 {
@@ -206,7 +209,7 @@ static void deliver(struct world *world, size_t from, size_t to)
     sr_arena_init(&arena, (size_t)16 * 1024 * 1024);
     sr_check(sr_frame_take(frame->data, frame->size, &arena, &taken, &used, &err) == SR_OK);
     sr_check(used == frame->size);
-    world_trace(world, "take %zu>%zu message %d of %zu bytes", from + 1, to + 1,
+    world_trace(world, "receive %zu>%zu message %d of %zu bytes", from + 1, to + 1,
                 (int)taken.envelope->message_case, frame->size);
     member_receive(&world->members[to], from + 1, &taken);
     sr_arena_close(&arena);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Links between members: one for each direction of a pair, each in strict order as TLS is, each
- * with delays of its own, so that links overtake one another. A frame is never lost alone: either
- * its link breaks, with all that is on it, or it is late.
+ * Simulates the links between members, one per direction. Each link preserves order, as TLS does,
+ * and has its own delays, so links overtake one another. A single frame is never lost: it is either
+ * delayed, or its link breaks and loses all frames in transit.
  */
 #ifndef SR_TESTS_SIMULATION_NETWORK_H
 #define SR_TESTS_SIMULATION_NETWORK_H
@@ -19,9 +19,9 @@ struct network_link {
     struct network_frame *tail;
     size_t bytes;
     bool cut;              /* stays down */
-    bool up;               /* frames are taken */
-    bool told;             /* what the sender knows of that */
-    bool broke;            /* it went down since the sender was told */
+    bool up;               /* accepts frames */
+    bool told;             /* the state last reported to the sender */
+    bool broke;            /* went down since the last report */
     uint64_t up_at_ns;     /* when it comes up again, if it is not cut */
     uint64_t stalled_till; /* nothing arrives before; 0: it is not stalled */
 };
@@ -30,7 +30,7 @@ struct network {
     struct network_link links[NETWORK_MEMBERS_MAX][NETWORK_MEMBERS_MAX]; /* [from][to] */
     uint64_t delay_min_ns;
     uint64_t delay_max_ns;
-    size_t bytes_max; /* waiting on one link; beyond: refused */
+    size_t bytes_max; /* queue limit per link; further frames are rejected */
 };
 
 void network_init(struct world *world);
@@ -42,13 +42,13 @@ bool network_send(void *arg, uint64_t member, const Strongroom__Envelope *envelo
 /* As sr_core_env.is_up. */
 bool network_is_up(void *arg, uint64_t member);
 
-/* Break a link: what is on it is lost, and it comes up again in a while. */
+/* Breaks a link. Frames in transit are lost, and the link reconnects later. */
 void network_reset(struct world *world, size_t from, size_t to);
-/* Down until network_heal. */
+/* Keeps a link down until network_heal. */
 void network_cut(struct world *world, size_t from, size_t to);
-/* Nothing arrives for @ns; then all of it does, late, or the link breaks. */
+/* Stalls a link for @ns. Then either all frames arrive late, or the link breaks. */
 void network_stall(struct world *world, size_t from, size_t to, uint64_t ns);
-/* All links of a member break. */
+/* Breaks all links of a member. */
 void network_leave(struct world *world, size_t member);
 void network_heal(struct world *world);
 

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds the KV request for an operation, and parses its response.
+ */
 #include "tests/simulation/request.h"
 
 #include <stdio.h>
@@ -26,7 +29,7 @@ static ProtobufCBinaryData key_of(size_t key, char buffer[8])
     return text_of(buffer);
 }
 
-/* The number, and as much behind it as asked for. */
+/* Returns the operation number, padded as requested. */
 static char *value_of(const struct op *op, size_t bytes)
 {
     char *text = sr_zalloc(bytes + 32);
@@ -170,7 +173,7 @@ void request_start(struct world *world, struct rpc **handle, const struct op *op
     sr_free(value);
 }
 
-/* ---- answers ---- */
+/* ---- Responses ---- */
 
 struct found request_found(const Mvccpb__KeyValue *kv)
 {

@@ -15,7 +15,7 @@ void request_start(struct world *world, struct rpc **handle, const struct op *op
                    struct rpc_request request);
 /* Set revision, wrote, and found of @op. False when @response does not fit the operation. */
 bool request_take_response(struct op *op, const void *response);
-/* A key as found, or not found: @kv NULL. */
+/* Converts @kv, which is NULL if the key was not found. */
 struct found request_found(const Mvccpb__KeyValue *kv);
 
 #endif

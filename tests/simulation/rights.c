@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A set of keys has two bits for each key: one for itself, one for all between it and the next.
+ * Implements the reference model of permissions. A key set has two bits per key: one for the key
+ * itself, and one for all keys between it and the next.
  */
 #include "tests/simulation/rights.h"
 

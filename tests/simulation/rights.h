@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The checker's own idea of who may do what, in a few bits. It shares no code with the product.
+ * A small reference model of users, roles, and permissions. It shares no code with the product.
  */
 #ifndef SR_TESTS_SIMULATION_RIGHTS_H
 #define SR_TESTS_SIMULATION_RIGHTS_H
@@ -17,7 +17,7 @@
 
 enum { RIGHTS_READ = 1, RIGHTS_WRITE = 2 };
 
-/* Keys by their numbers: from one to before the other. If both are the same, that key alone. */
+/* A half-open range of key numbers. If both ends are equal, that single key. */
 struct span {
     unsigned from;
     unsigned to;
@@ -29,7 +29,7 @@ enum call_kind {
     CALL_DELETE,
     CALL_NESTED, /* {if `compared` is missing, put as above, else delete}, then put `beside` */
     CALL_LOGIN,
-    /* The administrator's. */
+    /* The administrator's calls. */
     CALL_ENABLE,
     CALL_ADD_USER,
     CALL_DELETE_USER,
@@ -45,8 +45,8 @@ enum call_kind {
 struct call {
     enum call_kind kind;
     uint64_t number;   /* the same in all attempts; also request id, value, token or new password */
-    size_t user;       /* who asks, or whom the administrator's call is about */
-    uint64_t password; /* that the user logged in with; 0: it shows a certificate */
+    size_t user;       /* the caller, or the user that the administrator's call changes */
+    uint64_t password; /* used to log in; 0: the user authenticates by certificate */
     struct span span;
     unsigned compared;
     unsigned beside; /* RIGHTS_KEYS: none */
@@ -72,9 +72,9 @@ struct rights {
     struct rights_role roles[RIGHTS_ROLES + 1];
 };
 
-/* Do the administrator's @call. False: it cannot be done, and has changed nothing. */
+/* Applies the administrator's @call. Returns false, and changes nothing, if it is invalid. */
 bool rights_change(struct rights *rights, const struct call *call);
-/* Whether a user's @call must succeed now. If not, it must be refused. */
+/* Whether a user's @call must succeed now. Otherwise it must be denied. */
 bool rights_permit(const struct rights *rights, const struct call *call);
 
 #endif

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Proposes random membership changes, and tracks each member's view of the membership.
+ */
 #include "tests/simulation/roster.h"
 
 #include <stdio.h>
@@ -46,7 +49,7 @@ size_t roster_known(const struct world *world, size_t at, uint64_t *ids)
     return count;
 }
 
-/* ---- the operator's commands ---- */
+/* ---- Operator commands ---- */
 
 struct place {
     char name[8];
@@ -132,7 +135,7 @@ static void ask_of_one(struct world *world, struct member *member, size_t at, bo
     propose(world, member, &change);
 }
 
-/* Three voters at least are left, as far as the operator can see. */
+/* Proposes one change. It leaves at least three voters, as far as the operator can see. */
 static void ask_once(struct world *world, struct member *member)
 {
     const struct roster_record *record = &world->roster.latest;
@@ -158,7 +161,7 @@ static void ask_something(struct world *world, struct member *member)
     }
 }
 
-/* ---- the record, and what follows from it ---- */
+/* ---- Membership and its propagation ---- */
 
 static struct roster_record record_of(struct member *member)
 {
@@ -194,7 +197,7 @@ static void hear(const struct member *from, struct member *to)
     sr_core_set_learned(to->core, ids, count);
 }
 
-/* To all that it has links to. They answer with their record, if that is newer. */
+/* Sends the membership to all connected peers. A peer with a newer one replies with it. */
 static void tell_all(struct member *member)
 {
     struct world *world = member->world;
@@ -222,7 +225,7 @@ void roster_applied(struct member *member)
                 .id = i + 1, .voter = (member->record.voters & bit(i)) != 0};
         }
     }
-    world_trace(member->world, "member %zu has record %llu: %x, voters %x", member->at + 1,
+    world_trace(member->world, "member %zu has membership %llu: %x, voters %x", member->at + 1,
                 (unsigned long long)member->record.epoch, member->record.members,
                 member->record.voters);
     if (member->record.epoch > roster->latest.epoch) {
@@ -263,7 +266,7 @@ void roster_met(struct world *world, size_t from, size_t to)
     }
 }
 
-/* ---- who ends, who begins ---- */
+/* ---- Stopping and starting members ---- */
 
 static bool is_refused(const struct world *world, const struct member *member)
 {
@@ -301,8 +304,8 @@ static void walk_members(struct world *world)
     }
 }
 
-/* Everybody whom it knows was replaced while it was away: it cannot tell a member from a stranger,
- * and nobody can tell it. */
+/* Whether all peers that the node knows were replaced while it was down. It then cannot
+ * authenticate any current member, or learn the membership. */
 static bool is_stranded(const struct world *world, size_t at)
 {
     const struct member *member = &world->members[at];
@@ -313,9 +316,8 @@ static bool is_stranded(const struct world *world, size_t at)
     return stranded;
 }
 
-/* It takes a person, who removes it (and would add it again, as somebody else: strongroom node
- * rebuild).
- */
+/* The operator has to remove a stranded node (and would add it again as a new member, with
+ * `strongroom node rebuild`). */
 static void remove_stranded(struct world *world)
 {
     struct roster *roster = &world->roster;

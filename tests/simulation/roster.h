@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Members that come and go, in a life that has them: an operator adds machines, promotes learners
- * and removes members through commands of the log, and the links follow the cluster record as
- * node/consensus/membership.c has them do it. A machine that was removed does not come back.
+ * Simulates membership changes, in runs that have them. An operator adds machines, promotes
+ * learners, and removes members through the log. The links follow the membership, as in
+ * node/consensus/membership.c. A removed machine does not return.
  */
 #ifndef SR_TESTS_SIMULATION_ROSTER_H
 #define SR_TESTS_SIMULATION_ROSTER_H
@@ -14,7 +14,7 @@
 struct world;
 struct member;
 
-/* A cluster record, as far as it matters here: sets of members, as bits. */
+/* A simplified membership: bit sets of members. */
 struct roster_record {
     uint64_t epoch;
     uint32_t members;
@@ -23,13 +23,13 @@ struct roster_record {
 };
 
 struct roster {
-    bool changes;   /* in this life */
-    bool leaving;   /* nothing new is asked for */
+    bool changes;   /* enabled in this run */
+    bool leaving;   /* no new changes are requested */
     bool has_raced; /* a removal was proposed without an expected epoch */
     size_t initial_members;
     uint64_t at_ns;
     uint64_t every_ns;
-    uint64_t asked;              /* changes that the operator asked for */
+    uint64_t asked;              /* changes that the operator requested */
     struct roster_record latest; /* that any member has applied */
 };
 
@@ -37,17 +37,17 @@ void roster_init(struct world *world);
 uint64_t roster_next(const struct world *world);
 void roster_step(struct world *world);
 
-/* Whether the machine is a member by the latest record, or by birth. */
+/* Whether the machine is a member, by the latest membership or initially. */
 bool roster_has(const struct world *world, size_t at);
-/* Whom it speaks to at its start: the ids, ascending. */
+/* Returns the IDs of the peers that it contacts at startup, in ascending order. */
 size_t roster_known(const struct world *world, size_t at, uint64_t *ids);
-/* The state has applied something: tell the core if the record is another. */
+/* Called after apply. Notifies the core if the membership has changed. */
 void roster_applied(struct member *member);
-/* Whether both sides would have the link. */
+/* Whether both sides would accept the link. */
 bool roster_may_link(const struct world *world, size_t from, size_t to);
-/* A link came up: each side learns of a newer record. */
+/* Exchanges memberships when a link comes up. */
 void roster_met(struct world *world, size_t from, size_t to);
-/* Whether the configuration of whoever leads is what the record wants. */
+/* Whether the leader's Raft configuration matches the membership. */
 bool roster_is_done(struct world *world);
 
 #endif

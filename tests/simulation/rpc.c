@@ -91,7 +91,7 @@ static void receive(struct rpc *rpc, const struct message *message)
     if (message->kind == MESSAGE_LAST) {
         rpc_cancel(rpc->handle);
     } else if (rpc->loop != NULL && rpc->out.count + 1 == rpc->request.window) {
-        member_loop_wake(rpc->loop); /* there is room again */
+        member_loop_wake(rpc->loop); /* the window has space again */
     }
     rpc->request.on_response(rpc->world, rpc->request.arg, response);
     protobuf_c_message_free_unpacked(response, NULL);
@@ -113,7 +113,7 @@ bool rpc_is_transient(enum sr_api_error error)
            error == SR_API_NO_SPACE || error == SR_API_USER_EMPTY;
 }
 
-/* ---- Time ---- */
+/* ---- Scheduling ---- */
 
 void rpcs_init(struct world *world)
 {

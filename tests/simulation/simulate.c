@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Run simulations, and say exactly how to run again what failed. See docs/simulation.md.
+ * Runs simulations, and prints the command that reproduces each failure. See docs/simulation.md.
  */
 #include <errno.h>
 #include <getopt.h>
@@ -20,7 +20,7 @@ struct run {
     struct world_options options;
     uint64_t seeds;
     bool check_twice; /* run each seed twice and compare the traces */
-    double seconds;   /* 0: as many seeds as asked for */
+    double seconds;   /* 0: run the requested number of seeds */
     const char *program;
 };
 
@@ -33,18 +33,18 @@ struct totals {
 static const char usage[] =
     "usage: simulate --seed N [--seeds COUNT | --seconds S] [--nodes 3|5] [--ms T] [--trace]\n"
     "                [--twice] [--guards-off MASK] [--bugs MASK] [--logs]\n"
-    "  --seed N        the first seed (1); even ones have authentication on\n"
-    "  --seeds COUNT   how many, one after the other (1)\n"
-    "  --seconds S     as many as that takes, by the clock on the wall\n"
-    "  --nodes N       members (by the seed: 3 or 5)\n"
-    "  --ms T          virtual milliseconds of trouble (30000)\n"
+    "  --seed N        first seed (1); even seeds enable authentication\n"
+    "  --seeds COUNT   number of consecutive seeds to run (1)\n"
+    "  --seconds S     run seeds for this much real time\n"
+    "  --nodes N       number of members (3 or 5, depending on the seed)\n"
+    "  --ms T          virtual milliseconds of fault injection (30000)\n"
     "  --trace         print every event\n"
-    "  --twice         run each seed twice: the traces must be the same\n"
-    "  --guards-off M  without fences of the core: bits of enum sr_core_guard\n"
-    "  --bugs M        with bugs planted: bits of enum world_bug\n"
-    "  --logs          print what the members log\n";
+    "  --twice         run each seed twice and compare the traces\n"
+    "  --guards-off M  disable safety checks of the core: bits of enum sr_core_guard\n"
+    "  --bugs M        plant bugs: bits of enum world_bug\n"
+    "  --logs          print the members' logs\n";
 
-/* Kept for when an assertion of the product ends the process. */
+/* Printed if a product assertion aborts the process. */
 static char replay[512];
 static char directory[64];
 
@@ -225,29 +225,29 @@ static bool run_seed(const struct run *run, uint64_t seed, struct totals *totals
 static void report(const struct totals *totals, double seconds)
 {
     const struct world_summary *sum = &totals->sum;
-    printf("%llu seeds, %llu failed: %llu operations acknowledged (%llu reads), %llu unknown, "
-           "%llu entries applied, %llu starts, %llu leaders, %llu faults, %llu changes of members, "
-           "%llu images, %llu members set back, ",
+    printf("%llu seeds, %llu failed: %llu operations acknowledged (%llu reads), %llu unknown, %llu "
+           "entries applied, %llu starts, %llu leaders, %llu faults, %llu membership changes, %llu "
+           "snapshots, %llu rollbacks, ",
            (unsigned long long)totals->seeds, (unsigned long long)totals->failed,
            (unsigned long long)sum->acknowledged, (unsigned long long)sum->reads,
            (unsigned long long)sum->unknown, (unsigned long long)sum->entries,
            (unsigned long long)sum->starts, (unsigned long long)sum->leaders,
            (unsigned long long)sum->faults, (unsigned long long)sum->changes,
            (unsigned long long)sum->snapshots, (unsigned long long)sum->set_backs);
-    printf("%llu rollback timeouts, %llu lives with an excused loss, ",
+    printf("%llu rollback timeouts, %llu runs with a permitted loss, ",
            (unsigned long long)sum->rollback_timeouts, (unsigned long long)sum->excused);
     printf("%llu renewals, %llu leases ended, ", (unsigned long long)sum->renewals,
            (unsigned long long)sum->leases);
-    printf("%llu renewals during an expiry, %llu locks acquired, %llu lock calls retried, "
-           "%llu audit entries checked, %llu aimed faults, %llu preemptions, ",
+    printf("%llu renewals during an expiry, %llu locks acquired, %llu lock calls retried, %llu "
+           "audit entries checked, %llu targeted faults, %llu preemptions, ",
            (unsigned long long)sum->late_renewals, (unsigned long long)sum->locks.acquired,
            (unsigned long long)sum->locks.retried, (unsigned long long)sum->audited,
            (unsigned long long)sum->aimed, (unsigned long long)sum->preemptions);
     printf("%llu events watched (%llu by leases), %llu watches resumed, %llu compacted, ",
            (unsigned long long)sum->watched.events, (unsigned long long)sum->watched.by_leases,
            (unsigned long long)sum->watched.resumed, (unsigned long long)sum->watched.compacted);
-    printf("%llu changes of rights, %llu calls permitted, %llu refused (%llu in a race, "
-           "%llu after a first success), ",
+    printf("%llu permission changes, %llu calls permitted, %llu denied (%llu in a race, %llu after "
+           "a first success), ",
            (unsigned long long)sum->calls.changes, (unsigned long long)sum->calls.permitted,
            (unsigned long long)sum->calls.refused, (unsigned long long)sum->calls.overtaken,
            (unsigned long long)sum->calls.withheld);
@@ -261,7 +261,7 @@ int main(int argc, char **argv)
     struct run run = run_of(argc, argv);
     struct totals totals = {0};
     if (!make_directory()) {
-        fprintf(stderr, "simulate: cannot make %s: %s\n", directory, strerror(errno));
+        fprintf(stderr, "simulate: failed to create %s: %s\n", directory, strerror(errno));
         return 2;
     }
     signal(SIGABRT, on_abort);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The simulator itself: a seed always gives the same life, a life is not idle, and bugs that are
- * planted are found.
+ * Tests the simulator itself: runs are deterministic, they exercise the system, and planted bugs
+ * are found.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,13 +30,13 @@ static struct world_summary life_with(bool users, uint64_t seed, size_t members,
     return summary;
 }
 
-/* As simulate has it. */
+/* Runs one seed with the same options as the simulate program. */
 static struct world_summary life(uint64_t seed, size_t members)
 {
     return life_with(seed % 2 == 0, seed, members, 0, 0);
 }
 
-static void a_seed_gives_one_life(void **state)
+static void same_seed_gives_the_same_run(void **state)
 {
     (void)state;
     uint64_t before = 0;
@@ -52,8 +52,8 @@ static void a_seed_gives_one_life(void **state)
     }
 }
 
-/* What does nothing breaks no rule. */
-static void a_life_is_not_idle(void **state)
+/* An idle run would satisfy every invariant trivially. */
+static void runs_are_not_idle(void **state)
 {
     (void)state;
     struct world_summary sum = {0};
@@ -113,7 +113,7 @@ static void a_life_is_not_idle(void **state)
     assert_true(sum.calls.withheld > 0);
 }
 
-static void members_come_and_snapshots_are_taken(void **state)
+static void runs_include_membership_changes_and_snapshots(void **state)
 {
     (void)state;
     struct world_summary sum = {0};
@@ -129,8 +129,8 @@ static void members_come_and_snapshots_are_taken(void **state)
     assert_true(sum.set_backs >= 1); /* in a life in which members change */
 }
 
-/* Within @seeds lives a rule is broken that says @what. Users are
- * there for their own bugs only: their rule would find some of the others first. */
+/* Asserts that one of @seeds runs has a violation containing @what. Users are enabled only for the
+ * permission bugs, because their check would catch some other bugs first. */
 static void is_found(uint32_t guards_off, uint32_t bugs, uint64_t seeds, const char *what)
 {
     const uint32_t of_users = WORLD_BUG_GATE_ONLY | WORLD_BUG_OLD_PASSWORD | WORLD_BUG_HASTY_READ |
@@ -142,28 +142,28 @@ static void is_found(uint32_t guards_off, uint32_t bugs, uint64_t seeds, const c
             return;
         }
     }
-    fail_msg("not found in %llu lives", (unsigned long long)seeds);
+    fail_msg("not found in %llu runs", (unsigned long long)seeds);
 }
 
-static void an_early_answer_is_found(void **state)
+static void an_early_response_is_found(void **state)
 {
     (void)state;
     is_found(0, WORLD_BUG_EARLY_ANSWER, 100, "operation");
 }
 
-static void forgotten_request_ids_are_found(void **state)
+static void dropped_request_ids_are_found(void **state)
 {
     (void)state;
     is_found(0, WORLD_BUG_NO_REQUEST_IDS, 100, "P3");
 }
 
-static void a_lying_disk_is_found(void **state)
+static void a_disk_that_ignores_sync_is_found(void **state)
 {
     (void)state;
     is_found(0, WORLD_BUG_LYING_DISK, 100, "member");
 }
 
-static void a_read_without_its_round_is_found(void **state)
+static void a_read_without_a_quorum_round_is_found(void **state)
 {
     (void)state;
     is_found(SR_GUARD_READ_ROUND, 0, 200, "P2");
@@ -175,7 +175,7 @@ static void a_read_below_the_floor_is_found(void **state)
     is_found(SR_GUARD_READ_FLOOR, 0, 100, "P2");
 }
 
-static void a_lease_that_ends_too_early_is_found(void **state)
+static void an_early_lease_expiry_is_found(void **state)
 {
     (void)state;
     is_found(SR_GUARD_LEASES, 0, 400, "too early");
@@ -193,10 +193,10 @@ static void a_log_released_too_early_is_found(void **state)
     is_found(SR_GUARD_METADATA_DURABLE, 0, 100, "does not start");
 }
 
-static void a_member_that_forgets_and_votes_is_found(void **state)
+static void a_vote_after_a_rollback_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_ROLLBACK, 0, 400, ""); /* which rule breaks first differs */
+    is_found(SR_GUARD_ROLLBACK, 0, 400, ""); /* the invariant that fails first varies */
 }
 
 static void a_lost_event_is_found(void **state)
@@ -205,13 +205,13 @@ static void a_lost_event_is_found(void **state)
     is_found(0, WORLD_BUG_WATCH_SKIPS, 100, "an event is lost");
 }
 
-static void a_doubled_event_is_found(void **state)
+static void a_duplicate_event_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_WATCH_REPEATS, 100, "an event is doubled");
+    is_found(0, WORLD_BUG_WATCH_REPEATS, 100, "an event is duplicated");
 }
 
-static void a_compaction_that_is_not_told_is_found(void **state)
+static void an_unreported_compaction_is_found(void **state)
 {
     (void)state;
     is_found(0, WORLD_BUG_WATCH_GAPS, 100, "an event is lost");
@@ -235,10 +235,10 @@ static void a_read_that_outlives_its_permission_is_found(void **state)
     is_found(0, WORLD_BUG_HASTY_READ, 100, "P9: read");
 }
 
-static void a_refusal_by_a_member_that_lags_is_found(void **state)
+static void a_denial_by_a_lagging_member_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_HASTY_REFUSAL, 100, "wrongly refused");
+    is_found(0, WORLD_BUG_HASTY_REFUSAL, 100, "wrongly denied");
 }
 
 static void a_second_lock_holder_is_found(void **state)
@@ -277,31 +277,32 @@ static int tear_down(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_seed_gives_one_life),
-        cmocka_unit_test(a_life_is_not_idle),
-        cmocka_unit_test(members_come_and_snapshots_are_taken),
-        cmocka_unit_test(an_early_answer_is_found),
-        cmocka_unit_test(forgotten_request_ids_are_found),
-        cmocka_unit_test(a_lying_disk_is_found),
-        cmocka_unit_test(a_read_without_its_round_is_found),
+        cmocka_unit_test(same_seed_gives_the_same_run),
+        cmocka_unit_test(runs_are_not_idle),
+        cmocka_unit_test(runs_include_membership_changes_and_snapshots),
+        cmocka_unit_test(an_early_response_is_found),
+        cmocka_unit_test(dropped_request_ids_are_found),
+        cmocka_unit_test(a_disk_that_ignores_sync_is_found),
+        cmocka_unit_test(a_read_without_a_quorum_round_is_found),
         cmocka_unit_test(a_read_below_the_floor_is_found),
-        cmocka_unit_test(a_lease_that_ends_too_early_is_found),
+        cmocka_unit_test(an_early_lease_expiry_is_found),
         cmocka_unit_test(a_state_ahead_of_its_log_is_found),
         cmocka_unit_test(a_log_released_too_early_is_found),
-        cmocka_unit_test(a_member_that_forgets_and_votes_is_found),
+        cmocka_unit_test(a_vote_after_a_rollback_is_found),
         cmocka_unit_test(a_lost_event_is_found),
-        cmocka_unit_test(a_doubled_event_is_found),
-        cmocka_unit_test(a_compaction_that_is_not_told_is_found),
+        cmocka_unit_test(a_duplicate_event_is_found),
+        cmocka_unit_test(an_unreported_compaction_is_found),
         cmocka_unit_test(a_write_that_outlives_its_permission_is_found),
         cmocka_unit_test(a_write_that_outlives_its_password_is_found),
         cmocka_unit_test(a_read_that_outlives_its_permission_is_found),
-        cmocka_unit_test(a_refusal_by_a_member_that_lags_is_found),
+        cmocka_unit_test(a_denial_by_a_lagging_member_is_found),
         cmocka_unit_test(a_second_lock_holder_is_found),
         cmocka_unit_test(a_renewal_without_the_leader_is_found),
         cmocka_unit_test(a_missing_audit_entry_is_found),
     };
 #ifdef __SANITIZE_ADDRESS__
-    cmocka_set_skip_filter("*_found"); /* a sanitizer looks for other mistakes than planted ones */
+    cmocka_set_skip_filter(
+        "*_found"); /* sanitizer builds look for other errors than planted bugs */
 #endif
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, set_up, tear_down);

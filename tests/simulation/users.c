@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A command is judged at its place in the log. What a member decides by itself, after a read index,
- * must have been right at some moment since it was asked.
+ * Runs the users' calls and checks their authorization. A command is validated at its position in
+ * the log. A decision that a member makes locally, after a read index, must have been correct at
+ * some moment since the request was sent.
  *
- * Reads and half of the writes go through node/api. It rejects most forbidden writes before they
- * reach the log, so the other half bypasses it and apply alone must reject them. Logins bypass it
+ * Reads and half of the writes go through node/api. It denies most forbidden writes before they
+ * reach the log, so the other half bypasses it and apply alone must deny them. Logins bypass it
  * too, since passwords are hashed on threads.
  */
 #include "tests/simulation/users.h"
@@ -30,7 +31,7 @@ static void set(struct world *world, struct user *user, enum user_state state, u
     user->at_ns = world->now_ns + 1 + world_random(world, within_ns);
 }
 
-/* ---- The rule ---- */
+/* ---- Invariant ---- */
 
 static void note_rights(const struct users *users, struct user *user)
 {
@@ -44,7 +45,7 @@ static void misjudged(const struct member *member, const struct call *call, enum
     world_violate(member->world, "P9: %s %llu (kind %d, user \"%s\") at member %zu %s: error %d",
                   call->kind == CALL_READ ? "read" : "command", (unsigned long long)call->number,
                   (int)call->kind, users_name(call->user), member->at + 1,
-                  error == SR_API_NONE ? "succeeds without permission" : "is wrongly refused",
+                  error == SR_API_NONE ? "succeeds without permission" : "is wrongly denied",
                   (int)error);
 }
 
@@ -77,13 +78,13 @@ static void check_answer(const struct member *member, const struct sr_outcome *o
     if (attempt->succeeds != (outcome->error == SR_API_NONE)) {
         misjudged(member, &attempt->call, outcome->error);
     } else if (attempt->revision != outcome->revision) {
-        world_violate(member->world, "P3: call %llu is answered at revision %lld, not %lld",
+        world_violate(member->world, "P3: call %llu completed at revision %lld, not %lld",
                       (unsigned long long)attempt->call.number, (long long)outcome->revision,
                       (long long)attempt->revision);
     }
 }
 
-/* ---- What users are told ---- */
+/* ---- Responses ---- */
 
 static void count(struct users *users, const struct user *user, bool good)
 {
@@ -93,7 +94,7 @@ static void count(struct users *users, const struct user *user, bool good)
     users->counts.withheld += !good && user->has_succeeded;
 }
 
-/* Half the answers to calls with a request id get lost on their way. */
+/* Half of the responses to calls with a request ID are lost in transit. */
 static void tell(struct world *world, struct user *user, enum sr_api_error error)
 {
     bool good = error == SR_API_NONE;
@@ -197,8 +198,8 @@ static void propose(struct member *member, uint64_t sequence, Strongroom__Caller
     member_propose(member, proposal);
 }
 
-/* Who the user is by the member's state. False: the member does not know it, or its token. A user
- * who logs in has the password that this member knows, which may be an old one. */
+/* Identifies the user from the member's state. Returns false if the user or its token is unknown
+ * there. A login uses the password that this member has, which may be outdated. */
 static bool identify(struct user *user, Strongroom__Caller *ret)
 {
     struct sr_access *access = user->member->access;
@@ -255,7 +256,7 @@ static void call_service(struct world *world, struct user *user)
                                      .arg = user});
 }
 
-/* ---- What users do ---- */
+/* ---- User actions ---- */
 
 static void begin(struct world *world, struct user *user)
 {

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Users who log in, write and read at any member, while an administrator gives and takes their
- * permissions. P9: nothing succeeds after the change that took its permission, and nothing is
- * refused that was permitted throughout.
+ * Simulates users that log in, write, and read at any member, while an administrator grants and
+ * revokes their permissions. P9: no call succeeds after its permission is revoked, and no call is
+ * denied if it was permitted throughout.
  *
- *   users.c          what users do, and the rule
- *   users_admin.c    what the administrator does
- *   users_command.c  calls as requests and as commands
+ *   users.c          user actions, and the invariant
+ *   users_admin.c    administrator actions
+ *   users_command.c  builds calls as requests and as commands
  */
 #ifndef SR_TESTS_SIMULATION_USERS_H
 #define SR_TESTS_SIMULATION_USERS_H
@@ -19,22 +19,22 @@ struct world;
 struct member;
 
 #define USERS_TOKEN_BYTES 24
-/* Of commands that bypass node/api. Every member builds their answers, so all of these are checked.
- */
+/* The origin of commands that bypass node/api. Every member builds their responses, so all are
+ * checked. */
 #define USERS_ORIGIN UINT64_C(0x05e25)
 
-/* A call on its way; its sequence is its place. */
+/* A call in progress. Its sequence number is its array index. */
 struct user_attempt {
     struct call call;
     bool is_logged;
-    bool succeeds;    /* by the model, at its place in the log */
-    int64_t revision; /* likewise, of its answer */
+    bool succeeds;    /* according to the model, at its position in the log */
+    int64_t revision; /* of its response, according to the model */
 };
 
 enum user_state {
-    USER_IDLE,  /* until at_ns, then the next call begins */
-    USER_WAITS, /* for an answer, until at_ns */
-    USER_AGAIN  /* tries once more at at_ns */
+    USER_IDLE,  /* the next call starts at at_ns */
+    USER_WAITS, /* waits for a response until at_ns */
+    USER_AGAIN  /* retries at at_ns */
 };
 
 struct user {
@@ -46,19 +46,19 @@ struct user {
     bool has_succeeded; /* in an earlier attempt */
     uint64_t sequence;
     struct member *member;
-    uint64_t run;       /* of that member, when it was asked */
+    uint64_t run;       /* of that member, when the call was sent */
     bool was_permitted; /* at some moment since then */
     bool was_forbidden;
     uint64_t token;    /* 0: it has none */
-    uint64_t password; /* that it got the token for */
+    uint64_t password; /* the password that the token was issued for */
 };
 
 struct user_counts {
     uint64_t changes;   /* that the administrator made */
     uint64_t permitted; /* with authentication on */
     uint64_t refused;
-    uint64_t overtaken; /* of these, permitted for a part of their way */
-    uint64_t withheld;  /* of these, retries whose first answer is remembered */
+    uint64_t overtaken; /* of these, permitted during part of the call */
+    uint64_t withheld;  /* of these, retries whose first result is stored for deduplication */
 };
 
 struct users {
@@ -75,9 +75,9 @@ struct users {
 void users_close(struct users *users);
 uint64_t users_next(const struct world *world);
 void users_step(struct world *world);
-/* Attempt @sequence is the next command of the log. Says whether it succeeds there. */
+/* Records that attempt @sequence is the next command of the log, and whether it succeeds there. */
 struct user_attempt *users_logged(struct world *world, uint64_t sequence, bool lacks_user);
-/* What @member has made of such a command. */
+/* Checks @member's outcome for such a command. */
 void users_outcome(struct member *member, const struct sr_outcome *outcome);
 
 /* users_admin.c */
@@ -85,7 +85,8 @@ struct span users_draw_span(struct world *world);
 struct call users_draw_change(struct world *world);
 
 /* users_command.c */
-/* Who all others are, in lives with users: root, by a certificate. Otherwise NULL. */
+/* Returns the identity of all other clients in runs with users: root, by certificate. Otherwise
+ * NULL. */
 Strongroom__Caller *users_root(const struct world *world);
 char *users_name(size_t user);
 /* The text of token @number; empty for 0. */

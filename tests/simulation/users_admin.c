@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The administrator turns authentication on, and then gives somewhat more than it takes. It waits
- * for no answer, but looks at the model for what makes sense. By the time a change is in the log,
- * it may make none.
+ * Simulates the administrator, who enables authentication and then grants slightly more than it
+ * revokes. It picks valid changes from the model without waiting for responses, so a change may be
+ * invalid by the time it is logged.
  */
 #include "tests/simulation/world.h"
 

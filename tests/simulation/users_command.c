@@ -12,7 +12,7 @@
 #include "proto/command.h"
 #include "tests/simulation/world.h"
 
-/* A command in the making. */
+/* A command under construction. */
 struct draft {
     const struct call *call;
     struct sr_arena arena;
@@ -280,7 +280,7 @@ static void draft_init(struct draft *draft, const struct call *call)
     sr_put_u64(draft->number, call->number);
 }
 
-/* No other client has it. */
+/* Unique among all clients. */
 static uint64_t request_id_of(const struct call *call)
 {
     return call->with_id ? USERS_ORIGIN << 32 | call->number : 0;

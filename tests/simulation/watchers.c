@@ -13,7 +13,7 @@ _Static_assert(WATCHERS >= WORLD_MEMBERS_MAX, "the history of each member is rea
 
 static const char *const all_keys[] = {"a", "z"};
 
-/* ---- The rule ---- */
+/* ---- Invariant ---- */
 
 static void complain(struct world *world, const struct watcher *watcher, const char *what,
                      int64_t revision)
@@ -66,13 +66,13 @@ static void check_event(struct world *world, struct watcher *watcher, const Mvcc
     int64_t revision = seen->kv->mod_revision;
     bool is_delete = seen->type == MVCCPB__EVENT__EVENT_TYPE__DELETE;
     if (event == NULL || revision < event->revision) {
-        complain(world, watcher, "an event is doubled or invented", revision);
+        complain(world, watcher, "an event is duplicated or spurious", revision);
     } else if (revision > event->revision) {
         complain(world, watcher, "an event is lost or late", event->revision);
     } else if (revision > header_revision) {
         complain(world, watcher, "an event is newer than its header", revision);
     } else if (!is_same(seen->kv, event) || is_delete != (event->created == 0)) {
-        complain(world, watcher, "an event is not the one of the log", revision);
+        complain(world, watcher, "an event differs from the log", revision);
     } else if (!previous_fits(&world->model, watcher, seen->prev_kv, event)) {
         complain(world, watcher, "an event has the wrong previous value", revision);
     } else {
@@ -82,7 +82,7 @@ static void check_event(struct world *world, struct watcher *watcher, const Mvcc
     }
 }
 
-/* The member says that the watcher has all events up to @revision. */
+/* Checks the member's claim that the watcher has all events up to @revision. */
 static void advance(struct world *world, struct watcher *watcher, int64_t revision)
 {
     const struct model_event *event = due(&world->model, watcher);
@@ -127,7 +127,8 @@ static void on_response(struct world *world, void *arg, const void *message)
     if (response->canceled) {
         on_canceled(world, watcher, response);
     } else if (response->created == watcher->is_created) {
-        complain(world, watcher, "the first response, and no other, must say created", revision);
+        complain(world, watcher, "the first response, and no other, must have created set",
+                 revision);
     } else if (response->created) {
         watcher->is_created = true;
         if (watcher->resume == 0) {
@@ -244,7 +245,7 @@ static void request_progress(struct watcher *watcher)
     rpc_send(watcher->stream, &request.base);
 }
 
-/* ---- Time ---- */
+/* ---- Scheduling ---- */
 
 static void act(struct world *world, struct watcher *watcher)
 {

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Sets up a simulated cluster, runs its event loop, then heals it and runs the final checks.
+ */
 #include "tests/simulation/world.h"
 
 #include <stdarg.h>
@@ -9,10 +12,10 @@
 #include "base/alloc.h"
 #include "base/check.h"
 
-/* How long a cluster that is whole again may take to serve, and to agree. Virtual, so generous. */
+/* Virtual time that a healed cluster may take to serve requests and converge. */
 #define SETTLE_MS 120000
 
-/* ---- random numbers, trace, verdict ---- */
+/* ---- Random numbers, trace, and violations ---- */
 
 uint64_t world_random(struct world *world, uint64_t below)
 {
@@ -69,7 +72,7 @@ void world_violate(struct world *world, const char *format, ...)
     va_end(args);
 }
 
-/* ---- time ---- */
+/* ---- Scheduling ---- */
 
 static void step(struct world *world, uint64_t end_ns)
 {
@@ -141,7 +144,7 @@ size_t world_leader(struct world *world)
     return leader;
 }
 
-/* ---- a life ---- */
+/* ---- One run ---- */
 
 static void configure(struct world *world)
 {
@@ -204,8 +207,8 @@ static bool at_rest(struct world *world)
     return clients_rest(world) && leases_rest(world) && locks_rest(world);
 }
 
-/* Whether a member that belongs to the cluster runs and has applied all of a log up to *last, which
- * the first one sets. */
+/* Whether a current member is up and has applied its entire log, which must end at *last. The first
+ * member sets *last. */
 static bool agrees(const struct member *member, uint64_t *last)
 {
     struct sr_consensus_info info;
@@ -216,7 +219,8 @@ static bool agrees(const struct member *member, uint64_t *last)
     return info.last_index == *last && sr_store_applied_index(member->store) == *last;
 }
 
-/* All members run, hold the same log, and have applied all of it; they are those of the record. */
+/* Whether all members are up, hold the same log, have applied all of it, and match the
+ * membership. */
 static bool agreed(struct world *world)
 {
     uint64_t last = 0;
@@ -229,9 +233,9 @@ static bool agreed(struct world *world)
            roster_is_done(world);
 }
 
-/* Run until @done. A starting member may wait for a voter that was removed and does not return. If
- * its rollback check has no timeout, the operator sets one and restarts the nodes, as
- * docs/operations/rollback.md says. With fixed members, no such help is needed or given. */
+/* Runs until @done. A starting member may wait for a removed voter that never returns. If rollback
+ * detection has no timeout, the operator sets one and restarts the nodes, as in
+ * docs/operations/rollback.md. With a fixed membership, this is neither needed nor done. */
 static bool recovers(struct world *world, bool (*done)(struct world *world))
 {
     if (world->config.raft.rollback_timeout_ms == 0 && world->roster.changes &&
@@ -244,8 +248,8 @@ static bool recovers(struct world *world, bool (*done)(struct world *world))
     return world_run_until(world, SETTLE_MS, done);
 }
 
-/* Whole again, the cluster must answer everybody and agree; and so once more after all of it has
- * lost power. */
+/* After healing, the cluster must serve every client and converge. It must converge again after a
+ * total power failure. */
 static void settle(struct world *world)
 {
     faults_end(world);
@@ -256,11 +260,11 @@ static void settle(struct world *world)
     world->users.active = false;
     if (!recovers(world, at_rest) && !world_is_broken(world)) {
         world_violate(world,
-                      "clients get no answers from a cluster that is whole, or leases do not end");
+                      "clients get no responses from a healed cluster, or leases do not expire");
         world->is_excused = false; /* a timeout excuses a loss, but not an outage */
     }
     if (!recovers(world, agreed)) {
-        world_violate(world, "the members do not come to agree");
+        world_violate(world, "the members do not converge");
     }
     if (!world_run_until(world, SETTLE_MS, watchers_rest)) {
         world_violate(world, "a watcher does not receive its last events");
@@ -269,7 +273,7 @@ static void settle(struct world *world)
         faults_blackout(world);
     }
     if (!recovers(world, agreed)) {
-        world_violate(world, "the members do not come to agree after a blackout");
+        world_violate(world, "the members do not converge after a blackout");
     }
     if (!world_is_broken(world)) {
         watchers_read_history(world);
@@ -336,9 +340,9 @@ bool world_run(const struct world_options *options, struct world_summary *ret)
     if (!world_is_broken(world)) {
         check_all(world);
     }
-    world_trace(world, "ends: %s", world_is_broken(world) ? "a rule was broken" : "well");
+    world_trace(world, "ends: %s", world_is_broken(world) ? "an invariant was violated" : "well");
     if (world->is_excused) {
-        world_trace(world, "that is excused: the rollback timeout had expired");
+        world_trace(world, "the violation is permitted: the rollback timeout had expired");
     }
     summarise(world, ret);
     bool good = !world_is_broken(world) || world->is_excused;

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Applies random client requests and faults to the simulated cores, then heals the cluster.
+ */
 #include "chaos.h"
 
 #include <stdio.h>
@@ -30,7 +33,7 @@ static void crash_or_restart(struct sim *sim, size_t node)
     }
 }
 
-/* Not a node that has nothing to do with the cluster yet. */
+/* Picks a random node, other than one that has not been added to the cluster yet. */
 static size_t somebody(struct sim *sim)
 {
     size_t node = sim_random(sim, sim->count);
@@ -54,7 +57,7 @@ static void act(struct sim *sim)
         return;
     }
     if (sim->rolls_back && !alive && sim_random(sim, 3) == 0) {
-        crash_or_restart(sim, a); /* the check needs all voters to be up now and then */
+        crash_or_restart(sim, a); /* rollback detection needs all voters to be up occasionally */
         return;
     }
     if (sim->troubled && sim_random(sim, 8) == 0) {
@@ -105,7 +108,7 @@ static void check_failures(struct sim *sim)
     }
 }
 
-/* Who lies is cut off for good; all else is mended. */
+/* Isolates the Byzantine node permanently, and heals all other faults. */
 static void settle(struct sim *sim)
 {
     sim_calm(sim);
@@ -118,7 +121,8 @@ static void settle(struct sim *sim)
         liar->gone = true;
         sim_heal(sim);
         sim_start_members(sim);
-        sim_run(sim, 2 * SR_ROLLBACK_TIMEOUT_MS + 1000, NULL); /* their checks wait for the liar */
+        sim_run(sim, 2 * SR_ROLLBACK_TIMEOUT_MS + 1000,
+                NULL); /* rollback detection waits for the Byzantine node */
     }
     sim->is_excused = sim->rolls_back && !sim_rollbacks_settle(sim);
     if (sim->troubled && !sim->churn && !sim->is_excused) {

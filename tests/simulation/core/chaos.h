@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A random life of a cluster: writes and reads on all nodes, crashes and restarts, partitions,
- * broken links, hand-overs, decided by the seed.
+ * Runs a cluster through a random scenario determined by the seed: writes and reads on all nodes,
+ * crashes, restarts, partitions, broken links, and leadership transfers.
  */
 #ifndef SR_TESTS_SIMULATION_CHAOS_H
 #define SR_TESTS_SIMULATION_CHAOS_H
 
 #include "sim.h"
 
-/* Run @ms of it and finish (sim_finish). The simulation is initialised, not started. */
+/* Runs the scenario for @ms, then calls sim_finish. @sim must be initialized but not started. */
 void chaos_run(struct sim *sim, unsigned ms);
 
 #endif

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Builds forged peer messages and delivers them to a core.
+ */
 #include "inject.h"
 
 #include <stdio.h>

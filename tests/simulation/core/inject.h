@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Messages of a made-up peer to one core, and short names for their parts.
+ * Injects forged peer messages into one core.
  */
 #ifndef SR_TESTS_SIMULATION_INJECT_H
 #define SR_TESTS_SIMULATION_INJECT_H
 
 #include "sim.h"
 
-/* Hand @envelope to node @to as if node @from had sent it. */
+/* Delivers @envelope to node @to as if node @from had sent it. */
 void inject(struct sim *sim, size_t from, size_t to, Strongroom__Envelope *envelope,
             const void *payload, size_t payload_size);
 

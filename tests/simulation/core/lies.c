@@ -1,9 +1,12 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Generates the forged Raft messages of a Byzantine member.
+ */
 #include "lies.h"
 
 #include "inject.h"
 
-/* Right behind that of @to, far from it, or at the end of all terms. */
+/* Returns a term just above that of @to, far above it, or near the maximum. */
 static uint64_t some_term(struct sim *sim, size_t to)
 {
     uint64_t term = raft_current_term(sr_core_raft(sim->nodes[to].core));
@@ -63,7 +66,7 @@ static void hand_over(struct sim *sim, size_t from, size_t to)
     inject(sim, from, to, &envelope, NULL, 0);
 }
 
-/* As a leader that has what is committed otherwise, or that nobody has elected. */
+/* Poses as a leader that was never elected, or whose log conflicts with committed entries. */
 static void lead(struct sim *sim, size_t from, size_t to)
 {
     uint64_t last = sim->nodes[to].applied;

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a member says whose machine was taken over. Its core goes on as it should beside that: the
- * lies come on top. Left out is what Raft cannot bear: votes given twice, and entries said to be
- * written or committed that are not.
+ * Simulates a compromised (Byzantine) member. Its core keeps running correctly, and the forged
+ * messages are sent in addition. Faults that Raft cannot tolerate are excluded: double votes, and
+ * false claims that entries are written or committed.
  */
 #ifndef SR_TESTS_SIMULATION_LIES_H
 #define SR_TESTS_SIMULATION_LIES_H
 
 #include "sim.h"
 
-/* Node @from tells another one something, at random, that is not so. */
+/* Sends a random forged message from node @from to another node. */
 void sim_lie(struct sim *sim, size_t from);
 
 #endif

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Rolls disks back to older copies, and injects faults during rollback detection.
+ */
 #include "rollbacks.h"
 
 #include "node/consensus/core/internal.h"
@@ -16,7 +19,7 @@ void sim_rollbacks_crashed(struct sim *sim, size_t at)
     }
 }
 
-/* The rolled-back node is either recovered, or has given up, when its check ends. */
+/* When its check finishes, the rolled-back node has either recovered or timed out. */
 static bool has_timed_out(struct sim *sim)
 {
     const struct sim_node *node = sim->rolled_back;
@@ -54,7 +57,8 @@ static void hit_leader(struct sim *sim, size_t leader)
 
 bool sim_rollbacks_run(struct sim *sim, unsigned ms)
 {
-    if (sim_random(sim, 60) == 0) { /* the present faults last for elections, or for timeouts */
+    if (sim_random(sim, 60) ==
+        0) { /* keep the current faults in place across elections or timeouts */
         ms = (unsigned)sim_random(sim, sim_random(sim, 4) == 0 ? 25000 : 3000);
     }
     sim->elections_seen = sim->elections;

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Runs the simulated cores: node lifecycle, the virtual clock, client requests, and final checks.
+ */
 #include "sim.h"
 
 #include <stdarg.h>
@@ -30,7 +33,7 @@ void sim_violate(struct sim *sim, const char *format, ...)
     va_end(args);
 }
 
-/* ---- a node's life ---- */
+/* ---- Node lifecycle ---- */
 
 static uint64_t env_now(void *arg)
 {
@@ -59,7 +62,7 @@ int sim_restart(struct sim *sim, size_t at, struct sr_err *err)
     size_t known = 0;
     for (size_t i = 0; i < sim->count; i++) {
         if (at < initial ? i < initial : !sim_members_out(sim, i)) {
-            ids[known++] = i + 1; /* who joins asks the cluster who it is, at each start */
+            ids[known++] = i + 1; /* a joining node fetches the membership at each start */
         }
     }
     sim_state_restart(node);
@@ -109,13 +112,13 @@ static void drop_links(struct sim *sim, size_t at)
     }
 }
 
-/* The answers that a stopping core gives reach nobody. */
+/* Results that the core reports while it stops are discarded. */
 void sim_crash(struct sim *sim, size_t at)
 {
     struct sim_node *node = &sim->nodes[at];
     sr_check(node->alive);
     for (size_t i = 0; i < sim->command_count; i++) {
-        /* Whose node died does not know. */
+        /* Commands pending on the crashed node have an unknown outcome. */
         if (sim->commands[i].state == SIM_WAITS && sim->commands[i].owner == node->id) {
             sim->commands[i].state = SIM_UNKNOWN;
         }
@@ -209,7 +212,7 @@ void sim_close(struct sim *sim)
     sr_free(sim->changes);
 }
 
-/* ---- time ---- */
+/* ---- Scheduling ---- */
 
 static void earlier(uint64_t *next, uint64_t at)
 {
@@ -300,7 +303,7 @@ bool sim_run(struct sim *sim, unsigned ms, bool (*done)(struct sim *sim))
     return done == NULL || done(sim);
 }
 
-/* ---- clients ---- */
+/* ---- Clients ---- */
 
 size_t sim_propose(struct sim *sim, size_t at)
 {
@@ -410,7 +413,7 @@ void sim_start_members(struct sim *sim)
 
 static bool members_settled(struct sim *sim)
 {
-    sim_start_members(sim); /* those too that became members just now */
+    sim_start_members(sim); /* including members that were just added */
     sim_members_help_stranded(sim);
     return sim_members_settled(sim);
 }
@@ -427,9 +430,9 @@ void sim_finish(struct sim *sim)
         return;
     }
     size_t last = 0;
-    do { /* again if the one that was asked turns out to be removed: the log may yet say so */
+    do { /* retry if the chosen node turns out to be removed by a later log entry */
         if (sim_record(sim).epoch != 0 && !sim_run(sim, 60000, members_settled)) {
-            sim_violate(sim, "the members do not become what the record says");
+            sim_violate(sim, "the Raft configuration does not converge to the membership");
             return;
         }
         last = sim_propose(sim, sim_leader(sim));
@@ -440,7 +443,7 @@ void sim_finish(struct sim *sim)
                     (int)sim->commands[last].state, (int)sim->commands[last].error);
     }
     if (!sim_run(sim, 30000, sim_converged)) {
-        sim_violate(sim, "the nodes do not come to agree after healing");
+        sim_violate(sim, "the nodes do not converge after healing");
     }
     for (size_t i = 0; i < sim->command_count; i++) {
         if (sim->commands[i].state == SIM_ACKED && sim->commands[i].applied_at == 0) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The simulated log: entries are durable when their op is done, and gone in a crash before that.
+ * Simulates the Raft log. Entries are durable once their operation completes; a crash before that
+ * loses them.
  */
 #include <string.h>
 
@@ -49,7 +50,7 @@ static void release_up_to(struct sim_disk *disk, uint64_t index)
     disk->first += gone;
 }
 
-/* ---- env ---- */
+/* ---- Core environment ---- */
 
 static int log_read(void *arg, uint64_t index, struct sr_buf *scratch,
                     struct sr_raftlog_entry *ret_entry, struct sr_err *err)
@@ -144,7 +145,7 @@ void sim_disk_env(struct sr_core_env *env)
     env->task_submit = task_submit;
 }
 
-/* ---- what the writer and the worker would do ---- */
+/* ---- Log writer and worker threads ---- */
 
 static void run_op(struct sim_disk *disk, const struct sr_core_op *op)
 {
@@ -230,7 +231,7 @@ void sim_disk_run_tasks(struct sim_node *node)
     }
 }
 
-/* Some of what was being written may have reached the disk all the same, in order. */
+/* A prefix of the pending operations may still have reached the disk. */
 void sim_disk_crash(struct sim_node *node)
 {
     for (struct sr_msg *mail = node->ops; mail != NULL && sim_random(node->sim, 2) == 0;
@@ -258,7 +259,7 @@ struct sr_raftlog_state sim_disk_state(const struct sim_disk *disk)
     };
 }
 
-/* An empty log that begins at @first. */
+/* Resets the log so that it is empty and starts at @first. */
 void sim_disk_clear(struct sim_disk *disk, uint64_t first)
 {
     truncate_from(disk, 0);

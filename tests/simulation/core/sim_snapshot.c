@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Images: a node that is told to take one gets, a while later, what the other has durably, as the
- * node's adoption at start leaves it: a manifest at the snapshot's point, an empty log after it.
+ * Simulates snapshot transfer. After a delay, a node that needs a snapshot gets the source's
+ * durable state, in the form that installation leaves: metadata at the snapshot index, followed by
+ * an empty log.
  */
 #include "base/check.h"
 #include "node/consensus/core/internal.h"
@@ -53,7 +54,7 @@ static void install(struct sim *sim, struct sim_node *node)
     write_disk(&node->disk, &from->disk);
     node->snapshots_installed++;
     if (sim_restart(sim, at, &err) != SR_OK) {
-        sim_violate(sim, "start of node %zu from an image: %s", at + 1, err.text);
+        sim_violate(sim, "start of node %zu from a snapshot: %s", at + 1, err.text);
     }
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The simulated state and the clients: applies entries a while after they were handed over, makes
- * them durable now and then, and holds every answer against what really happened.
+ * Simulates the state machine and its clients. Applies submitted entries after a delay, flushes
+ * them periodically, and checks every result against what was actually applied.
  */
 #include <string.h>
 
@@ -49,7 +49,7 @@ static void apply_command(struct sim_node *node, uint64_t index, struct sr_bytes
                     (unsigned long long)known->applied_at, (unsigned long long)index);
     }
     if (known->state == SIM_NEVER) {
-        sim_violate(sim, "command %llu happened, but was refused with %d",
+        sim_violate(sim, "command %llu was applied, but was rejected with %d",
                     (unsigned long long)number, (int)known->error);
     }
     known->applied_at = index;
@@ -64,31 +64,31 @@ static void apply_command(struct sim_node *node, uint64_t index, struct sr_bytes
     }
 }
 
-/* What is handed over is what the log holds, whatever kind of entry it is. */
+/* Checks that a submitted entry of any type matches the log. */
 static void check_entry(struct sim_node *node, uint64_t index, uint64_t term, uint32_t type,
                         const uint8_t *data, size_t size)
 {
     const struct sim_disk *disk = &node->disk;
     if (index < disk->first || index >= disk->first + disk->count) {
-        return; /* said elsewhere, or released */
+        return; /* reported elsewhere, or already released */
     }
     const struct sim_entry *entry = &disk->entries[index - disk->first];
     bool same = entry->term == term && entry->type == type &&
                 (type == RAFT_BARRIER ? data == NULL : entry->size == size) &&
                 (size == 0 || memcmp(entry->data, data, size) == 0);
     if (!same) {
-        sim_violate(node->sim, "node %llu hands over another entry %llu than its log holds",
+        sim_violate(node->sim, "node %llu submits an entry %llu that differs from its log",
                     (unsigned long long)node->id, (unsigned long long)index);
     }
 }
 
-/* The end of sr_applier_post. */
+/* Replaces sr_applier_post. */
 static void env_apply(void *arg, uint64_t index, uint64_t term, uint32_t type, const uint8_t *data,
                       size_t size)
 {
     struct sim_node *node = arg;
     if (index != node->posted + 1 && node->posted != 0) {
-        sim_violate(node->sim, "node %llu hands over %llu after %llu", (unsigned long long)node->id,
+        sim_violate(node->sim, "node %llu submits %llu after %llu", (unsigned long long)node->id,
                     (unsigned long long)index, (unsigned long long)node->posted);
     }
     if (index >= node->disk.first + node->disk.count) {
@@ -101,7 +101,7 @@ static void env_apply(void *arg, uint64_t index, uint64_t term, uint32_t type, c
     if (index <= node->applied) {
         return; /* from before the restart */
     }
-    /* Applied here at once; readers and the core see it when apply_at_ns has come. */
+    /* Applied immediately, but visible to readers and the core only at apply_at_ns. */
     if (type == RAFT_COMMAND) {
         struct sr_batch_reader batch;
         struct sr_bytes command;
@@ -144,7 +144,7 @@ static void answer_command(struct sim_node *node, uint64_t number, enum sr_api_e
 {
     struct sim_command *command = &node->sim->commands[number];
     if (command->state != SIM_WAITS) {
-        return; /* answered by the state already, as a client loop would find */
+        return; /* already completed by apply; a client loop would ignore it */
     }
     bool never = error == SR_API_NO_LEADER || error == SR_API_TOO_MANY_REQUESTS ||
                  error == SR_API_STOPPED || error == SR_API_REQUEST_TOO_LARGE;
@@ -152,7 +152,7 @@ static void answer_command(struct sim_node *node, uint64_t number, enum sr_api_e
     command->error = error;
     command->answered_ns = node->sim->now_ns;
     if (never && command->applied_at != 0) {
-        sim_violate(node->sim, "command %llu happened, but is refused with %d",
+        sim_violate(node->sim, "command %llu was applied, but is rejected with %d",
                     (unsigned long long)number, (int)error);
     }
 }

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Injects and clears the node faults of node_faults.h.
+ */
 #include "troubles.h"
 
 static void restart(struct sim *sim, size_t node)
@@ -23,7 +26,7 @@ static void cut_power(struct sim *sim)
     }
 }
 
-/* The other half of each kind: it ends, now or in sim_calm. */
+/* Half of the cases clear a fault; sim_calm clears those that remain. */
 void sim_trouble(struct sim *sim, size_t at)
 {
     struct sim_node *node = &sim->nodes[at];
@@ -103,7 +106,7 @@ void sim_check_idle_reads(struct sim *sim)
         sim_run(sim, 6000, sim_all_answered);
         for (size_t i = first; i < sim->read_count && round == 1; i++) {
             if (sim->reads[i].waits || sim->reads[i].error != SR_API_NONE) {
-                sim_violate(sim, "an idle, healthy cluster does not read: error %d",
+                sim_violate(sim, "a read fails on an idle, healthy cluster: error %d",
                             (int)sim->reads[i].error);
             }
         }

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Faults beside those of the network: slow disks and stuck ones, pauses, states that lag, full
- * disks, leadership that is moved, power cuts.
+ * Injects faults other than network faults: slow, stuck, or full disks, pauses, apply lag,
+ * leadership transfers, and power failures.
  */
 #ifndef SR_TESTS_SIMULATION_TROUBLES_H
 #define SR_TESTS_SIMULATION_TROUBLES_H
 
 #include "sim.h"
 
-/* Something at random happens to @node, which may be down. */
+/* Injects or clears a random fault on @node, which may be down. */
 void sim_trouble(struct sim *sim, size_t node);
-/* All of it is over. */
+/* Clears all node faults. */
 void sim_calm(struct sim *sim);
-/* Nobody writes any more: every node reads all the same, again and again. */
+/* Checks that repeated reads succeed on every node while there are no writes. */
 void sim_check_idle_reads(struct sim *sim);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * After each day: what the catalogue calls restorable is, and has what there was.
+ * Checks after each day that everything the catalog reports as restorable can be restored, with the
+ * right contents.
  */
 #ifndef SR_TESTS_SIMULATION_YEARS_CHECK_H
 #define SR_TESTS_SIMULATION_YEARS_CHECK_H
@@ -16,13 +17,13 @@ static inline void expect_contents(const struct years *years, const struct model
             print_error("k%zu: %lld, not %lld\n", i, (long long)restored->contents.put_at[i],
                         (long long)there->put_at[i]);
         }
-        fail_msg("seed %llu, day %llu: revision %lld is not what it was",
+        fail_msg("seed %llu, day %llu: revision %lld was restored with the wrong contents",
                  (unsigned long long)years->seed, (unsigned long long)years->counts.days,
                  (long long)restored->revision);
     }
 }
 
-/* The oldest snapshot by whose time the restore may have gone. */
+/* Returns the oldest full backup whose timestamp the restore may have used. */
 static inline const struct sr_manifest *oldest_of(const struct sr_plan *plan)
 {
     size_t at = 0;
@@ -32,8 +33,8 @@ static inline const struct sr_manifest *oldest_of(const struct sr_plan *plan)
     return plan->full[at > 0 ? at - 1 : 0];
 }
 
-/* Up to @time_ms there is what had been written by then, and nothing else, if clocks were right:
- * members see it TICK_MS later. */
+/* If the clocks were right, a restore to @time_ms has exactly the writes made by then. Members
+ * notice a write up to TICK_MS late. */
 static inline void expect_time(struct years *years, const struct model *model, uint64_t time_ms,
                                const struct sr_plan *plan, int64_t revision)
 {
@@ -55,7 +56,7 @@ static inline void expect_time(struct years *years, const struct model *model, u
     years->counts.times++;
 }
 
-/* What the cluster knows, for who has to find out. */
+/* Prints the catalog, for debugging. */
 static inline void show(struct years *years)
 {
     Strongroom__BackupCatalog *record = world_record(years->world);
@@ -76,7 +77,7 @@ static inline void show(struct years *years)
     world_record_free(record);
 }
 
-/* Restore @wish of @place, and compare. */
+/* Runs a restore from @place, and compares the result with the model. */
 static inline int64_t check_restore(struct years *years, const struct sr_restore_options *wish,
                                     const struct model *model,
                                     const struct sr_archive_keyring *ring)
@@ -96,12 +97,12 @@ static inline int64_t check_restore(struct years *years, const struct sr_restore
         show(years);
         for (size_t i = 0; i < plan->incremental_count; i++) {
             const Strongroom__Manifest *said = plan->incrementals[i]->body;
-            print_error("changes %llu: %lld to %lld, begun %llu, newest %llu\n",
+            print_error("incremental %llu: %lld to %lld, started %llu, newest %llu\n",
                         (unsigned long long)said->sequence, (long long)said->since_revision,
                         (long long)said->until_revision, (unsigned long long)said->started_ms,
                         (unsigned long long)said->newest_change_ms);
         }
-        fail_msg("seed %llu, day %llu: revision %lld, time %llu, that should be restorable: %s",
+        fail_msg("seed %llu, day %llu: revision %lld, time %llu should be restorable: %s",
                  (unsigned long long)years->seed, (unsigned long long)years->counts.days,
                  (long long)wish->revision, (unsigned long long)wish->time_ms, err.text);
     }
@@ -135,7 +136,7 @@ static inline void check_with_secret(struct years *years, const struct sr_restor
     sr_backup_secret_free(secret);
 }
 
-/* Whoever has nothing but the recovery key of now gets the newest state. */
+/* The current recovery key alone must restore the newest state. */
 static inline void check_with_recovery_key(struct years *years, struct sr_restore_options wish)
 {
     const struct sr_archive_keyring ring = {.recovery_private = years->world->recovery};
@@ -146,19 +147,19 @@ static inline void check_with_recovery_key(struct years *years, struct sr_restor
     }
 }
 
-/* Seed 0: nothing happens, and "35 days back" is 35 on every day. */
+/* Seed 0 has no faults, so the full 35-day window must be restorable on every day. */
 static inline void check_reach(const struct years *years, const struct sr_backup_window *window)
 {
     const struct world *world = years->world;
     uint64_t back_ms = world->now_ms - world->config.retention.incremental_days * DAY;
     if (years->seed == 0 && window->from_ms > back_ms && window->from_ms > MIDNIGHT + HOUR) {
-        fail_msg("day %llu: %llu days back are all that can be restored",
+        fail_msg("day %llu: only the last %llu days can be restored",
                  (unsigned long long)years->counts.days,
                  (unsigned long long)((world->now_ms - window->from_ms) / DAY));
     }
 }
 
-/* Any time of @window, its ends and when something was written more often than others. */
+/* Picks a time in @window, preferring its ends and the times of writes. */
 static inline uint64_t draw_time(struct years *years, const struct sr_backup_window *window)
 {
     const struct model *model = &years->model;
@@ -178,7 +179,7 @@ static inline uint64_t draw_time(struct years *years, const struct sr_backup_win
     return time_ms < window->from_ms || time_ms > window->until_ms ? window->from_ms : time_ms;
 }
 
-/* Any revision, and any time, that the status of the cluster promises. */
+/* Restores random revisions and times that the backup status reports as restorable. */
 static inline void check_living(struct years *years)
 {
     struct world *world = years->world;
@@ -190,7 +191,7 @@ static inline void check_living(struct years *years)
                                           sr_backup_prefix_id(record, name, FIXTURE_CLUSTER)};
     if (newest != NULL && sr_backup_can_decrypt(record, newest) && chance(years, 2) == 0 &&
         newest->missing_ms == 0) {
-        wish.public_key = record->public_key.data; /* it has signed a snapshot that is there */
+        wish.public_key = record->public_key.data; /* it has signed a stored full backup */
     }
     if (!sr_backup_window(record, name, &window) || years->place.away || years->harmed > 0) {
         years->counts.impossible++;
@@ -209,7 +210,7 @@ static inline void check_living(struct years *years)
     world_record_free(record);
 }
 
-/* What a cluster that is no more had shipped stays as it was. */
+/* The backups of a lost cluster must stay intact. */
 static inline void check_lost(struct years *years)
 {
     for (size_t i = 0; i < years->lost_count && !years->place.away; i++) {
@@ -217,11 +218,12 @@ static inline void check_lost(struct years *years)
         const struct sr_archive_keyring ring = {.secret = lost->secret};
         const struct sr_restore_options wish = {.cluster_id = lost->place};
         int64_t reached = lost->revision > 0 ? check_restore(years, &wish, &lost->model, &ring) : 0;
-        if (reached < lost->revision) { /* there may be more than its catalogue had for that name */
-            fail_msg(
-                "seed %llu, day %llu: a lost cluster had shipped revision %lld, and %lld is left",
-                (unsigned long long)years->seed, (unsigned long long)years->counts.days,
-                (long long)lost->revision, (long long)reached);
+        if (reached <
+            lost->revision) { /* the target may hold more than the catalog listed under that name */
+            fail_msg("seed %llu, day %llu: a lost cluster had backed up revision %lld, but only "
+                     "%lld is left",
+                     (unsigned long long)years->seed, (unsigned long long)years->counts.days,
+                     (long long)lost->revision, (long long)reached);
         }
     }
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What happens over the years.
+ * Defines the random faults and operator actions of the multi-year backup simulation.
  */
 #ifndef SR_TESTS_SIMULATION_YEARS_EVENTS_H
 #define SR_TESTS_SIMULATION_YEARS_EVENTS_H
@@ -27,23 +27,23 @@ static inline void event_leader(struct years *years)
     years->world->leader = 1 + (unsigned)chance(years, 3);
 }
 
-/* A machine is replaced, and has the key that signed. */
+/* Replaces a machine that holds the signing key. */
 static inline void event_remove(struct years *years)
 {
     world_rotate_secret(years->world);
 }
 
-/* All of them at once: the store is opened anew, as after a power cut. */
+/* Restarts all members at once and reopens the store, as after a power failure. */
 static inline void event_power_cut(struct years *years)
 {
-    fixture_flush(&years->world->fixture); /* what the log would give back */
+    fixture_flush(&years->world->fixture); /* stands in for log replay */
     fixture_reopen(&years->world->fixture);
     for (unsigned number = 1; number <= 3; number++) {
         years_restart(years, number);
     }
 }
 
-/* By up to two days, either way; or it is right again. */
+/* Shifts a clock by up to two days in either direction, or corrects it. */
 static inline void event_clock(struct years *years)
 {
     struct member *member = &years->world->members[chance(years, 3)];
@@ -70,7 +70,8 @@ static inline void event_for_ever(struct years *years)
     years->place.for_ever = !years->place.for_ever;
 }
 
-/* By another hand, or a lifecycle rule: all that this cluster has there, or the newest snapshot. */
+/* Deletes all of this cluster's objects, or the newest full backup, as a person or a lifecycle rule
+ * might. */
 static inline void event_lose(struct years *years)
 {
     struct memory_bucket *place = &years->place;
@@ -91,13 +92,13 @@ static inline void event_lose(struct years *years)
     world_record_free(record);
 }
 
-/* The configuration calls it something else now. */
+/* Renames the target in the configuration. */
 static inline void event_rename(struct years *years)
 {
     static char names[NAMES_COUNT][8] = {"far", "near", "north", "south"};
     years->names++;
     years->world->target.name = names[years->names % NAMES_COUNT];
-    years->new_keys = 3; /* what has this name already may be from before they were changed */
+    years->new_keys = 3; /* existing backups under this name may predate the key change */
 }
 
 static inline void event_forget(struct years *years)
@@ -111,7 +112,7 @@ static inline void event_forget(struct years *years)
     fixture_flush(&years->world->fixture);
 }
 
-/* The paper with the recovery key is gone: there is another one, in all configurations. */
+/* Replaces a lost recovery key in all configurations. */
 static inline void event_keys(struct years *years)
 {
     struct sr_err err = {0};
@@ -145,7 +146,7 @@ static inline void remember_lost(struct years *years)
     years->model = (struct model){0};
 }
 
-/* All nodes are lost, and made anew from the same configuration. */
+/* Loses all nodes, and creates a new cluster from the same configuration. */
 static inline void event_anew(struct years *years)
 {
     if (years->lost_count < LOST_MAX) {
@@ -157,7 +158,7 @@ static inline void event_anew(struct years *years)
 
 static const struct {
     void (*happen)(struct years *years);
-    unsigned days; /* one in so many, on average */
+    unsigned days; /* average interval */
 } events[] = {
     {event_restart, 10}, {event_kill, 15},    {event_leader, 5},   {event_power_cut, 60},
     {event_clock, 40},   {event_away, 50},    {event_full, 120},   {event_for_ever, 200},

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a cluster ever held, of which nothing is forgotten; and what a restore makes of the archives
- * of a plan, with the real readers, in memory.
+ * Keeps the complete history of a cluster, and restores the archives of a plan into memory with the
+ * real readers.
  */
 #ifndef SR_TESTS_SIMULATION_YEARS_MODEL_H
 #define SR_TESTS_SIMULATION_YEARS_MODEL_H
@@ -14,7 +14,7 @@
 
 #define KEYS_COUNT 6
 
-/* Of each key, the revision that it was last put at; 0: it is not there. */
+/* The revision of each key's last put; 0: the key does not exist. */
 struct contents {
     int64_t put_at[KEYS_COUNT];
 };
@@ -22,7 +22,7 @@ struct contents {
 struct moment {
     struct contents contents;
     uint64_t time_ms; /* when it was written */
-    bool is_late;     /* a member that was restarted since may take it for later */
+    bool is_late;     /* a member that has restarted since may assign it a later time */
 };
 
 struct model {
@@ -58,10 +58,10 @@ static inline void model_close(struct model *model)
 struct restored {
     struct contents contents;
     int64_t revision; /* that it reaches */
-    int64_t bound;    /* nothing beyond it */
-    int64_t after;    /* what is up to here has been restored */
+    int64_t bound;    /* the last revision to restore */
+    int64_t after;    /* revisions up to here are restored */
     uint64_t until_ms;
-    bool ended; /* a mark was later than the bound of time */
+    bool ended; /* a time marker was past the target time */
 };
 
 struct from {
@@ -108,7 +108,7 @@ static inline void take_chunk(struct restored *to, const struct sr_snapshot_chun
     }
 }
 
-/* SR_KEY and the like: it cannot be read. */
+/* Returns SR_KEY or a similar error if the archive cannot be read. */
 static inline int restore_archive(const struct memory_bucket *place,
                                   const struct sr_manifest *manifest,
                                   const struct sr_archive_keyring *ring, struct restored *to,
@@ -134,7 +134,7 @@ static inline int restore_archive(const struct memory_bucket *place,
     return status;
 }
 
-/* All steps of @plan, one on top of the other. */
+/* Applies all steps of @plan in order. */
 static inline int restore(const struct memory_bucket *place, const struct sr_plan *plan,
                           const struct sr_archive_keyring *ring, struct restored *ret,
                           struct sr_err *err)

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What took most of a year's time and tells nothing here, done quickly in the place of the real one
- * (--wrap of the linker, CMakeLists.txt):
+ * Replaces slow functions that are irrelevant to this simulation with fast fakes (--wrap in
+ * CMakeLists.txt):
  *
- *   curves   by hashes: who has another key, or a changed byte, is refused all the same. --curves
- *            has the real ones.
- *   secrets  neither locked nor wiped: they are drawn for this program, and end with it
- *   zstd     what it works with is used again
+ *   curves   replaced by hashes, which still reject a wrong key or a changed byte;
+ *            --curves selects the real ones
+ *   secrets  neither locked nor wiped, since they are throwaway test keys
+ *   zstd     contexts are reused
  */
 #include <stdlib.h>
 #include <string.h>
@@ -31,7 +31,7 @@ static int public_of_seed(const uint8_t seed[SR_CURVE_KEY_BYTES], uint8_t ret[SR
     return SR_OK;
 }
 
-/* Of who signs, and what. */
+/* Hashes the signer's key and the message. */
 static int signature_of(const uint8_t public_key[SR_CURVE_KEY_BYTES], struct sr_bytes message,
                         uint8_t ret[SR_SIGNATURE_BYTES], struct sr_err *err)
 {
@@ -65,8 +65,7 @@ int __wrap_sr_ed25519_verify(const uint8_t *public_key, struct sr_bytes message,
     }
     int status = signature_of(public_key, message, wanted, err);
     bool fits = status == SR_OK && memcmp(wanted, signature, sizeof(wanted)) == 0;
-    return status != SR_OK || fits ? status
-                                   : sr_err_set(err, SR_CORRUPT, "the signature does not fit");
+    return status != SR_OK || fits ? status : sr_err_set(err, SR_CORRUPT, "signature mismatch");
 }
 
 /* ---- X25519 ---- */
@@ -77,7 +76,7 @@ int __wrap_sr_x25519_public(const uint8_t *private_key, uint8_t *ret_public, str
                             : public_of_seed(private_key, ret_public);
 }
 
-/* The same from both sides. */
+/* Both sides derive the same secret. */
 int __wrap_sr_x25519(const uint8_t *private_key, const uint8_t *public_key, uint8_t *ret_shared,
                      struct sr_err *err)
 {
@@ -90,7 +89,7 @@ int __wrap_sr_x25519(const uint8_t *private_key, const uint8_t *public_key, uint
     return SR_OK;
 }
 
-/* ---- Digests and keys of keys ---- */
+/* ---- Digests and key derivation ---- */
 
 /* Fetched once, and not at each use. */
 const EVP_MD *__wrap_EVP_sha256(void)
@@ -117,7 +116,7 @@ int __wrap_sr_hkdf(struct sr_bytes key, struct sr_bytes salt, struct sr_bytes in
 
 /* ---- Memory ---- */
 
-/* Not aligned for pages that there are none of here. */
+/* No alignment, because huge pages are not used here. */
 void *__wrap_sr_huge_map(size_t size)
 {
     void *memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -179,7 +178,7 @@ size_t __wrap_ZSTD_freeDCtx(ZSTD_DCtx *context)
     return ZSTD_DCtx_reset(context, ZSTD_reset_session_and_parameters);
 }
 
-/* ---- All ---- */
+/* ---- Cleanup ---- */
 
 void quick_close(void)
 {

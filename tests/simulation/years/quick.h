@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What quick.c and recall.c do in the place of others. One thread.
+ * Declares the link-time replacements in fakes.c and parse_cache.c. Not thread-safe.
  */
 #ifndef SR_TESTS_SIMULATION_YEARS_QUICK_H
 #define SR_TESTS_SIMULATION_YEARS_QUICK_H
@@ -14,10 +14,10 @@
 #include "proto/backup.pb-c.h"
 #include "storage/backup/manifest.h"
 
-/* Curves are the real ones: to be set before anything is signed. */
+/* Selects the real curves. Set it before anything is signed. */
 extern bool quick_has_curves;
 
-/* Free what is kept to be used again. */
+/* Frees the cached objects. */
 void quick_close(void);
 void recall_close(void);
 

@@ -1,26 +1,26 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What was unpacked, and checked, once is not again as long as it is the same: of off-site records
- * the last few, of manifests about all that are there. Nobody writes into one.
+ * Caches unpacked and verified messages, so that identical bytes are parsed only once. It keeps the
+ * last few backup catalogs and nearly all manifests. Callers must not modify them.
  */
 #include <string.h>
 
 #include "base/alloc.h"
 #include "tests/simulation/years/quick.h"
 
-/* ---- Off-site records ---- */
+/* ---- Backup catalogs ---- */
 
 #define RECORDS 4
-/* A record begins with its epoch, which counts the changes, and the key that signs. So two that
- * begin with the same bytes are one. */
+/* A catalog starts with its epoch, which counts changes, and the signing key. So two catalogs with
+ * the same prefix are identical. */
 #define BEGINNING ((size_t)40)
 
-/* With what it was unpacked of. */
+/* An unpacked catalog and its source bytes. */
 struct unpacked {
     uint8_t *packed;
     size_t size;
     Strongroom__BackupCatalog *record;
-    struct sr_arena arena; /* that it lies in */
+    struct sr_arena arena; /* holds the catalog */
     unsigned users;
 };
 
@@ -91,20 +91,20 @@ void __wrap_strongroom__backup_catalog__free_unpacked(Strongroom__BackupCatalog 
 
 #define MANIFESTS 4096
 
-/* What came of one. */
+/* The cached result of opening a manifest. */
 struct opened {
-    struct sr_buf asked; /* the file, and what was expected of it */
+    struct sr_buf asked; /* cache key: the file and the expected values */
     int status;
     struct sr_err err;
-    struct sr_manifest *manifest; /* NULL: it was refused */
+    struct sr_manifest *manifest; /* NULL: it was rejected */
     unsigned users;
 };
 
-/* What is given out. */
+/* A manifest that was returned to a caller. */
 struct lent {
     struct sr_manifest manifest;
-    struct opened *of;       /* NULL: of nobody else */
-    struct sr_manifest *own; /* then */
+    struct opened *of;       /* NULL: not shared */
+    struct sr_manifest *own; /* set if not shared */
 };
 
 static struct opened manifests[MANIFESTS];
@@ -116,7 +116,7 @@ static void ask_text(const char *text)
     sr_buf_append(&asked, text, text != NULL ? strlen(text) + 1 : 0);
 }
 
-/* False: that is seldom asked. */
+/* Builds the cache key. Returns false for rare queries, which are not cached. */
 static bool ask(struct sr_bytes file, const struct sr_manifest_expect *expect)
 {
     sr_buf_clear(&asked);
@@ -198,7 +198,7 @@ void __wrap_sr_manifest_free(struct sr_manifest *manifest)
     sr_free(lent);
 }
 
-/* ---- All ---- */
+/* ---- Cleanup ---- */
 
 void recall_close(void)
 {

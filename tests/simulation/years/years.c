@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Years of shipping, pruning and restoring, over the code of the nodes, in seconds: a store, three
- * members that ship to a target in memory, and clocks that are this program's. After each day a
- * restore has to give what there was at any moment that the cluster says it can restore.
+ * Simulates years of backups, pruning, and restores in seconds, with the real node code: one store,
+ * three members that back up to an in-memory target, and virtual clocks. After each day, a restore
+ * must reproduce the state at any point that the cluster reports as restorable.
  *
  *   years [--seed N] [--years N] [--seeds N] [--minutes N] [--jobs N] [--curves]
  *
- * The same seed, the same years; with 0 nothing happens. --jobs: so many processes share the seeds.
- * --curves: quick.c.
+ * A run is determined by its seed; seed 0 has no faults. --jobs splits the seeds among that many
+ * processes. For --curves, see fakes.c.
  */
 #include "tests/simulation/years/years.h"
 
@@ -23,14 +23,14 @@
 #include "tests/simulation/years/events.h"
 #include "tests/simulation/years/quick.h"
 
-#define BURSTS 3 /* a day: something is written, and looked at */
+#define BURSTS 3 /* per day: writes, followed by a scheduler check */
 #define TICKS  4
 
-/* The store of the cluster that there is. */
+/* The store of the current cluster. */
 static struct fixture *living;
 
-/* What waits for a moment in the code of the nodes, waits for a time that is not ours, and nobody
- * does; or for a flush, which is done when it is waited for. */
+/* Replaces sleeps in the node code. They wait either for real time, which is irrelevant here, or
+ * for a flush, which is run immediately. */
 int nanosleep(const struct timespec *span, struct timespec *left)
 {
     (void)span;
@@ -97,7 +97,7 @@ static void write_one(struct years *years)
     model_note(&years->model, revision, &years->contents, years->world->now_ms);
 }
 
-/* What the keeper of a node says (node/backup/scheduler.c), and then compaction. */
+/* Compacts as far as the backup scheduler allows (node/backup/scheduler.c). */
 static void compact_some(struct years *years)
 {
     struct fixture *fixture = &years->world->fixture;
@@ -157,12 +157,12 @@ static void happen(struct years *years)
     years->place.full = years->full_days > 0;
 }
 
-/* The result of a drill of the newest one, as a node publishes it; now and then a bad one, for no
- * reason. */
+/* Publishes a restore test result for the newest full backup, as a node does. Some results are
+ * random failures. */
 static void drill(struct years *years)
 {
     static char none[] = "";
-    static char bad[] = "it does not fit";
+    static char bad[] = "mismatch";
     struct world *world = years->world;
     Strongroom__BackupCatalog *record = world_record(world);
     const Strongroom__BackupEntry *newest = sr_backup_newest(record, world->target.name, false);
@@ -204,7 +204,7 @@ static void live_a_day(struct years *years)
     years->counts.days++;
 }
 
-/* ---- A run ---- */
+/* ---- One run ---- */
 
 static void run(uint64_t seed, uint64_t days, uint64_t end_ns)
 {
@@ -215,8 +215,8 @@ static void run(uint64_t seed, uint64_t days, uint64_t end_ns)
         live_a_day(&years);
     }
     check_lost(&years);
-    printf("seed %llu: %llu days, %llu restores, %llu could not be and were not promised, "
-           "%llu events, %llu clusters, %zu objects, %llu times\n",
+    printf("seed %llu: %llu days, %llu restores, %llu expected failures, %llu events, %llu "
+           "clusters, %zu objects, %llu times\n",
            (unsigned long long)seed, (unsigned long long)years.counts.days,
            (unsigned long long)years.counts.restores, (unsigned long long)years.counts.impossible,
            (unsigned long long)years.counts.events, (unsigned long long)years.counts.clusters,
@@ -232,7 +232,7 @@ static void run(uint64_t seed, uint64_t days, uint64_t end_ns)
     memory_clear(&years.place);
 }
 
-/* Stores are in memory, if there is no other wish, and what is freed stays with the process. */
+/* Keeps stores in memory by default, and keeps freed memory in the process. */
 static void prepare(void)
 {
     if (access("/dev/shm", W_OK) == 0) {
@@ -247,7 +247,7 @@ struct wish {
     uint64_t seed; /* the first */
     uint64_t years;
     uint64_t seeds;
-    uint64_t minutes; /* 0: until the seeds have had their years */
+    uint64_t minutes; /* 0: run every seed for all its years */
     uint64_t jobs;
 };
 
@@ -275,7 +275,7 @@ static bool parse(int argc, char **argv, struct wish *wish)
     return wish->jobs > 0;
 }
 
-/* The seeds of one process of several: @job is its number, from 0. */
+/* Runs the share of seeds of process @job, numbered from 0. */
 static void run_seeds(const struct wish *wish, uint64_t job)
 {
     uint64_t end_ns = wish->minutes == 0
@@ -288,7 +288,7 @@ static void run_seeds(const struct wish *wish, uint64_t job)
     quick_close();
 }
 
-/* A process that fails has said why; the others go on. */
+/* A failed process prints its own error; the others continue. */
 static bool run_jobs(const struct wish *wish)
 {
     int status = 0;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Years of shipping in virtual time: what is simulated, and what its files ask of each other.
+ * Declares the shared state of the multi-year backup simulation.
  *
- *   years.c    days go by: something is written, members look, and restores are tried
- *   events.h   what happens to members, clocks, targets and clusters
- *   check.h    whether what is said to be restorable is, and is right
- *   model.h    what there ever was
+ *   years.c   the daily loop: writes, scheduler checks, and restores
+ *   events.h  faults of members, clocks, targets, and clusters
+ *   check.h   checks that reported restore points can be restored correctly
+ *   model.h   the complete history of the data
  */
 #ifndef SR_TESTS_SIMULATION_YEARS_H
 #define SR_TESTS_SIMULATION_YEARS_H
@@ -13,10 +13,10 @@
 #include "tests/simulation/years/model.h"
 
 #define LOST_MAX    4
-#define NAMES_COUNT 4             /* that a target has, in turn */
-#define TICK_MS     (20 * SECOND) /* members look so often */
+#define NAMES_COUNT 4             /* names that a target cycles through */
+#define TICK_MS     (20 * SECOND) /* interval of the scheduler checks */
 
-/* A cluster that is no more, and what it had shipped when it was lost. */
+/* A lost cluster, and what it had backed up by then. */
 struct lost {
     struct model model;
     struct sr_backup_secret *secret;
@@ -34,18 +34,17 @@ struct years {
     struct model model;
     struct lost lost[LOST_MAX];
     size_t lost_count;
-    unsigned away_days; /* how long the target still is */
+    unsigned away_days; /* days until the target is reachable again */
     unsigned full_days;
-    unsigned
-        new_keys; /* days in which the recovery key, which was changed, need not open everything */
+    unsigned new_keys; /* days during which the new recovery key need not decrypt every backup */
     unsigned names;    /* that the target has had */
-    unsigned harmed;   /* days in which nobody need have noticed what was taken from the target */
+    unsigned harmed;   /* days during which deleted objects may go undetected */
     uint64_t wrong_ms; /* a member's clock was wrong until then */
     struct {
         uint64_t days;
         uint64_t restores;
-        uint64_t times;      /* of them, up to a time whose revision is known */
-        uint64_t impossible; /* as was told before */
+        uint64_t times;      /* restores to a time whose revision is known */
+        uint64_t impossible; /* restores that failed as predicted */
         uint64_t events;
         uint64_t clusters;
     } counts;
@@ -65,8 +64,7 @@ static inline void years_retarget(struct years *years, unsigned number)
     member->changes.target = memory_target(&years->place);
 }
 
-/* A member that starts does not know when things were written. What was not shipped by then, it may
- * ship. */
+/* A restarted member does not know the times of earlier writes, but may still back them up. */
 static inline void years_forget_times(struct years *years)
 {
     Strongroom__BackupCatalog *record = world_record(years->world);
