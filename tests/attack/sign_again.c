@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * sign_again CONFIG MANIFEST SEQUENCE REVISION: with the disk and the master key of a member that
- * does not run, sign what MANIFEST says once more, as another archive. The file is put beside it.
+ * Usage: sign_again CONFIG MANIFEST SEQUENCE REVISION
+ *
+ * Forges a manifest with the disk and master key of a stopped member: signs the contents of
+ * MANIFEST again as a different archive, and writes the result next to it.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -60,7 +62,7 @@ static struct sr_manifest *read_manifest(const char *path)
     return manifest;
 }
 
-/* Beside @path, under its own name. */
+/* Writes the manifest as @name in the directory of @path. */
 static void write_manifest(const char *path, const char *name, const struct sr_buf *content)
 {
     char beside[4096];
@@ -88,15 +90,15 @@ int main(int argc, char **argv)
     }
     struct sr_backup_secret *secret = steal(argv[1]);
     struct sr_manifest *manifest = read_manifest(argv[2]);
-    Strongroom__Manifest *said = manifest->body;
-    said->sequence = strtoull(argv[3], NULL, 10);
-    said->until_revision = strtoll(argv[4], NULL, 10);
-    sr_object_name(said->cluster_id, (enum sr_archive_kind)said->kind, said->sequence,
-                   said->until_revision, SR_OBJECT_ARCHIVE, object);
-    sr_object_name(said->cluster_id, (enum sr_archive_kind)said->kind, said->sequence,
-                   said->until_revision, SR_OBJECT_MANIFEST, name);
-    said->object = object;
-    must(sr_manifest_sign(said, secret->signing_seed, &content, sha256, &err), &err);
+    Strongroom__Manifest *sent = manifest->body;
+    sent->sequence = strtoull(argv[3], NULL, 10);
+    sent->until_revision = strtoll(argv[4], NULL, 10);
+    sr_object_name(sent->cluster_id, (enum sr_archive_kind)sent->kind, sent->sequence,
+                   sent->until_revision, SR_OBJECT_ARCHIVE, object);
+    sr_object_name(sent->cluster_id, (enum sr_archive_kind)sent->kind, sent->sequence,
+                   sent->until_revision, SR_OBJECT_MANIFEST, name);
+    sent->object = object;
+    must(sr_manifest_sign(sent, secret->signing_seed, &content, sha256, &err), &err);
     write_manifest(argv[2], name, &content);
     sr_buf_close(&content);
     sr_manifest_free(manifest);

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A target by hand, and for the tests: does one thing and says what came of it.
+ * Runs one operation on a backup target and prints the result, for tests and manual use.
  *
  *   target_tool URL [NAME=VALUE ...] COMMAND [ARGUMENT ...]
  *
- *   put OBJECT FILE [PIECE_BYTES]    from FILE, in pieces of that size
+ *   put OBJECT FILE [CHUNK_BYTES]    uploads FILE in chunks of that size
  *   get OBJECT FILE [OFFSET [SIZE]]
  *   head OBJECT | list PREFIX | remove OBJECT | probe | probe-writing | clean AGE_MS [PREFIX]
  *
- * NAME=VALUE: fields of struct sr_target_config and struct sr_target_put_options;
- * allowed_regions with commas. Output: one line "object NAME SIZE MODIFIED_MS RETAIN_UNTIL_MS" for
- * each object, then "stats REQUESTS RETRIES SENT RECEIVED", then the name of the status, and on
- * the next line the sentence when it is not OK. Exit code 0, 1 when it failed, 2 for bad usage.
+ * NAME=VALUE sets a field of struct sr_target_config or struct sr_target_put_options;
+ * allowed_regions is comma-separated. The output is one line "object NAME SIZE MODIFIED_MS
+ * RETAIN_UNTIL_MS" per object, then "stats REQUESTS RETRIES SENT RECEIVED", the status name, and
+ * the error message if there is one. Exits with 0 on success, 1 on failure, and 2 on bad usage.
  */
 #include <fcntl.h>
 #include <signal.h>
@@ -48,7 +48,7 @@ static void bad_usage(const char *what)
     exit(2);
 }
 
-/* ---- The configuration ---- */
+/* ---- Configuration ---- */
 
 static const char **text_field(struct tool *tool, const char *name)
 {
@@ -83,15 +83,15 @@ static bool set_number(struct tool *tool, const char *name, unsigned long long v
         config->bytes_per_second = value;
     } else if (strcmp(name, "part_bytes") == 0) {
         config->part_bytes = value;
-    } else if (strcmp(name, "parts_parallel") == 0) {
+    } else if (strcmp(name, "upload_concurrency") == 0) {
         config->upload_concurrency = (unsigned)value;
     } else if (strcmp(name, "connect_timeout_ms") == 0) {
         config->connect_timeout_ms = (unsigned)value;
     } else if (strcmp(name, "stall_timeout_ms") == 0) {
         config->stall_timeout_ms = (unsigned)value;
-    } else if (strcmp(name, "attempts") == 0) {
+    } else if (strcmp(name, "max_attempts") == 0) {
         config->max_attempts = (unsigned)value;
-    } else if (strcmp(name, "lock") == 0) {
+    } else if (strcmp(name, "object_lock_mode") == 0) {
         config->object_lock_mode = (enum sr_target_lock)value;
     } else if (strcmp(name, "sse") == 0) {
         config->sse = (enum sr_target_sse)value;
@@ -118,7 +118,7 @@ static void set_field(struct tool *tool, char *text)
     const char **field = text_field(tool, text);
     if (field != NULL) {
         *field = value;
-    } else if (strcmp(text, "regions_allowed") == 0) {
+    } else if (strcmp(text, "allowed_regions") == 0) {
         for (char *region = strtok(value, ","); region != NULL; region = strtok(NULL, ",")) {
             if (tool->config.allowed_regions_count == REGIONS_MAX) {
                 bad_usage("too many regions");

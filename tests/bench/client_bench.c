@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * libstrongroom's part of tests/bench/client, which says what it does and prints.
+ * Benchmarks libstrongroom for tests/bench/client, which documents the workload and the output.
  *
- *     client_bench waiting|completions put|get OUTSTANDING SECONDS
+ *   client_bench waiting|completions put|get OUTSTANDING SECONDS
  *
- * For tests/bench/keys, SIGUSR1 prints the calls since the last one, their p99 and the longest.
+ * For tests/bench/keys, SIGUSR1 prints the number of calls since the previous signal, and their p99
+ * and maximum latency.
  */
 #include <semaphore.h>
 #include <signal.h>
@@ -20,7 +21,7 @@
 #define OUTSTANDING_MAX 1024
 #define SAMPLES_MAX     (1 << 23)
 
-/* It has one call under way at a time. */
+/* Has one call in progress at a time. */
 struct caller {
     size_t next_key;
     double began_s;
@@ -91,7 +92,7 @@ static bool count(const struct caller *caller, const struct strongroom_result *r
     expect(result->code == STRONGROOM_OK, result->message);
     expect(is_put || result->records[0].value.size == VALUE_BYTES, "a wrong value");
     if (caller->began_s < sorted_s) {
-        return now_s < end_s; /* it has waited for this program, up to a second */
+        return now_s < end_s; /* this program itself delayed the call, by up to a second */
     }
     latencies_s[calls++ % SAMPLES_MAX] = now_s - caller->began_s;
     if (window_ends) {
@@ -152,7 +153,7 @@ static void measure(void (*run)(size_t), size_t outstanding, double seconds)
 
 int main(int argc, char **argv)
 {
-    expect(argc == 5, "say waiting|completions put|get OUTSTANDING SECONDS");
+    expect(argc == 5, "usage: client_bench waiting|completions put|get OUTSTANDING SECONDS");
     void (*run)(size_t) = strcmp(argv[1], "waiting") == 0 ? run_waiting : run_completions;
     is_put = strcmp(argv[2], "put") == 0;
     size_t outstanding = strtoul(argv[3], NULL, 10);

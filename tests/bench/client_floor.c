@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The least that a client on nghttp2 and OpenSSL can cost, for tests/bench/client: one packed
- * request again and again, on a blocking socket. It has no deadlines, threads or ids, and unpacks
- * no answer.
+ * Measures the minimum cost of a client on nghttp2 and OpenSSL, for tests/bench/client. It repeats
+ * one packed request on a blocking socket, without deadlines, threads, request IDs, or response
+ * parsing.
  *
- *     client_floor put|get 1 SECONDS
+ *   client_floor put|get 1 SECONDS
  */
 #include <nghttp2/nghttp2.h>
 #include <openssl/ssl.h>
@@ -34,12 +34,12 @@ static double seconds_of(clockid_t clock)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
-static ssize_t read_request(nghttp2_session *session, int32_t stream, uint8_t *out, size_t room,
+static ssize_t read_request(nghttp2_session *session, int32_t stream, uint8_t *out, size_t space,
                             uint32_t *flags, nghttp2_data_source *source, void *arg)
 {
     (void)session, (void)stream, (void)source, (void)arg;
     uint32_t size = is_put ? PUT_BYTES : GET_BYTES;
-    sr_check(room >= size);
+    sr_check(space >= size);
     sr_put_u32(request + 1, size - PREFIX_BYTES);
     memcpy(out, request, size);
     *flags |= NGHTTP2_DATA_FLAG_EOF;

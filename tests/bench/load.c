@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom-load: measures an etcd v3 server. Prints one line of JSON: calls, errors, seconds,
- * throughput, latencies, and the share of a core that this program itself took.
+ * strongroom-load benchmarks an etcd v3 server. It prints one line of JSON: calls, errors, seconds,
+ * throughput, latencies, and its own CPU usage.
  */
 #include "tests/bench/load.h"
 
@@ -31,8 +31,8 @@ static struct {
     struct load_histogram latencies;
     uint64_t begin_ns;
     uint64_t end_ns;
-    struct load_client *idle; /* with a rate: those without a call */
-    uint64_t due_ns;          /* with a rate: when the next call is to begin */
+    struct load_client *idle; /* with --rate: clients without a call */
+    uint64_t due_ns;          /* with --rate: when the next call is due */
     uint64_t good;
     uint64_t bad;
     unsigned open;
@@ -68,8 +68,8 @@ static void start_next(struct load_client *client)
     }
 }
 
-/* With a rate: begin what is due. A call that had to wait for a client has been slow from the
- * moment that it was due on, or a server that stalls would look better than it is. */
+/* With --rate, starts the calls that are due. Latency counts from the due time, even if no client
+ * was free then; otherwise a stalled server would look better than it is (coordinated omission). */
 static void start_due(void)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
@@ -103,7 +103,7 @@ static void on_done(struct load_client *client, bool ok)
     }
 }
 
-/* ---- what a server's death costs, with --survive ---- */
+/* ---- Server failures (--survive) ---- */
 
 static void on_lost(struct load_connection *connection)
 {
@@ -139,7 +139,7 @@ static void reconnect(int epoll, SSL_CTX *tls, unsigned i)
     }
 }
 
-/* What failed goes on: with the next server, after a moment. */
+/* Retries failed connections and calls after a short delay, with the next server. */
 static void resume(int epoll, SSL_CTX *tls)
 {
     for (unsigned i = 0; i < run.options.connections; i++) {
@@ -156,7 +156,7 @@ static void resume(int epoll, SSL_CTX *tls)
     }
 }
 
-/* ---- set-up ---- */
+/* ---- Setup ---- */
 
 static SSL_CTX *make_tls(const struct load_options *options)
 {
@@ -174,7 +174,7 @@ static SSL_CTX *make_tls(const struct load_options *options)
     return tls;
 }
 
-/* @list stays with the endpoints. */
+/* The endpoints keep pointers into @list. */
 static void connect_all(SSL_CTX *tls, char *list)
 {
     run.events = (struct load_events){.on_done = on_done};
@@ -192,7 +192,7 @@ static void connect_all(SSL_CTX *tls, char *list)
     }
 }
 
-/* ---- the loop ---- */
+/* ---- Event loop ---- */
 
 static void flush_all(int epoll)
 {
@@ -227,7 +227,7 @@ static bool is_over(void)
     return run.open == 0 && (run.options.rate == 0 || run.due_ns >= run.end_ns);
 }
 
-static int patience_ms(void)
+static int poll_timeout_ms(void)
 {
     if (run.options.rate > 0) {
         return 1;
@@ -255,7 +255,7 @@ static void loop(SSL_CTX *tls)
         }
         flush_all(epoll);
         struct epoll_event events[64];
-        int count = epoll_wait(epoll, events, 64, patience_ms());
+        int count = epoll_wait(epoll, events, 64, poll_timeout_ms());
         for (int i = 0; i < count; i++) {
             bool is_there = run.connections[events[i].data.u32] != NULL;
             if (is_there && events[i].events & (EPOLLIN | EPOLLHUP | EPOLLERR)) {

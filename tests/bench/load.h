@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The load program: N clients, each with one call open at a time, spread over M TLS connections:
- * a closed loop, or calls at a steady rate. One thread, epoll, nghttp2; every answer's grpc-status
- * is checked.
+ * Declares the load generator: N clients over M TLS connections, each with one call in progress, in
+ * a closed loop or at a fixed rate. It uses one thread, epoll, and nghttp2, and checks the
+ * grpc-status of every response.
  */
 #ifndef SR_TESTS_BENCH_LOAD_H
 #define SR_TESTS_BENCH_LOAD_H
@@ -15,7 +15,7 @@
 
 #include "base/buf.h"
 
-/* ---- histogram: durations with three significant digits ---- */
+/* ---- Histogram of durations, with three significant digits ---- */
 
 #define LOAD_SUB_BUCKETS 128
 struct load_histogram {
@@ -23,10 +23,10 @@ struct load_histogram {
     uint64_t total;
 };
 void load_histogram_add(struct load_histogram *histogram, uint64_t ns);
-/* The duration that @fraction of all were no longer than, in ns. */
+/* Returns the @fraction quantile, in ns. */
 uint64_t load_histogram_quantile(const struct load_histogram *histogram, double fraction);
 
-/* ---- operations ---- */
+/* ---- Operations ---- */
 
 #define LOAD_CONNECTIONS_MAX 1024
 
@@ -53,23 +53,23 @@ struct load_options {
     uint64_t keys; /* or leases */
     uint64_t first_key;
     bool subjects;
-    bool scatter;      /* the order of the keys has nothing to do with their numbers */
-    unsigned per_call; /* watchers, renewals on their way, or puts of a fill */
+    bool scatter;      /* key order is unrelated to key numbers */
+    unsigned per_call; /* watchers, renewals in flight, or puts per fill transaction */
     const char *token; /* NULL: none */
     unsigned value_bytes;
     double seconds; /* fill: until all keys are written */
-    double rate;    /* calls begun a second, all clients together; 0: as fast as answers come */
-    bool survive;   /* a server may die: connect to the next, and note how long nothing worked */
+    double rate;    /* calls started per second by all clients; 0: closed loop */
+    bool survive;   /* if a server fails, connect to the next and record the outage */
     uint64_t seed;
 };
-/* Fill in @options from the command line, or end the program. */
+/* Parses the command line into @options. Exits on error. */
 void load_parse(int argc, char **argv, struct load_options *options);
 
-/* What one client is to do next: a gRPC path and its framed request. */
+/* A client's next call: a gRPC path and its framed request. */
 struct load_request {
     const char *path;
     bool is_get;
-    bool is_stream;        /* the answer has many messages */
+    bool is_stream;        /* the response has many messages */
     bool stays_open;       /* more requests may follow */
     struct sr_buf message; /* with the five-byte gRPC prefix */
 };
@@ -79,7 +79,7 @@ bool load_next_request(struct load_request *request);
 void load_append_renewal(struct sr_buf *message);
 void load_ops_init(const struct load_options *options);
 
-/* ---- connections ---- */
+/* ---- Connections ---- */
 
 struct load_connection;
 
@@ -88,55 +88,56 @@ struct load_client {
     struct load_request request;
     size_t sent; /* of request.message */
     uint64_t started_ns;
-    bool is_open;                  /* it waits for an answer */
-    struct load_client *next_idle; /* with a rate: waits for its turn */
-    uint64_t resume_ns; /* survive: when it calls again after a failure; 0: it need not */
+    bool is_open;                  /* waits for a response */
+    struct load_client *next_idle; /* with --rate: the list of idle clients */
+    uint64_t resume_ns; /* with --survive: when to retry after a failure; 0: no retry pending */
     size_t answer_bytes;
-    struct sr_buf message; /* of a stream: what has come of the next one, with its prefix */
+    struct sr_buf message; /* for streams: the partial next message, with its prefix */
     int grpc_status;       /* -1: not seen */
     char grpc_message[200];
     int32_t stream_id;
 };
 
 struct load_events {
-    /* A call ended: OK or not. */
+    /* Called when a call completes. */
     void (*on_done)(struct load_client *client, bool ok);
-    /* The connection is lost, and its calls with it: close it. NULL: the program ends instead. */
+    /* Called when a connection and its calls are lost; must close it. NULL: the program exits
+     * instead. */
     void (*on_lost)(struct load_connection *connection);
 };
 
-/* NULL when there is nobody, if @events has on_lost. */
+/* If the connection fails and @events has on_lost, returns NULL. */
 struct load_connection *load_connect(const struct load_options *options, SSL_CTX *tls,
                                      const char *endpoint, const struct load_events *events);
 int load_connection_fd(const struct load_connection *connection);
 /* Submit client->request. */
 void load_submit(struct load_connection *connection, struct load_client *client);
-/* Read what there is. False: the connection was lost, and is gone. */
+/* Reads the available data. Returns false if the connection was lost and has been freed. */
 bool load_readable(struct load_connection *connection);
-/* Write what is queued. True when the socket is full and writability is wanted. A connection that
- * breaks here is found to be lost when it is read. */
+/* Writes the queued data. Returns true if the socket is full and must be polled for writability. A
+ * broken connection is detected by the next read. */
 bool load_flush(struct load_connection *connection);
 void load_connection_close(struct load_connection *connection);
 
-/* ---- streams: what is counted in their messages ---- */
+/* ---- Stream message counts ---- */
 
 struct load_counts {
     uint64_t good; /* events, renewals, keys */
     uint64_t bad;
     uint64_t watchers;                /* that were created */
-    struct load_histogram deliveries; /* from the beginning of a put to its event */
+    struct load_histogram deliveries; /* from the start of a put to its event */
 };
 extern struct load_counts load_counts;
-/* Take the next bytes of the answer to @client. A renewal is followed by the next, in its request.
- */
+/* Processes the next bytes of @client's response. After a renewal, appends the next one to its
+ * request. */
 void load_stream_take(const struct load_options *options, struct load_client *client,
                       struct sr_bytes bytes);
 
-/* ---- gaps: times in which no call succeeded ---- */
+/* ---- Gaps: periods in which no call succeeded ---- */
 
 /* A call succeeded. */
 void load_gaps_success(uint64_t now_ns);
-/* Nothing more will come: print them as JSON, in seconds of CLOCK_MONOTONIC, the oldest first. */
+/* Prints the gaps at the end of the run as JSON, in seconds of CLOCK_MONOTONIC, oldest first. */
 void load_gaps_print(uint64_t now_ns);
 
 _Noreturn void load_die(const char *what, const char *detail);

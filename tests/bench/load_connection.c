@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One HTTP/2 connection over TLS with a client certificate. Non-blocking after the handshake;
- * what one turn produces leaves with one SSL_write.
+ * Implements one HTTP/2 connection over TLS with a client certificate. It is non-blocking after the
+ * handshake, and sends the output of one loop iteration with one SSL_write.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -74,7 +74,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     return 0;
 }
 
-/* A get that found its key carries the value back; a put's answer is a header at least. */
+/* A successful get returns the value; a put returns at least a header. */
 static bool is_good(const struct load_client *client, uint32_t http2_error)
 {
     size_t least = client->request.is_get ? 64 : 5;
@@ -163,7 +163,7 @@ void load_submit(struct load_connection *connection, struct load_client *client)
     }
 }
 
-/* ---- socket ---- */
+/* ---- Socket ---- */
 
 static int connect_to(const char *endpoint, char *authority, size_t authority_size)
 {
@@ -195,7 +195,7 @@ static int connect_to(const char *endpoint, char *authority, size_t authority_si
     return fd;
 }
 
-static struct load_connection *given_up(struct load_connection *connection, const char *what,
+static struct load_connection *connect_failed(struct load_connection *connection, const char *what,
                                         const char *why)
 {
     if (connection->events->on_lost == NULL) {
@@ -214,12 +214,12 @@ struct load_connection *load_connect(const struct load_options *options, SSL_CTX
     connection->events = events;
     connection->fd = connect_to(endpoint, connection->authority, sizeof(connection->authority));
     if (connection->fd < 0) {
-        return given_up(connection, endpoint, strerror(errno));
+        return connect_failed(connection, endpoint, strerror(errno));
     }
     connection->ssl = SSL_new(tls);
     if (connection->ssl == NULL || SSL_set_fd(connection->ssl, connection->fd) != 1 ||
         SSL_connect(connection->ssl) != 1) {
-        return given_up(connection, "TLS handshake",
+        return connect_failed(connection, "TLS handshake",
                         ERR_reason_error_string(ERR_peek_last_error()));
     }
     fcntl(connection->fd, F_SETFL, fcntl(connection->fd, F_GETFL) | O_NONBLOCK);

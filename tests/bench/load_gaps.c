@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How long nothing worked: the times between one success and the next, the long ones.
+ * Records outages: long intervals between two successful calls.
  */
 #include <stdio.h>
 
@@ -10,7 +10,7 @@
 #define GAPS_MAX   4096
 
 static struct {
-    uint64_t last_ns; /* 0: nothing has worked yet */
+    uint64_t last_ns; /* 0: no call has succeeded yet */
     struct {
         uint64_t begin_ns;
         uint64_t end_ns;

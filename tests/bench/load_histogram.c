@@ -1,7 +1,10 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements a log-linear latency histogram.
+ */
 #include "tests/bench/load.h"
 
-/* Bucket: power of two of the duration, and 7 bits behind its first one. */
+/* The bucket is the duration's highest set bit and the 7 bits after it. */
 static size_t bucket_of(uint64_t ns)
 {
     if (ns < LOAD_SUB_BUCKETS) {

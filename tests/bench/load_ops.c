@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The requests, packed by hand: two messages with three fields are not worth a library on the
- * side that must not be the bottleneck.
+ * Builds the requests. They are packed by hand, because they are simple and the load generator must
+ * not be the bottleneck.
  */
 #include <stdio.h>
 #include <string.h>
@@ -19,7 +19,7 @@ static struct {
     uint64_t filled;
     uint64_t watched;
     uint64_t renewed;
-    uint8_t *pool; /* of random bytes, values are cut from it */
+    uint8_t *pool; /* random bytes that values are taken from */
 } ops;
 
 static uint64_t next_random(void)
@@ -68,7 +68,7 @@ static void put_number(struct sr_buf *out, unsigned field, uint64_t value)
     put_varint(out, value);
 }
 
-/* A permutation of the numbers of 43 bits, which have 13 digits at most. 0 stays 0. */
+/* A permutation of the 43-bit numbers, which have at most 13 digits. 0 maps to 0. */
 static uint64_t scattered(uint64_t number)
 {
     for (unsigned round = 0; round < 3; round++) {
@@ -88,7 +88,7 @@ static void put_key(struct sr_buf *out, unsigned field, uint64_t key)
     put_bytes(out, field, name, KEY_BYTES);
 }
 
-/* Returns where the message begins, for end_message. */
+/* Returns the offset of the message, for end_message. */
 static size_t begin_message(struct sr_buf *out)
 {
     sr_buf_append(out, "\0\0\0\0\0", 5);
@@ -100,7 +100,7 @@ static void end_message(struct sr_buf *out, size_t begin)
     sr_put_u32(out->data + begin - 4, (uint32_t)(out->size - begin));
 }
 
-/* A request of one message, with a key first. */
+/* Starts a single-message request whose first field is a key. */
 static void begin(struct load_request *request, const char *path, uint64_t key)
 {
     request->path = path;
@@ -117,7 +117,7 @@ static void put_value(struct sr_buf *out)
 {
     size_t offset = next_random() % (POOL_BYTES - ops.options->value_bytes);
     if (ops.options->op == LOAD_FILL) {
-        /* What came before would compress, and an archive be smaller than it says. */
+        /* Reused bytes would compress, and make backups unrealistically small. */
         randomize(ops.pool + offset, ops.options->value_bytes);
     }
     put_bytes(out, 2, ops.pool + offset, ops.options->value_bytes);
@@ -127,7 +127,8 @@ static void make_put(struct load_request *request, uint64_t key)
 {
     begin(request, "/etcdserverpb.KV/Put", key);
     put_value(&request->message);
-    if (ops.options->op != LOAD_FILL && ops.options->value_bytes >= 8) { /* for who watches */
+    if (ops.options->op != LOAD_FILL &&
+        ops.options->value_bytes >= 8) { /* a timestamp for --op watch */
         sr_put_u64(request->message.data + request->message.size - 8, sr_clock_monotonic_ns());
     }
     request->is_get = false;

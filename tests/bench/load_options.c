@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The command line of strongroom-load.
+ * Parses the command line of strongroom-load.
  */
 #include <getopt.h>
 #include <stdio.h>
@@ -18,34 +18,32 @@ static enum load_op parse_op(const char *name)
             return (enum load_op)i;
         }
     }
-    load_die("--op is none of those in --help", name);
+    load_die("unknown --op; see --help", name);
 }
 
 static void print_help(void)
 {
-    puts(
-        "usage: strongroom-load --endpoints H:P[,H:P] --cacert F --cert F --key F\n"
-        "  --op put|get|sget|mix|fill   what to do (sget: serializable get; mix: 90 % gets)\n"
-        "  --op watch                   watch keys, and print \"watching\" then. Calls are "
-        "events,\n"
-        "                               each timed from its put. SIGTERM ends it early\n"
-        "  --op grant|renew             grant --keys leases; renew them, a stream for each client\n"
-        "  --op stream                  read all keys once by RangeStream. Calls are keys\n"
-        "  --per-call N                 watchers of a client, or its renewals on their way;\n"
-        "                               fill: puts in one transaction\n"
-        "  --scatter                    name keys by a fixed permutation of their numbers\n"
-        "  --subjects                   put each key below a subject of its own\n"
-        "  --first-key N                where the key space begins\n"
-        "  --clients N                  calls open at a time\n"
-        "  --connections N              default: the smaller of clients and 16\n"
-        "  --keys N --value-bytes N     key space and size of values\n"
-        "  --seconds S                  how long (fill: until every key is written)\n"
-        "  --rate N                     begin N calls a second; a call counts from when it was\n"
-        "                               due. Default: the next call after the last answer\n"
-        "  --survive                    connect to the next endpoint when a server dies, and tell\n"
-        "                               how long nothing worked\n"
-        "  --seed N\n"
-        "STRONGROOM_TOKEN in the environment is sent as the token.");
+    puts("usage: strongroom-load --endpoints H:P[,H:P] --cacert F --cert F --key F\n"
+         "  --op put|get|sget|mix|fill   workload (sget: serializable get; mix: 90 % gets)\n"
+         "  --op watch                   watch keys, then print \"watching\". Calls are events,\n"
+         "                               each timed from its put. SIGTERM stops it early\n"
+         "  --op grant|renew             grant --keys leases; renew them, one stream per client\n"
+         "  --op stream                  read all keys once by RangeStream. Calls are keys\n"
+         "  --per-call N                 watchers or renewals in flight per client;\n"
+         "                               fill: puts per transaction\n"
+         "  --scatter                    name keys by a fixed permutation of their numbers\n"
+         "  --subjects                   put each key under its own subject\n"
+         "  --first-key N                start of the key space\n"
+         "  --clients N                  concurrent calls\n"
+         "  --connections N              default: the smaller of clients and 16\n"
+         "  --keys N --value-bytes N     key space and size of values\n"
+         "  --seconds S                  duration (fill: until every key is written)\n"
+         "  --rate N                     start N calls per second, timed from when each was due.\n"
+         "                               Default: start the next call after each response\n"
+         "  --survive                    connect to the next endpoint when a server fails, and\n"
+         "                               report the outages\n"
+         "  --seed N\n"
+         "STRONGROOM_TOKEN in the environment is sent as the token.");
     exit(0);
 }
 
@@ -138,12 +136,12 @@ void load_parse(int argc, char **argv, struct load_options *options)
     }
     if (options->rate < 0 ||
         (options->rate > 0 && (options->survive || options->op == LOAD_FILL))) {
-        load_die("--rate", "above 0, and not with --survive or --op fill");
+        load_die("--rate", "must be above 0, and cannot be used with --survive or --op fill");
     }
     if (options->connections == 0) {
         options->connections = options->clients < 16 ? options->clients : 16;
     }
     if (options->connections > LOAD_CONNECTIONS_MAX || options->connections > options->clients) {
-        load_die("--connections", "at most 1024, and at most one a client");
+        load_die("--connections", "must be at most 1024, and at most one per client");
     }
 }

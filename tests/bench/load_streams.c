@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Counts what streams bring: events, renewals, and the keys of a range. Messages are only walked,
- * since this side must not be the bottleneck.
+ * Counts the events, renewals, and keys in stream responses. Messages are scanned rather than
+ * unpacked, because the load generator must not be the bottleneck.
  */
 #include <stdio.h>
 
@@ -10,7 +10,7 @@
 
 struct load_counts load_counts;
 
-/* Numbers of fields: of WatchResponse, LeaseKeepAliveResponse and RangeResponse. */
+/* Field numbers of WatchResponse, LeaseKeepAliveResponse, and RangeResponse. */
 enum { CREATED = 3, CANCELED = 4, EVENTS = 11, TTL = 3, KVS = 2 };
 
 /* Returns the number of the next field of @message, or 0. *ret has its content, if it has a length.

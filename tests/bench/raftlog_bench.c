@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * How long one group write and sync of the log takes, and what it writes.
+ * Measures the latency and write amplification of one Raft log write and sync, for several group
+ * sizes, on the disk that holds DIR.
  *
- *   raftlog_bench DIR [SECONDS]     for each size of group, on the disk of DIR
+ *   raftlog_bench DIR [SECONDS]
  */
 #include <pthread.h>
 #include <stdatomic.h>
@@ -23,7 +24,7 @@ struct bench {
     atomic_bool wanted;
 };
 
-/* As the node does it: the next segment is made beside the writer. */
+/* Preallocates the next segment on another thread, as a node does. */
 static void *prepare(void *arg)
 {
     struct bench *bench = arg;
@@ -89,7 +90,7 @@ static void run(struct bench *bench, size_t entry_bytes, size_t group, double se
 
 int main(int argc, char **argv)
 {
-    static const uint8_t kek[SR_KEY_BYTES + 1] = "not a secret: this is a bench...";
+    static const uint8_t master_key[SR_KEY_BYTES + 1] = "not a secret: this is a bench...";
     static const struct {
         size_t entry_bytes;
         size_t group;
@@ -110,8 +111,8 @@ int main(int argc, char **argv)
     snprintf(dir, sizeof(dir), "%.400s/raftlog-bench-XXXXXX", argv[1]);
     sr_check(mkdtemp(dir) != NULL);
     snprintf(keys, sizeof(keys), "%s/keys", dir);
-    sr_check(sr_keyring_create(keys, kek, 1, 1, NULL) == SR_OK);
-    sr_check(sr_keyring_open(keys, kek, 1, 1, &keyring, NULL) == SR_OK);
+    sr_check(sr_keyring_create(keys, master_key, 1, 1, NULL) == SR_OK);
+    sr_check(sr_keyring_open(keys, master_key, 1, 1, &keyring, NULL) == SR_OK);
     options.keyring = keyring;
     sr_check(sr_raftlog_open(&options, &bench.log, &state, NULL) == SR_OK);
     sr_check(sr_raftlog_set_vote(bench.log, 1, 1, NULL) == SR_OK);

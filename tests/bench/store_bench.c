@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the store alone can do: loads keys through the writer's side, with a flush thread beside
- * it, then reads at random. Prints one line a phase.
+ * Benchmarks the store alone: applies puts while a flush thread runs, then reads at random. Prints
+ * one line per phase.
  *
  *   store_bench DIR [keys] [value bytes] [updates]
  *
- * Bytes written are those of system calls (wchar): write_bytes counts whole folios, which since
- * ext4 has large ones says ten times too much of random page writes.
+ * Bytes written are counted at the system calls (wchar). write_bytes counts entire folios, which on
+ * ext4 overstates random page writes tenfold.
  */
 #include <fcntl.h>
 #include <pthread.h>
@@ -26,7 +26,7 @@
 #define BATCH 50 /* changes of one log entry */
 #define GETS  300000
 
-static const uint8_t kek[SR_KEY_BYTES + 1] = "the master key of a benchmark 32";
+static const uint8_t master_key[SR_KEY_BYTES + 1] = "the master key of a benchmark 32";
 
 struct bench {
     struct sr_store *store;
@@ -207,7 +207,7 @@ static uint64_t load_batch(struct bench *bench, size_t done, size_t count, enum 
     return sr_clock_monotonic_ns() - start_ns;
 }
 
-/* Put @count keys: new ones in turn, or any. */
+/* Puts @count keys: new ones in order, or random ones. */
 static void load(struct bench *bench, const char *name, size_t count, enum kind kind)
 {
     struct sr_store *store = bench->store;
@@ -338,8 +338,8 @@ int main(int argc, char **argv)
         return 2;
     }
     (void)snprintf(path, sizeof(path), "%s/keyring", argv[1]);
-    must(sr_keyring_create(path, kek, 1, 1, &err), &err);
-    must(sr_keyring_open(path, kek, 1, 1, &bench.keyring, &err), &err);
+    must(sr_keyring_create(path, master_key, 1, 1, &err), &err);
+    must(sr_keyring_open(path, master_key, 1, 1, &bench.keyring, &err), &err);
     struct sr_store_options options = {
         .dir = argv[1], .keyring = bench.keyring, .cluster_id = 1, .member_id = 1};
     must(sr_store_open(&options, &bench.store, &err), &err);

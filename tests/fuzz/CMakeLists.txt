@@ -1,4 +1,4 @@
-# libFuzzer targets, one a decoder of what comes from outside: configure with clang and
+# libFuzzer targets, one per decoder of external input. Configure with clang and
 # -DSTRONGROOM_FUZZ=ON -DSTRONGROOM_SANITIZE=address,undefined, then run
 # <build>/tests/fuzz/fuzz_<name> <a directory for new inputs> tests/fuzz/corpus/<name>
 
@@ -6,7 +6,7 @@ add_executable(fuzz_frame fuzz_frame.c)
 target_link_libraries(fuzz_frame PRIVATE sr_peer)
 target_link_options(fuzz_frame PRIVATE -fsanitize=fuzzer)
 
-# The fake's sr_stream_* are found before those of sr_net.
+# The fake's sr_stream_* override those of sr_net.
 add_executable(fuzz_http2 fuzz_http2.c ../unit/node/rpc/fake_stream.c)
 target_include_directories(fuzz_http2 PRIVATE ../unit/node/rpc)
 target_link_libraries(fuzz_http2 PRIVATE sr_rpc)
@@ -24,17 +24,17 @@ add_executable(fuzz_batch fuzz_batch.c)
 target_link_libraries(fuzz_batch PRIVATE sr_proto)
 target_link_options(fuzz_batch PRIVATE -fsanitize=fuzzer)
 
-# The record and the few files that judge it: none of them needs the rest of their libraries.
+# These files validate joins, and do not need the rest of their libraries.
 add_executable(fuzz_cluster fuzz_cluster.c
     ${CMAKE_SOURCE_DIR}/node/cluster/join_match.c ${CMAKE_SOURCE_DIR}/node/datadir/joined.c
     ${CMAKE_SOURCE_DIR}/node/cluster/join_token.c)
 target_link_libraries(fuzz_cluster PRIVATE sr_archive sr_config)
 target_link_options(fuzz_cluster PRIVATE -fsanitize=fuzzer)
 
-# The fakes of sr_blocking_* and sr_tls_* are found before those of sr_net.
-add_executable(fuzz_image fuzz_image.c scratch.c)
-target_link_libraries(fuzz_image PRIVATE sr_peer sr_archive)
-target_link_options(fuzz_image PRIVATE -fsanitize=fuzzer)
+# The fakes of sr_blocking_* and sr_tls_* override those of sr_net.
+add_executable(fuzz_snapshot fuzz_snapshot.c scratch.c)
+target_link_libraries(fuzz_snapshot PRIVATE sr_peer sr_archive)
+target_link_options(fuzz_snapshot PRIVATE -fsanitize=fuzzer)
 
 add_executable(fuzz_log fuzz_log.c scratch.c
     ${CMAKE_SOURCE_DIR}/node/consensus/core/snapshot_metadata.c ${CMAKE_SOURCE_DIR}/node/consensus/core/configuration.c)
@@ -56,9 +56,9 @@ add_executable(fuzz_archive fuzz_archive.c)
 target_link_libraries(fuzz_archive PRIVATE sr_archive)
 target_link_options(fuzz_archive PRIVATE -fsanitize=fuzzer)
 
-add_executable(fuzz_staged fuzz_staged.c scratch.c)
-target_link_libraries(fuzz_staged PRIVATE sr_archive)
-target_link_options(fuzz_staged PRIVATE -fsanitize=fuzzer)
+add_executable(fuzz_restore fuzz_restore.c scratch.c)
+target_link_libraries(fuzz_restore PRIVATE sr_archive)
+target_link_options(fuzz_restore PRIVATE -fsanitize=fuzzer)
 
 add_executable(fuzz_audit fuzz_audit.c)
 target_link_libraries(fuzz_audit PRIVATE sr_audit)

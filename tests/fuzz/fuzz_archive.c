@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Archives as they come from a target. The first byte chooses: an archive as it is, whose keys
- * open; or what follows, chunk by chunk, as whoever has the keys might seal it. Nothing that is
- * accepted breaks the rules that a staged state relies on.
+ * Fuzzes the archive reader. The first byte selects the input: a raw archive whose keys can be
+ * unwrapped, or plaintext chunks such as a holder of the keys could encrypt. Accepted input must
+ * satisfy the invariants that restore staging relies on.
  */
 #include <string.h>
 
@@ -36,7 +36,7 @@ static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_e
     return SR_OK;
 }
 
-static void as_it_is(const uint8_t *data, size_t size)
+static void read_raw(const uint8_t *data, size_t size)
 {
     static const struct sr_archive_keys keys = {.unwrap = unwrap};
     struct sr_reader reader = sr_reader_of(data, size);
@@ -54,7 +54,7 @@ static void as_it_is(const uint8_t *data, size_t size)
     }
 }
 
-/* The header of the archive is made to fit the first chunk. */
+/* Builds an archive header that matches the first chunk. */
 static void header_for(struct sr_bytes chunk, struct sr_archive_header *ret)
 {
     struct sr_snapshot_header snapshot;
@@ -107,7 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     if (data[0] % 2 == 0) {
-        as_it_is(data + 1, size - 1);
+        read_raw(data + 1, size - 1);
     } else {
         chunk_by_chunk(data + 1, size - 1);
     }

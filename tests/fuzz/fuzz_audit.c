@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The input is read as an export of the audit log, as a block, and as a proof that is signed well.
+ * Fuzzes the audit parsers. The input is read as an audit log export, as a block, and as a validly
+ * signed checkpoint.
  */
 #include "base/alloc.h"
 #include "base/check.h"
@@ -29,7 +30,7 @@ static void read_export(struct sr_bytes input)
     sr_free(bytes);
 }
 
-static void read_proof(struct sr_bytes payload)
+static void read_checkpoint(struct sr_bytes payload)
 {
     static const uint8_t seed[SR_SIGNING_BYTES] = {1};
     struct sr_buf document = {0};
@@ -52,7 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (void)sr_audit_block_each(&block, search, NULL, NULL);
     }
     if (size > 0) {
-        (data[0] == 0 ? read_export : read_proof)(input);
+        (data[0] == 0 ? read_export : read_checkpoint)(input);
     }
     return 0;
 }

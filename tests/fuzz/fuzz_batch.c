@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The payload of a log entry: a batch that opens gives all of its commands, within its bounds.
+ * Fuzzes the payload of a log entry. An accepted batch must yield all of its commands, within its
+ * bounds.
  */
 #include "base/check.h"
 #include "proto/batch.h"
@@ -17,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct sr_bytes command;
     struct sr_buf again = {0};
     sr_batch_begin(&again, batch.term);
-    again.data[2] = data[2]; /* compatible features are passed over, whatever they say */
+    again.data[2] = data[2]; /* compatible feature bits are ignored */
     while (sr_batch_next(&batch, &command)) {
         sr_batch_add(&again, command.data, command.size);
     }

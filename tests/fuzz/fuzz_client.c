@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a server may answer to the client library. The first byte chooses a call. Then each request
- * that the library queues gets the next message of the input, which is a byte for its size and its
- * content. There is no network: nghttp2 is fuzzed by its makers.
+ * Fuzzes the client library's response handling. The first byte selects a call. Each request that
+ * the library queues then gets the next message of the input: one size byte and the content. No
+ * network is used, since nghttp2 is fuzzed upstream.
  */
 #include <string.h>
 
@@ -76,8 +76,9 @@ static enum strongroom_code begin_call(struct strongroom *client, uint8_t choice
     }
 }
 
-/* False: no request waits. Without an endpoint, those that do are all delayed. */
-static bool answer(struct strongroom *client, struct sr_bytes message)
+/* Returns false if no request is pending. Without an endpoint, all pending requests are in the
+ * delayed queue. */
+static bool respond(struct strongroom *client, struct sr_bytes message)
 {
     do {
         strongroom_dispatch(client);
@@ -107,14 +108,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct sr_reader input = sr_reader_of(data, size);
     sr_check(begin_call(client, sr_read_u8(&input)) == STRONGROOM_OK);
     under_way++;
-    while (!input.failed && answer(client, sr_read_bytes(&input, sr_read_u8(&input)))) {
+    while (!input.failed && respond(client, sr_read_bytes(&input, sr_read_u8(&input)))) {
     }
     strongroom_shutdown(client);
     strongroom_stream_close(stream);
     strongroom_cache_close(cache);
     stream = NULL;
     cache = NULL;
-    while (answer(client, (struct sr_bytes){0})) {
+    while (respond(client, (struct sr_bytes){0})) {
     }
     sr_check(under_way == 0 && client->references == 1);
     client->is_shut_down = false;

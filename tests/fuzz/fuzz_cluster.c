@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What members and nodes that want to come in may do to the cluster record. The first byte of the
- * input chooses:
+ * Fuzzes membership changes and join requests. The first byte selects the input:
  *
- *   even  a sequence of changes of OP_BYTES each, whose values are drawn from a few, so that they
- *         meet; after each the record is a valid one, and the same wherever it was applied
- *   odd   a packed Command: its change is applied to a record that a snapshot brought, which comes
- *         first with its size as u16
+ *   even  a sequence of changes of OP_BYTES each, with values from small sets so that they
+ *         collide; after each, the membership must be valid and the same on every node
+ *   odd   a membership as from a snapshot (with a u16 size), then a packed Command to apply
  *
- * A node then asks for a place, as node/cluster/join_server.c is asked.
+ * A node then requests a member slot, as in node/cluster/join_server.c.
  */
 #include <string.h>
 
@@ -28,7 +26,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* ---- The values ---- */
+/* ---- Values ---- */
 
 static char *const names[] = {"",
                               "a",
@@ -48,24 +46,24 @@ static char *const addresses[] = {"a:1",    "b:1",     "c:1",  "d:65535", "[::1]
 static char *const urls[] = {"https://a:1", "https://[::1]:2", "http://a:1", "https://a:1/", ""};
 static uint8_t hashes[TOKENS][SR_TOKEN_HASH_BYTES];
 
-/* A record of its own for each draw, whose pointers are to what is above. */
-struct drawn {
+/* Storage for one generated member, which points into the tables above. */
+struct picked {
     Strongroom__MemberInfo member;
     Strongroom__AlarmInfo alarm;
     Strongroom__MemberAddress address;
     char *client_urls[SR_CLIENT_URLS_MAX + 1];
 };
 
-static uint64_t draw_id(uint8_t byte)
+static uint64_t pick_id(uint8_t byte)
 {
     return byte % 16 == 15 ? UINT64_MAX - byte / 16 : byte % 16;
 }
 
-static void draw_member(const uint8_t *op, struct drawn *ret)
+static void pick_member(const uint8_t *op, struct picked *ret)
 {
     Strongroom__MemberInfo *member = &ret->member;
     strongroom__member_info__init(member);
-    member->id = draw_id(op[1]);
+    member->id = pick_id(op[1]);
     member->name = names[op[2] % COUNT(names)];
     member->zone = names[op[2] / 16 % COUNT(names)];
     member->peer_address = addresses[op[3] % COUNT(addresses)];
@@ -83,15 +81,15 @@ static void draw_member(const uint8_t *op, struct drawn *ret)
     }
 }
 
-/* A first record: each op from here on is one of its members. Returns how many bytes it used. */
-static size_t draw_init(const uint8_t *data, size_t size, Strongroom__Membership *record,
-                        struct drawn *drawn, Strongroom__MemberInfo **members)
+/* Builds an initial membership with one member per following op. Returns the bytes consumed. */
+static size_t pick_init(const uint8_t *data, size_t size, Strongroom__Membership *record,
+                        struct picked *picked, Strongroom__MemberInfo **members)
 {
     size_t count = data[1] % (SR_MEMBERS_MAX + 2);
     strongroom__membership__init(record);
     for (size_t i = 0; i < count && (i + 2) * OP_BYTES <= size; i++) {
-        draw_member(data + (i + 1) * OP_BYTES, &drawn[i]);
-        members[record->n_members++] = &drawn[i].member;
+        pick_member(data + (i + 1) * OP_BYTES, &picked[i]);
+        members[record->n_members++] = &picked[i].member;
     }
     record->members = members;
     return record->n_members * OP_BYTES;
@@ -121,14 +119,15 @@ static void check_next(const Strongroom__Membership *before, const Strongroom__M
     sr_check(after->epoch == before->epoch + 1);
     sr_check(change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT ||
              count_learners(after) <= (learners > SR_LEARNERS_MAX ? learners : SR_LEARNERS_MAX));
-    for (size_t i = 0; i < before->n_members; i++) { /* nobody leaves without being noted */
+    for (size_t i = 0; i < before->n_members;
+         i++) { /* every member that leaves is listed as removed */
         uint64_t id = before->members[i]->id;
         sr_check(sr_cluster_member(after, id) != NULL ||
                  (after->n_removed > 0 && after->removed[after->n_removed - 1] == id));
     }
 }
 
-/* @change as the log has it: packed and unpacked, once more for each node that applies it. */
+/* Applies @change after packing and unpacking it, as each node does with a log entry. */
 static enum sr_api_error apply_copy(const struct run *run, const Strongroom__ClusterChange *change,
                                     struct sr_buf *ret_packed)
 {
@@ -139,12 +138,12 @@ static enum sr_api_error apply_copy(const struct run *run, const Strongroom__Clu
     size_t change_size = strongroom__cluster_change__get_packed_size(change);
     strongroom__cluster_change__pack(change, sr_buf_extend(&packed, change_size));
     Strongroom__Membership *own = strongroom__membership__unpack(NULL, size, record.data);
-    Strongroom__ClusterChange *told =
+    Strongroom__ClusterChange *reported =
         strongroom__cluster_change__unpack(NULL, change_size, packed.data);
-    sr_check(own != NULL && told != NULL);
-    enum sr_api_error error = sr_cluster_execute(own, told, run->index, ret_packed);
+    sr_check(own != NULL && reported != NULL);
+    enum sr_api_error error = sr_cluster_execute(own, reported, run->index, ret_packed);
     strongroom__membership__free_unpacked(own, NULL);
-    strongroom__cluster_change__free_unpacked(told, NULL);
+    strongroom__cluster_change__free_unpacked(reported, NULL);
     sr_buf_close(&record);
     sr_buf_close(&packed);
     return error;
@@ -178,10 +177,10 @@ static void apply(struct run *run, const Strongroom__ClusterChange *change)
     sr_buf_close(&body);
 }
 
-/* One op at @op, of which there are @size bytes; returns how many more than OP_BYTES it used. */
+/* Applies the op at @op, with @size bytes available. Returns the bytes consumed beyond OP_BYTES. */
 static size_t apply_op(struct run *run, const uint8_t *op, size_t size)
 {
-    static struct drawn drawn[SR_MEMBERS_MAX + 2];
+    static struct picked picked[SR_MEMBERS_MAX + 2];
     Strongroom__MemberInfo *members[SR_MEMBERS_MAX + 2];
     Strongroom__Membership init;
     Strongroom__ConsistencyCheck check = STRONGROOM__CONSISTENCY_CHECK__INIT;
@@ -190,43 +189,43 @@ static size_t apply_op(struct run *run, const uint8_t *op, size_t size)
     change.change_case = (Strongroom__ClusterChange__ChangeCase)(3 + (op[0] & 0x0f) % 10);
     change.expected_epoch = (op[0] & 0x10) != 0 ? run->record->epoch : (op[0] & 0x20) != 0;
     if (change.change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT) {
-        used = draw_init(op, size, &init, drawn, members);
+        used = pick_init(op, size, &init, picked, members);
     } else {
-        draw_member(op, &drawn[0]);
+        pick_member(op, &picked[0]);
     }
-    strongroom__alarm_info__init(&drawn[0].alarm);
-    strongroom__member_address__init(&drawn[0].address);
-    drawn[0].alarm.member_id = drawn[0].address.id = draw_id(op[1]);
-    drawn[0].alarm.alarm = op[2] % 4;
-    drawn[0].alarm.index = op[3];
-    drawn[0].address.peer_address = addresses[op[3] % COUNT(addresses)];
+    strongroom__alarm_info__init(&picked[0].alarm);
+    strongroom__member_address__init(&picked[0].address);
+    picked[0].alarm.member_id = picked[0].address.id = pick_id(op[1]);
+    picked[0].alarm.alarm = op[2] % 4;
+    picked[0].alarm.index = op[3];
+    picked[0].address.peer_address = addresses[op[3] % COUNT(addresses)];
     switch (change.change_case) {
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT:
         change.init = &init;
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE:
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:
-        change.remove = draw_id(op[1]);
+        change.remove = pick_id(op[1]);
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE:
-        change.update = &drawn[0].address;
+        change.update = &picked[0].address;
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
-        change.raise = &drawn[0].alarm;
+        change.raise = &picked[0].alarm;
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK:
         change.check = &check;
         break;
     default:
-        change.add = &drawn[0].member;
+        change.add = &picked[0].member;
         break;
     }
     apply(run, &change);
     return used;
 }
 
-/* ---- Asking for a place ---- */
+/* ---- Joining ---- */
 
 static void welcome(const Strongroom__Membership *record, uint64_t member)
 {
@@ -243,22 +242,22 @@ static void welcome(const Strongroom__Membership *record, uint64_t member)
     sr_buf_close(&packed);
 }
 
-static struct sr_join_client asker_of(const Strongroom__JoinRequest *request, uint8_t key,
+static struct sr_join_client join_request_of(const Strongroom__JoinRequest *request, uint8_t key,
                                       bool has_name)
 {
     uint8_t keys[SR_TOKEN_KEY_BYTES] = {key};
-    struct sr_join_client asker = {.has_name = has_name};
-    sr_token_claim(keys, (const char *)request->token.data, request->token.len, asker.claim);
-    return asker;
+    struct sr_join_client joiner = {.has_name = has_name};
+    sr_token_claim(keys, (const char *)request->token.data, request->token.len, joiner.claim);
+    return joiner;
 }
 
-/* Whoever fits gets the place, may ask for it again, and nobody else gets it. */
+/* A matching node gets the member slot and may repeat its request; no other node gets it. */
 static void join(struct run *run, const Strongroom__JoinRequest *request, bool has_name)
 {
     struct sr_err err = {0};
-    struct sr_join_client asker = asker_of(request, 1, has_name);
-    struct sr_join_client other = asker_of(request, 2, has_name);
-    size_t at = sr_join_match(run->record, request, &asker, &err);
+    struct sr_join_client joiner = join_request_of(request, 1, has_name);
+    struct sr_join_client other = join_request_of(request, 2, has_name);
+    size_t at = sr_join_match(run->record, request, &joiner, &err);
     sr_check(at <= run->record->n_members && (at < run->record->n_members || err.text[0] != 0));
     if (at == run->record->n_members || run->record->epoch == 0) {
         return;
@@ -272,8 +271,8 @@ static void join(struct run *run, const Strongroom__JoinRequest *request, bool h
     own.client_urls = request->client_urls;
     own.n_client_urls = request->n_client_urls;
     own.feature_level = request->feature_level;
-    own.token_hash.data = asker.claim;
-    own.token_hash.len = sizeof(asker.claim);
+    own.token_hash.data = joiner.claim;
+    own.token_hash.len = sizeof(joiner.claim);
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM;
     change.claim = &own;
@@ -288,22 +287,22 @@ static void join(struct run *run, const Strongroom__JoinRequest *request, bool h
 
 static void join_op(struct run *run, const uint8_t *op)
 {
-    struct drawn drawn;
+    struct picked picked;
     uint8_t token = op[3] % TOKENS;
     Strongroom__JoinRequest request;
     strongroom__join_request__init(&request);
-    draw_member(op, &drawn);
-    request.name = drawn.member.name;
-    request.zone = drawn.member.zone;
-    request.peer_address = drawn.member.peer_address;
-    request.client_urls = drawn.member.client_urls;
-    request.n_client_urls = drawn.member.n_client_urls;
-    request.feature_level = drawn.member.feature_level;
+    pick_member(op, &picked);
+    request.name = picked.member.name;
+    request.zone = picked.member.zone;
+    request.peer_address = picked.member.peer_address;
+    request.client_urls = picked.member.client_urls;
+    request.n_client_urls = picked.member.n_client_urls;
+    request.feature_level = picked.member.feature_level;
     request.token = (ProtobufCBinaryData){(op[4] & 0x40) != 0, &token};
     join(run, &request, (op[0] & 0x10) == 0);
 }
 
-/* ---- A run ---- */
+/* ---- Entry point ---- */
 
 static void run_ops(const uint8_t *data, size_t size)
 {
@@ -332,7 +331,7 @@ static void run_packed(const uint8_t *data, size_t size)
     }
     struct run run = {.record = NULL};
     if (sr_message_check(&strongroom__membership__descriptor, packed.data, packed.size, NULL) ==
-        SR_OK) { /* as storage/state/cluster/membership.c takes it */
+        SR_OK) { /* as validated by storage/state/cluster/membership.c */
         run.record = strongroom__membership__unpack(NULL, packed.size, packed.data);
     }
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);

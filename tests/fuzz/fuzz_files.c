@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The small files of a node, which operators and earlier starts leave. The first byte of the input
- * modulo 9 chooses which one the rest is:
+ * Fuzzes the parsers of a node's small files. The first byte modulo 9 selects the file:
  *
  *   0  the configuration
- *   1  a certificate, a private key or a CA: the next byte says which
+ *   1  a certificate, private key, or CA, selected by the next byte
  *   2  the master key
  *   3  the keyring
- *   4  its list of keys, as it is behind the seal
+ *   4  the keyring's decrypted list of keys
  *   5  DIR/format
- *   6  the same, with the checksum that it must have
- *   7  DIR/joined, with the digest that it must have
+ *   6  DIR/format, with a valid checksum added
+ *   7  DIR/joined, with a valid digest added
  *   8  DIR/join-peers
  */
 #include "storage/encryption/keyring.c" /* for its list of keys */
@@ -45,7 +44,7 @@ static const char node[] = "name: n1\n"
                            "peer: {listen: \"0.0.0.0:1\", tls: {certificate: /c, private_key: "
                            "/k, ca: /a}}\n";
 
-/* Made from a good file, for what is merged into one. */
+/* Returns a valid configuration for the fuzzed files to be merged into. */
 static struct sr_config *make_config(void)
 {
     struct sr_config *config = NULL;
@@ -77,8 +76,7 @@ static void load_config(const uint8_t *data, size_t size)
     }
 }
 
-/* As the certificate, the key, the CA or the revocation list, by the next byte; the others are good
- * ones. */
+/* The next byte selects the certificate, key, CA, or revocation list. The other files are valid. */
 static void load_tls(const uint8_t *data, size_t size)
 {
     static bool has_good;
@@ -105,17 +103,17 @@ static void load_tls(const uint8_t *data, size_t size)
     }
 }
 
-static void load_kek(const uint8_t *data, size_t size)
+static void load_master_key(const uint8_t *data, size_t size)
 {
-    struct sr_master_keys *kek = NULL;
+    struct sr_master_keys *master_key = NULL;
     struct sr_err err;
     char path[PATH_MAX];
     scratch_write("kek", data, size);
     scratch_path("kek", path);
-    if (sr_master_keys_load(&(struct sr_master_key_source){.file = path}, NULL, &kek, &err) ==
+    if (sr_master_keys_load(&(struct sr_master_key_source){.file = path}, NULL, &master_key, &err) ==
         SR_OK) {
-        sr_check(size == SR_KEY_BYTES || size / 2 >= kek->count * SR_KEY_BYTES);
-        sr_master_keys_free(kek);
+        sr_check(size == SR_KEY_BYTES || size / 2 >= master_key->count * SR_KEY_BYTES);
+        sr_master_keys_free(master_key);
     }
 }
 
@@ -126,7 +124,7 @@ static void load_keyring(const uint8_t *data, size_t size)
     char path[PATH_MAX];
     scratch_write("damaged", data, size);
     scratch_path("damaged", path);
-    if (sr_keyring_open(path, scratch_kek, SCRATCH_CLUSTER, SCRATCH_MEMBER, &keyring, &err) ==
+    if (sr_keyring_open(path, scratch_master_key, SCRATCH_CLUSTER, SCRATCH_MEMBER, &keyring, &err) ==
         SR_OK) {
         sr_keyring_close(keyring);
     }
@@ -217,7 +215,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         load_tls(data, size);
         break;
     case 2:
-        load_kek(data, size);
+        load_master_key(data, size);
         break;
     case 3:
         load_keyring(data, size);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a member may send us: frames, whole and through the cutter that puts partial ones together.
- * Both must see the same frames, wherever the reads cut the stream.
+ * Fuzzes the peer frame parser, both on the complete input and with reassembly of partial frames.
+ * Both must yield the same frames, however the stream is split.
  */
 #include <stdbool.h>
 #include <string.h>
@@ -24,12 +24,12 @@ static bool see(void *arg, const struct sr_frame *frame)
     for (size_t i = 0; i < frame->payload.size; i++) {
         seen->digest = seen->digest * 31 + frame->payload.data[i];
     }
-    /* What was taken can be packed again. */
+    /* An accepted frame can be packed again. */
     sr_check(strongroom__envelope__get_packed_size(frame->envelope) > 0);
     return true;
 }
 
-/* Feed @data in pieces of @piece bytes. */
+/* Feeds @data in chunks of @piece bytes. */
 static int feed(const uint8_t *data, size_t size, size_t piece, struct seen *seen)
 {
     struct link_input input;
@@ -60,7 +60,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     int whole_status = feed(data, size, size + 1, &whole);
     int cut_status = feed(data, size, piece, &cut);
     sr_check(whole.frames == cut.frames && whole.digest == cut.digest);
-    /* A cut stream may end before the lengths that are wrong have come in, never the reverse. */
+    /* The split stream may end before an invalid length is complete, but never fails on its own. */
     sr_check(whole_status == cut_status || cut_status == SR_OK);
     return 0;
 }

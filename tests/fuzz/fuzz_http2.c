@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A server connection of HTTP/2 or HTTP/1.1, for gRPC and JSON, fed with arbitrary bytes. The
- * streams of node/net are replaced by the few functions below, so that a connection runs without
- * sockets and TLS. The first byte of the input chooses how: see struct choices.
+ * Fuzzes a server connection (HTTP/2 or HTTP/1.1, gRPC or JSON). Fake node/net streams replace
+ * sockets and TLS. The first byte selects the options in struct choices.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -15,12 +14,12 @@
 
 #define HELD_MAX 64
 
-/* ---- A service that does a little of everything ---- */
+/* ---- A service that exercises each kind of call ---- */
 
 static struct sr_call *held[HELD_MAX];
 static size_t held_count;
 
-/* JSON needs a good message: a header with a revision, which all answers can have. */
+/* JSON needs a valid message: a header with a revision, which fits every response type. */
 static const uint8_t header[] = {0x0a, 2, 0x18, 5};
 
 static bool is_json(const struct sr_call *call)
@@ -34,7 +33,7 @@ static bool is_stream(void *arg, const char *path)
     return strstr(path, "Watch") != NULL;
 }
 
-static void answer(struct sr_call *call)
+static void respond(struct sr_call *call)
 {
     struct sr_buf reply = {0};
     if (is_stream(NULL, call->path)) {
@@ -59,7 +58,7 @@ static void answer(struct sr_call *call)
     sr_buf_close(&reply);
 }
 
-/* It does not take a message of seven bytes. */
+/* Rejects messages of seven bytes. */
 static bool on_message(void *arg, struct sr_call *call)
 {
     struct sr_buf message = {0};
@@ -80,7 +79,7 @@ static void on_call(void *arg, struct sr_call *call)
     } else if (call->has_leader && held_count < HELD_MAX) {
         held[held_count++] = call;
     } else {
-        answer(call);
+        respond(call);
     }
 }
 
@@ -108,7 +107,7 @@ static bool on_page(void *arg, struct sr_rpc_page *page)
     return strcmp(page->path, "/health") == 0;
 }
 
-static void on_mail(void *arg, struct sr_msg *list)
+static void on_mailbox(void *arg, struct sr_msg *list)
 {
     (void)arg;
     (void)list;
@@ -120,15 +119,15 @@ static void on_tick(void *arg, uint64_t now_ns)
     (void)now_ns;
 }
 
-/* ---- A run ---- */
+/* ---- Entry point ---- */
 
 struct choices {
-    /* The input begins behind the preface and an empty SETTINGS. Otherwise it also decides whether
-     * it is HTTP/2. */
+    /* Sends the preface and an empty SETTINGS frame first. Otherwise the input also selects the
+     * protocol. */
     bool with_preface;
     bool is_stuck;
     bool drains;
-    size_t piece; /* bytes a read */
+    size_t piece; /* bytes per read */
 };
 
 static struct sr_rpc rpc;
@@ -151,7 +150,7 @@ static void set_up(void)
                                             .on_half_close = on_half_close,
                                             .on_cancel = on_cancel,
                                             .on_page = on_page,
-                                            .on_msg = on_mail,
+                                            .on_msg = on_mailbox,
                                             .on_tick = on_tick};
 }
 
@@ -176,7 +175,7 @@ static void finish(void)
 {
     struct sr_err reason = {.status = SR_OK};
     while (held_count > 0) {
-        answer(held[--held_count]);
+        respond(held[--held_count]);
     }
     rpc_loop_flush(loop);
     fake_stream.stuck = false;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * JSON that a client may send, as the request that the first byte of the input chooses. What is
- * taken must be a good message, and mean the same as the JSON that is made of it.
+ * Fuzzes the JSON request parser. The first byte selects the request type. Accepted input must
+ * yield a valid message that survives a round trip through JSON.
  */
 #include "base/check.h"
 #include "base/json_reader.h"
@@ -17,7 +17,7 @@ static struct sr_bytes bytes_of(const struct sr_buf *buf)
     return (struct sr_bytes){buf->data, buf->size};
 }
 
-/* The scanner, fed in two pieces, finds an end no later than the reader. */
+/* The scanner, fed in two fragments, must find the end no later than the parser. */
 static void scan_pieces(struct sr_bytes json)
 {
     struct sr_json_scan scan = {0};

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The Raft log at a start: damaged, it is refused, or what it gives is in order. The first byte of
- * the input modulo 3 chooses:
+ * Fuzzes Raft log recovery. A corrupt log must be rejected or yield valid entries. The first byte
+ * modulo 3 selects the input:
  *
- *   0  changes to the files of a log, of four bytes each: file, offset u16, byte
- *   1  frames that are put into its newest segment behind the seal, which no fuzzer would find:
- *      count u8, first index u8, truncate from u8, size of the body u16, body
- *   2  the manifest behind its seal, and libraft's configuration in it
+ *   0  changes to the log's files, four bytes each: file, offset u16, byte
+ *   1  plaintext frames, which are encrypted into the newest segment because a fuzzer could not
+ *      forge them: count u8, first index u8, truncate from u8, body size u16, body
+ *   2  the plaintext snapshot metadata, and libraft's configuration in it
  */
 #include <stdio.h>
 #include <string.h>
@@ -52,8 +52,8 @@ static void append(struct sr_raftlog *log, uint64_t term, unsigned count)
     }
 }
 
-/* Two segments; the newest one has a frame that voids an entry of the other. */
-static void make_whole(void)
+/* Creates two segments. The newest has a frame that truncates an entry of the other. */
+static void make_intact(void)
 {
     struct sr_err err;
     struct sr_raftlog *log = NULL;
@@ -102,9 +102,9 @@ static void read_back(void)
     sr_raftlog_close(log);
 }
 
-/* ---- Damage ---- */
+/* ---- Corruption ---- */
 
-static void damage(const uint8_t *data, size_t size)
+static void corrupt_files(const uint8_t *data, size_t size)
 {
     struct sr_buf changed[FILES] = {{0}};
     for (size_t i = 0; i < FILES; i++) {
@@ -114,7 +114,7 @@ static void damage(const uint8_t *data, size_t size)
         struct sr_buf *file = &changed[data[0] % FILES];
         size_t at = (size_t)data[1] << 8 | data[2];
         if (data[0] / FILES == 1) {
-            file->size = at < file->size ? at : file->size; /* cut */
+            file->size = at < file->size ? at : file->size; /* truncate */
         } else if (at < file->size) {
             file->data[at] = data[3];
         }
@@ -126,7 +126,7 @@ static void damage(const uint8_t *data, size_t size)
     read_back();
 }
 
-/* ---- Behind the seal ---- */
+/* ---- Plaintext input ---- */
 
 static uint64_t widen(uint8_t byte)
 {
@@ -191,7 +191,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (whole[0].size == 0) {
         sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
-        make_whole();
+        make_intact();
     }
     if (size == 0) {
         return 0;
@@ -202,7 +202,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     restore();
     if (data[0] % 3 == 0) {
-        damage(data + 1, size - 1);
+        corrupt_files(data + 1, size - 1);
     } else {
         put_frames(data + 1, size - 1);
     }

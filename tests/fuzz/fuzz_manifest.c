@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What comes back from a target, or from people. The first byte says as what the rest is read:
+ * Fuzzes the parsers of backup metadata and keys. The first byte selects the format:
  *
- *   0  a file of a manifest        1  a payload, signed well: what opens could have been signed
- *   2  a payload of a proof        3  a line with a recovery key        4  a wrapped key
- *   5  the name of an object       6  the subjects' keys: an object, its signed end, a table
+ *   0  a manifest file
+ *   1  a validly signed manifest payload; an accepted one must be one that could be signed
+ *   2  the payload of a restore test result
+ *   3  a line with a recovery key
+ *   4  a wrapped key
+ *   5  an object name
+ *   6  subject keys: an object, its signed trailer, a table
  */
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a client may send: a request, by the first byte of the input. Whatever unpacks must be
- * valid or refused, and must come back the same when it is packed and unpacked again. The
- * shortcut for puts must agree with protobuf-c.
+ * Fuzzes the request decoders. The first byte selects the request type. A message that unpacks must
+ * be valid or rejected, and must survive a pack and unpack round trip. The fast path for puts must
+ * agree with protobuf-c.
  */
 #include "base/buf.h"
 #include "base/check.h"

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A damaged LMDB file at a start: it is refused, or all that LMDB then reads of it is the truth or
- * an error. The first byte of the input chooses:
+ * Fuzzes the startup check of the LMDB file. A corrupt file must be rejected, or every later read
+ * must return correct data or an error. The first byte selects the input:
  *
- *   even  the rest is the file, for the check of pages alone (LMDB would not take its page size)
- *   odd   the rest are changes to the file of a store, of five bytes each: page u8, offset u16,
- *         and a u16 that is put there, or a byte when its upper half is 0
+ *   even  the file itself, for the page check alone (LMDB would reject its page size)
+ *   odd   changes to a store's file, five bytes each: page u8, offset u16, and a u16 to write
+ *         there, or one byte if its upper half is 0
  */
 #include <string.h>
 
@@ -55,8 +55,8 @@ static void put(struct sr_store *store, unsigned number, size_t size)
     sr_store_publish(store, store->apply.applied_index + 1);
 }
 
-/* Branches, overflow pages and free ones: everything that a page can be. */
-static void make_whole(void)
+/* Creates a store with every page type, including branch, overflow, and free pages. */
+static void make_intact(void)
 {
     struct sr_err err;
     scratch_make_dir("state");
@@ -110,7 +110,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char path[PATH_MAX];
     if (whole.size == 0) {
         sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
-        make_whole();
+        make_intact();
     }
     if (size == 0) {
         return 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a server that should be S3 may answer, and what a credentials command may print. The first
- * byte chooses.
+ * Fuzzes the parsers of S3 responses and of a credentials command's output. The first byte selects
+ * the parser.
  */
 #include <string.h>
 
@@ -12,7 +12,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Every element closes inside the one that is named with it. */
+/* Every element must close inside the parent that is reported with it. */
 static int see(void *arg, const char *parent, const char *name, const char *text,
                struct sr_err *err)
 {
@@ -22,7 +22,7 @@ static int see(void *arg, const char *parent, const char *name, const char *text
     return ++*count > 10000 ? SR_LIMIT : SR_OK;
 }
 
-static void read_answer(const uint8_t *data, size_t size)
+static void read_response(const uint8_t *data, size_t size)
 {
     size_t count = 0;
     struct sr_s3_error error;
@@ -33,7 +33,7 @@ static void read_answer(const uint8_t *data, size_t size)
              strpbrk(error.region, " \r\n<>\"") == NULL);
 }
 
-/* What is taken can go into a header. */
+/* Accepted credentials must be safe to use in an HTTP header. */
 static void read_credentials(const uint8_t *data, size_t size)
 {
     static struct sr_credentials *got;
@@ -53,7 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     if (data[0] & 1) {
-        read_answer(data + 1, size - 1);
+        read_response(data + 1, size - 1);
     } else {
         read_credentials(data + 1, size - 1);
     }

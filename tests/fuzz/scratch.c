@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the fuzzers' scratch directory and deterministic randomness.
+ */
 #include "scratch.h"
 
 #include <dirent.h>
@@ -15,13 +18,13 @@
 
 #define DIRS_MAX 8
 
-const uint8_t scratch_kek[SR_KEY_BYTES + 1] = "the master key of the fuzzers 32";
+const uint8_t scratch_master_key[SR_KEY_BYTES + 1] = "the master key of the fuzzers 32";
 
 static char root[PATH_MAX / 4];
 static char dirs[DIRS_MAX][32];
 static size_t dir_count;
 
-/* Found before that of the C library. */
+/* Overrides the C library's function. */
 ssize_t getrandom(void *out, size_t size, unsigned flags)
 {
     static uint64_t state = 1;
@@ -116,9 +119,9 @@ const struct sr_keyring *scratch_keyring(void)
     char path[PATH_MAX];
     if (keyring == NULL) {
         scratch_path("keyring", path);
-        sr_check(sr_keyring_create(path, scratch_kek, SCRATCH_CLUSTER, SCRATCH_MEMBER, &err) ==
+        sr_check(sr_keyring_create(path, scratch_master_key, SCRATCH_CLUSTER, SCRATCH_MEMBER, &err) ==
                  SR_OK);
-        sr_check(sr_keyring_open(path, scratch_kek, SCRATCH_CLUSTER, SCRATCH_MEMBER, &keyring,
+        sr_check(sr_keyring_open(path, scratch_master_key, SCRATCH_CLUSTER, SCRATCH_MEMBER, &keyring,
                                  &err) == SR_OK);
     }
     return keyring;

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * For fuzzers of what is read from files: a directory of the process, in memory where the machine
- * has such a file system, removed at the end; and randomness that is the same in every run, so
- * that an input always means the same bytes on disk.
+ * Supports fuzzers that read files. Provides a temporary directory, in memory if possible, and
+ * deterministic randomness, so that an input always produces the same bytes on disk.
  */
 #ifndef SR_TESTS_FUZZ_SCRATCH_H
 #define SR_TESTS_FUZZ_SCRATCH_H
@@ -15,19 +14,19 @@
 #define SCRATCH_CLUSTER UINT64_C(0xc1)
 #define SCRATCH_MEMBER  UINT64_C(0xa1)
 
-extern const uint8_t scratch_kek[SR_KEY_BYTES + 1];
+extern const uint8_t scratch_master_key[SR_KEY_BYTES + 1];
 
-/* Made at the first call; ends the program when it cannot be. */
+/* Creates the directory on the first call. Exits on failure. */
 const char *scratch_dir(void);
 void scratch_path(const char *name, char out[PATH_MAX]);
 /* @name may be in a directory that scratch_make_dir has made. */
 void scratch_make_dir(const char *name);
 void scratch_write(const char *name, const void *data, size_t size);
-/* Appended to @out; its size. */
+/* Appends the file to @out, and returns its size. */
 size_t scratch_read(const char *name, struct sr_buf *out);
-/* All files in @name, a directory, but not directories. */
+/* Removes the files, but not the subdirectories, of directory @name. */
 void scratch_empty(const char *name);
-/* One for the process, made at the first call. */
+/* Returns the process's keyring, creating it on the first call. */
 const struct sr_keyring *scratch_keyring(void);
 
 #endif

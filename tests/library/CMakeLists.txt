@@ -1,4 +1,4 @@
-# Programs that try libstrongroom against a real node: tests/cluster/clients/test_library_api.py runs them.
+# Programs that test libstrongroom against a real node: tests/cluster/clients/test_library_api.py runs them.
 foreach(name keys records loops memory)
     add_executable(api_${name} ${name}.c)
     target_compile_options(api_${name} PRIVATE -O0)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Keys, transactions, ranges, watches and the cache.
+ * Tests libstrongroom's keys, transactions, ranges, watches, and cache.
  */
 #include "support.h"
 

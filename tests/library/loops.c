@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The config, and the ways to wait: on the library's thread, on a loop of one's own, and in a call.
+ * Tests libstrongroom's configuration and its calling styles: completions on the library's thread
+ * or on the caller's event loop, and blocking calls.
  */
 #include "support.h"
 
@@ -11,7 +12,7 @@ TEST(a_wrong_config_names_its_field)
 {
     const struct {
         struct strongroom_config config;
-        const char *said;
+        const char *sent;
     } cases[] = {
         {{0}, "endpoints"},
         {{.endpoints = "a,https://me:secret@b"}, "number 2"},
@@ -28,7 +29,7 @@ TEST(a_wrong_config_names_its_field)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct strongroom *client = db;
         EXPECT(INVALID, open, &cases[i].config, &client);
-        assert_says(cases[i].said);
+        assert_says(cases[i].sent);
         assert_true(client == NULL && strstr(last->message, "secret") == NULL);
     }
 }
@@ -40,7 +41,8 @@ TEST(a_write_that_reached_nobody_is_not_in_doubt)
     EXPECT(TIMEOUT, put, client, T("a"), T(""), WITH(.timeout_ms = 30));
     assert_says("https://localhost:1: connect");
     EXPECT(OK, counter_add, db, T("n"), 1, NULL);
-    struct strongroom_request_id id = last->request_id; /* but a repeat stays in doubt */
+    struct strongroom_request_id id =
+        last->request_id; /* but the outcome of a retry stays unknown */
     EXPECT(OUTCOME_UNKNOWN, counter_add, client, T("n"), 1, WITH(.timeout_ms = 30, .repeat = &id));
     assert_memory_equal(&last->request_id, &id, sizeof(id));
     strongroom_close(client);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lets each allocation of the library fail in turn, those for nghttp2 too, and counts them. The
- * linker sends its calls of malloc here. OpenSSL's own allocations do not pass by.
+ * Counts the library's allocations, including those for nghttp2, and makes each one fail in turn.
+ * The linker redirects its malloc calls here. OpenSSL's allocations are not covered.
  */
 #include "support.h"
 
@@ -40,9 +40,9 @@ void __wrap_free(void *memory)
     __real_free(memory);
 }
 
-/* Make a call as a careful user does: again after NO_MEMORY, and with its id after OUTCOME_UNKNOWN.
- * Its result is kept, so that the next call finds no memory to use again. */
-#define INSIST(function, ...)                                                                      \
+/* Retries a call after NO_MEMORY, and with its request ID after OUTCOME_UNKNOWN. The result is
+ * kept, so that the next call cannot reuse its memory. */
+#define RETRY(function, ...)                                                                      \
     do {                                                                                           \
         struct strongroom_options options = {.flags = flags};                                      \
         enum strongroom_code code =                                                                \
@@ -95,64 +95,64 @@ static struct strongroom_txn *new_txn(void)
 
 static void use_cluster(struct strongroom *client)
 {
-    INSIST(get_members, client);
+    RETRY(get_members, client);
     flags = STRONGROOM_REPEATABLE;
-    INSIST(call, client, "/etcdserverpb.Maintenance/Status", T(""));
-    INSIST(call_stream, client, "/grpc.health.v1.Health/Watch", T(""), new_stream());
+    RETRY(call, client, "/etcdserverpb.Maintenance/Status", T(""));
+    RETRY(call_stream, client, "/grpc.health.v1.Health/Watch", T(""), new_stream());
     enum strongroom_code next = strongroom_next(stream, NULL, NULL); /* it cannot resume */
     assert_true(next == STRONGROOM_OK || allocations >= failing);
 }
 
 static void use_keys(struct strongroom *client)
 {
-    INSIST(put, client, T("a"), large);
-    INSIST(commit, client, new_txn());
+    RETRY(put, client, T("a"), large);
+    RETRY(commit, client, new_txn());
     assert_true(result->succeeded && result->responses[1].records[0].version == 1);
-    INSIST(get, client, T("b"));
-    INSIST(delete, client, T("b"));
+    RETRY(get, client, T("b"));
+    RETRY(delete, client, T("b"));
     assert_int_equal(result->count, 1);
 }
 
 static void use_records(struct strongroom *client)
 {
-    INSIST(update, client, T("r/xs"), append_x, NULL);
+    RETRY(update, client, T("r/xs"), append_x, NULL);
     int64_t revision = result->revision;
-    INSIST(counter_add, client, T("r/sum"), 7);
+    RETRY(counter_add, client, T("r/sum"), 7);
     assert_int_equal(result->number, 7);
-    INSIST(journal_append, client, T("r/visits"), large);
+    RETRY(journal_append, client, T("r/visits"), large);
     assert_true(result->number == 1 && result->revision == revision + 2);
     flags = STRONGROOM_PREFIX;
-    INSIST(delete, client, T("r/"));
+    RETRY(delete, client, T("r/"));
 }
 
 static void use_streams(struct strongroom *client)
 {
-    INSIST(watch, client, T("s"), new_stream());
-    INSIST(put, client, T("s"), large);
+    RETRY(watch, client, T("s"), new_stream());
+    RETRY(put, client, T("s"), large);
     int64_t revision = result->revision;
-    INSIST(next, stream);
+    RETRY(next, stream);
     assert_int_equal(result->events[0].record.mod_revision, revision);
-    INSIST(range, client, T("s"), new_stream());
-    INSIST(next, stream);
+    RETRY(range, client, T("s"), new_stream());
+    RETRY(next, stream);
     assert_int_equal(result->records[0].mod_revision, revision);
-    INSIST(cache_open, client, T("s"), new_cache());
-    INSIST(cache_get, cache, T("s"));
+    RETRY(cache_open, client, T("s"), new_cache());
+    RETRY(cache_get, cache, T("s"));
     assert_int_equal(result->records[0].mod_revision, revision);
 }
 
 static void use_leases(struct strongroom *client)
 {
-    INSIST(lease_grant, client, 600);
-    INSIST(campaign, client, T("chair"), large, 600);
+    RETRY(lease_grant, client, 600);
+    RETRY(campaign, client, T("chair"), large, 600);
     struct strongroom_lock lock = *result->lock;
-    INSIST(lease_renew, client, lock.lease);
-    INSIST(lease_info, client, lock.lease);
-    INSIST(proclaim, client, &lock, T("v"));
-    INSIST(observe, client, T("chair"), 0);
-    INSIST(release, client, &lock);
+    RETRY(lease_renew, client, lock.lease);
+    RETRY(lease_info, client, lock.lease);
+    RETRY(proclaim, client, &lock, T("v"));
+    RETRY(observe, client, T("chair"), 0);
+    RETRY(release, client, &lock);
 }
 
-/* Returns whether an allocation has failed. Without @use, one of opening and connecting does. */
+/* Returns whether an allocation failed. Without @use, the failure is in opening or connecting. */
 static bool run_with_failure(void (*use)(struct strongroom *), long number)
 {
     const struct strongroom_config config = {
@@ -161,7 +161,7 @@ static bool run_with_failure(void (*use)(struct strongroom *), long number)
     failing = use == NULL ? allocations + number : 0;
     flags = 0;
     if (strongroom_open(&config, &client, NULL) != STRONGROOM_NO_MEMORY) {
-        INSIST(get_status, client);
+        RETRY(get_status, client);
     }
     if (use != NULL) {
         failing = allocations + number;
@@ -175,7 +175,7 @@ static bool run_with_failure(void (*use)(struct strongroom *), long number)
     while (kept_count > 0) {
         strongroom_result_free(kept[--kept_count]);
     }
-    WAIT_UNTIL(live == 0); /* the thread of a lookup frees its own */
+    WAIT_UNTIL(live == 0); /* a DNS lookup thread frees its own memory */
     return allocations >= atomic_exchange(&failing, 0);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Leases, locks, elections, counters and journals, and writes that are repeated.
+ * Tests libstrongroom's leases, locks, elections, counters, journals, and retried writes.
  */
 #include "support.h"
 
@@ -67,7 +67,8 @@ TEST(a_lock_goes_in_order_and_fences)
     assert_int_equal(next[1].count, 0);
     EXPECT(OK, delete, db, T("door/"), WITH(.flags = STRONGROOM_PREFIX));
     WAIT_UNTIL(next[1].count == 1);
-    assert_int_equal(next[1].code, STRONGROOM_EXPIRED); /* nobody is before it, but it has no key */
+    assert_int_equal(next[1].code,
+                     STRONGROOM_EXPIRED); /* it is first in the queue, but its key is gone */
 }
 
 TEST(who_waits_learns_that_its_lease_has_ended)
@@ -187,7 +188,7 @@ TEST(a_repeat_gets_the_first_answer)
         id.bytes[7] ^= 1; /* one of another certificate */
         EXPECT(OUTCOME_UNKNOWN, put, db, T("late"), T(""), WITH(.repeat = &id));
         id.bytes[7] ^= 1;
-        id.bytes[1]--; /* and one of long ago */
+        id.bytes[1]--; /* an expired one */
     }
     EXPECT(OUTCOME_UNKNOWN, put, db, T("late"), T(""), WITH(.repeat = &id));
     assert_memory_equal(&last->request_id, &(struct strongroom_request_id){0}, sizeof(id));

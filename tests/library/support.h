@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What the tests of libstrongroom share. They use the cluster that the environment names.
+ * Shared helpers for the libstrongroom tests, which use the cluster named in the environment.
  */
 #ifndef SR_TESTS_LIBRARY_SUPPORT_H
 #define SR_TESTS_LIBRARY_SUPPORT_H
@@ -78,7 +78,7 @@ static inline int close_db(void **state)
 #define TEST(name) static void name(__attribute__((unused)) void **state)
 #define RUN(name)  cmocka_unit_test_setup_teardown(name, open_db, close_db)
 
-/* What a completion has got. */
+/* The result passed to a completion. */
 struct outcome {
     atomic_int count;
     enum strongroom_code code;

@@ -1,4 +1,4 @@
-# Programs that tests/power-cut/run starts on a disk that it then cuts.
+# The writers that tests/power-cut/run interrupts with simulated power failures.
 add_executable(raftlog_writer raftlog_writer.c)
 target_link_libraries(raftlog_writer PRIVATE sr_raftlog)
 add_executable(store_writer store_writer.c)

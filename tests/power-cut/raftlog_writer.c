@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes to a log until its disk goes away, and checks afterwards what it had promised.
+ * Writes to a Raft log until the power is cut, and later verifies that all synced data survived.
  *
- *   raftlog_writer write OUTSIDE DIR SEED   prints "promised INDEX TERM" after each sync
+ *   raftlog_writer write OUTSIDE DIR SEED          prints "promised INDEX TERM" after each sync
  *   raftlog_writer verify OUTSIDE DIR INDEX TERM
  *
- * DIR is on the disk that will be cut, OUTSIDE is not: the keyring is there. `write` begins by
- * opening what is in DIR, so that recovery is cut as well.
+ * DIR is on the disk that loses power. OUTSIDE is not, and holds the keyring. `write` first opens
+ * the existing log, so that recovery is interrupted too.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -53,16 +53,16 @@ static void append(struct sr_raftlog *log, uint64_t index, uint64_t term)
 
 static struct sr_keyring *open_keyring(const char *outside)
 {
-    static const uint8_t kek[SR_KEY_BYTES + 1] = "the power may go, the key stays.";
+    static const uint8_t master_key[SR_KEY_BYTES + 1] = "the power may go, the key stays.";
     char path[512];
     struct sr_keyring *keyring = NULL;
     struct sr_err err;
     snprintf(path, sizeof(path), "%s/keyring", outside);
-    int status = sr_keyring_create(path, kek, CLUSTER, MEMBER, &err);
+    int status = sr_keyring_create(path, master_key, CLUSTER, MEMBER, &err);
     if (status != SR_OK && status != SR_EXISTS) {
         stop("create keyring", &err);
     }
-    if (sr_keyring_open(path, kek, CLUSTER, MEMBER, &keyring, &err) != SR_OK) {
+    if (sr_keyring_open(path, master_key, CLUSTER, MEMBER, &keyring, &err) != SR_OK) {
         stop("open keyring", &err);
     }
     return keyring;
@@ -91,7 +91,7 @@ static uint64_t work(struct sr_raftlog *log, uint64_t last, uint64_t *term, uint
     for (uint64_t i = 0; i < 1 + dice % 12; i++) {
         append(log, ++last, *term);
     }
-    if (dice % 7 == 0) { /* some that a later leader voids, in this group or the next */
+    if (dice % 7 == 0) { /* entries that a later leader truncates, in this group or the next */
         append(log, last + 1, *term);
         append(log, last + 2, *term);
         if (dice % 2 == 0 && sr_raftlog_sync(log, &err) != SR_OK) {

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Applies entries to a store until its disk goes away, and checks afterwards what it had promised.
+ * Applies entries to a store until the power is cut, and later verifies that all flushed data
+ * survived.
  *
  *   store_writer write OUTSIDE DIR SEED     prints "promised INDEX" after each flush
  *   store_writer verify OUTSIDE DIR INDEX
  *
- * DIR is on the disk that will be cut, OUTSIDE is not. What an entry does follows from its index,
- * so the store must be, at whatever index it is found, what another one is that never saw a cut.
- * That other one is kept in OUTSIDE.
+ * DIR is on the disk that loses power; OUTSIDE is not. Each entry is derived from its index, so at
+ * any index the store must equal a reference store in OUTSIDE that never lost power.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -124,20 +124,20 @@ static void flush(struct sr_store *store)
 
 static struct sr_keyring *open_keyring(const char *outside)
 {
-    static const uint8_t kek[SR_KEY_BYTES + 1] = "the power may go, the key stays.";
+    static const uint8_t master_key[SR_KEY_BYTES + 1] = "the power may go, the key stays.";
     char path[512];
     struct sr_keyring *keyring = NULL;
     struct sr_err err;
     snprintf(path, sizeof(path), "%s/keyring", outside);
-    int status = sr_keyring_create(path, kek, CLUSTER, MEMBER, &err);
+    int status = sr_keyring_create(path, master_key, CLUSTER, MEMBER, &err);
     must(status == SR_EXISTS ? SR_OK : status, "create keyring", &err);
-    must(sr_keyring_open(path, kek, CLUSTER, MEMBER, &keyring, &err), "open keyring", &err);
+    must(sr_keyring_open(path, master_key, CLUSTER, MEMBER, &keyring, &err), "open keyring", &err);
     return keyring;
 }
 
 static struct sr_store *open_store(const struct sr_keyring *keyring, const char *dir)
 {
-    /* Few unindexed entries: the index is always being written when the power goes. */
+    /* A small index buffer, so that the index is being written whenever the power fails. */
     struct sr_store_options options = {.dir = dir,
                                        .keyring = keyring,
                                        .cluster_id = CLUSTER,
@@ -164,12 +164,12 @@ static void write_until_it_fails(const char *outside, const char *dir, uint64_t 
     }
 }
 
-/* Every key and value with its revisions, as one answer. */
+/* Reads every key and value, with revisions, as one response. */
 static void read_all(struct sr_store *store, struct sr_buf *ret)
 {
     static uint8_t zero[1];
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    enum sr_api_error refused;
+    enum sr_api_error rejected;
     struct sr_err err;
     int status = SR_AGAIN;
 
@@ -179,7 +179,7 @@ static void read_all(struct sr_store *store, struct sr_buf *ret)
     while (status == SR_AGAIN) {
         struct sr_view *view = NULL;
         must(sr_view_open(store, &view, &err), "open view", &err);
-        status = sr_range_step(range, view, 1000, &refused, &err);
+        status = sr_range_step(range, view, 1000, &rejected, &err);
         sr_view_close(view);
     }
     must(status, "read all", &err);
@@ -204,8 +204,8 @@ static int compare(struct sr_store *store, struct sr_store *reference)
                  memcmp(contents[0].data, contents[1].data, contents[0].size) == 0;
     if (!equal) {
         fprintf(stderr,
-                "not what it must be: index %llu and %llu, revision %lld and %lld, %zu and %zu "
-                "bytes\n",
+                "the store differs from the reference: index %llu and %llu, revision %lld and "
+                "%lld, %zu and %zu bytes\n",
                 (unsigned long long)indexes[0], (unsigned long long)indexes[1],
                 (long long)revisions[0], (long long)revisions[1], contents[0].size,
                 contents[1].size);

@@ -1,15 +1,18 @@
 add_subdirectory(core)
 add_subdirectory(years)
 
-# The whole node but its threads, in virtual time. See docs/simulation.md.
-add_library(simulation STATIC world.c member.c member_copy.c member_snapshot.c member_log.c member_state.c disk.c files.c keys.c
-    member_api.c member_core.c member_hooks.c rpc.c rpc_service.c locks.c audit.c
-    network.c clients.c clients_read.c leases.c request.c history.c faults.c roster.c
-    model.c watchers.c rights.c users.c users_admin.c users_command.c
-    check_durable.c check_order.c check_once.c check_state.c check_storage.c)
+# Runs complete nodes on one thread, in virtual time. See docs/simulation.md.
+add_library(simulation STATIC
+    faults.c membership.c network.c rpc.c rpc_service.c world.c checks/at_most_once.c checks/audit.c
+    checks/determinism.c checks/durability.c checks/history.c checks/linearizability.c
+    checks/model.c checks/permissions.c checks/storage.c member/disk.c member/files.c member/keys.c
+    member/member.c member/member_api.c member/member_core.c member/member_hooks.c
+    member/member_log.c member/member_rollback.c member/member_snapshot.c member/member_state.c
+    workload/clients.c workload/clients_read.c workload/leases.c workload/locks.c workload/request.c
+    workload/users.c workload/users_admin.c workload/users_command.c workload/watchers.c)
 target_link_libraries(simulation PUBLIC sr_api sr_controller sr_config sr_consensus_core sr_archive
     sr_raftlog sr_proto strongroom_options)
-# member_hooks.c has these.
+# member/member_hooks.c replaces these functions.
 foreach(function sr_clock_monotonic_ns sr_clock_wall_ms sr_random_bytes sr_view_open
         sr_store_revision sr_lease_find sr_leases_find_expired)
     target_link_options(simulation INTERFACE -Wl,--wrap=${function})

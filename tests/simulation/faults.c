@@ -13,7 +13,7 @@ static const unsigned usual[FAULT_COUNT] = {
     [FAULT_STOP] = 3,      [FAULT_PAUSE] = 6,     [FAULT_ISOLATE] = 6,    [FAULT_ONE_WAY] = 6,
     [FAULT_SPLIT] = 4,     [FAULT_STALL] = 6,     [FAULT_RESET] = 6,      [FAULT_HEAL] = 20,
     [FAULT_SLOW_DISK] = 4, [FAULT_FULL_DISK] = 4, [FAULT_DISK_ERROR] = 2, [FAULT_MOVE_LEADER] = 12,
-    [FAULT_SET_BACK] = 10,
+    [FAULT_ROLLBACK] = 10,
 };
 
 void faults_init(struct world *world)
@@ -96,7 +96,7 @@ static void roll_back(struct world *world, struct member *member)
     if (member->has_copy) {
         crash(world, member, false);
     } else {
-        member_copy_take(member);
+        member_rollback_take(member);
     }
 }
 
@@ -205,9 +205,9 @@ static void do_fault(struct world *world, enum fault fault, struct member *membe
     case FAULT_MOVE_LEADER:
         move_leader(world, member);
         break;
-    case FAULT_SET_BACK:
-        if (world->forgetful < world->count) {
-            roll_back(world, &world->members[world->forgetful]);
+    case FAULT_ROLLBACK:
+        if (world->rollback_member < world->count) {
+            roll_back(world, &world->members[world->rollback_member]);
         }
         break;
     default:
@@ -231,7 +231,7 @@ static enum fault draw(struct world *world)
 }
 
 /* Prefers the leader, where a fault has the most effect. */
-static size_t draw_member(struct world *world)
+static size_t pick_member(struct world *world)
 {
     size_t leader = world_leader(world);
     size_t any = world_random(world, world->count);
@@ -254,7 +254,7 @@ void faults_aim(struct member *member, enum step step)
     }
 }
 
-static void strike(struct world *world, enum fault fault, size_t at)
+static void inject_fault(struct world *world, enum fault fault, size_t at)
 {
     world_trace(world, "fault %d at member %zu", (int)fault, at + 1);
     world->faults.count++;
@@ -262,17 +262,17 @@ static void strike(struct world *world, enum fault fault, size_t at)
 }
 
 /* Uses only faults that take effect immediately and clear by themselves. */
-static void strike_aimed(struct world *world)
+static void inject_aimed_fault(struct world *world)
 {
     static const enum fault sudden[] = {FAULT_KILL,     FAULT_POWER,      FAULT_PAUSE,
                                         FAULT_PAUSE,    FAULT_STALL,      FAULT_RESET,
-                                        FAULT_SET_BACK, FAULT_MOVE_LEADER};
+                                        FAULT_ROLLBACK, FAULT_MOVE_LEADER};
     struct faults *faults = &world->faults;
     enum fault fault = sudden[world_random(world, sizeof(sudden) / sizeof(sudden[0]))];
     faults->aim_at_ns = WORLD_NEVER;
     faults->aimed_ns = world->now_ns;
     faults->aimed++;
-    strike(world, fault, fault == FAULT_MOVE_LEADER ? world_any_member(world) : faults->aim_member);
+    inject_fault(world, fault, fault == FAULT_MOVE_LEADER ? world_any_member(world) : faults->aim_member);
 }
 
 /* ---- Scheduling ---- */
@@ -300,11 +300,11 @@ void faults_step(struct world *world)
         stall_loop(world);
     }
     if (faults->aim_at_ns <= world->now_ns) {
-        strike_aimed(world);
+        inject_aimed_fault(world);
     }
     if (faults->on && faults->at_ns <= world->now_ns) {
         enum fault fault = draw(world);
-        strike(world, fault, draw_member(world));
+        inject_fault(world, fault, pick_member(world));
         faults->at_ns = world->now_ns + world_random(world, 2 * faults->every_ns);
     }
 }

@@ -30,7 +30,7 @@ enum fault {
     FAULT_FULL_DISK,  /* toggles */
     FAULT_DISK_ERROR, /* the next sync fails: the node stops */
     FAULT_MOVE_LEADER,
-    FAULT_SET_BACK, /* copies one member's directory; the next time, kills it and restores the copy
+    FAULT_ROLLBACK, /* copies one member's directory; the next time, kills it and restores the copy
                      */
     FAULT_COUNT
 };
@@ -56,7 +56,7 @@ struct faults {
     uint64_t count;
     /* Stalls of client loops. They leave the cluster available, so they are scheduled
      * separately. */
-    uint64_t stall_at_ns; /* UINT64_MAX: not in this life */
+    uint64_t stall_at_ns; /* UINT64_MAX: not in this run */
     uint64_t stalled_until_ns;
     /* Targeted faults. */
     unsigned aim_odds[STEP_COUNT]; /* one in this many steps gets a fault; 0: none */

@@ -91,8 +91,8 @@ bool network_send(void *arg, uint64_t member, const Strongroom__Envelope *envelo
 
 bool network_is_up(void *arg, uint64_t member)
 {
-    const struct member *asks = arg;
-    return asks->world->network.links[asks->at][member - 1].told;
+    const struct member *requests = arg;
+    return requests->world->network.links[requests->at][member - 1].reported;
 }
 
 void network_reset(struct world *world, size_t from, size_t to)
@@ -127,7 +127,7 @@ void network_leave(struct world *world, size_t member)
         network_reset(world, member, other);
         network_reset(world, other, member);
         world->network.links[member][other].broke = false;
-        world->network.links[member][other].told = false;
+        world->network.links[member][other].reported = false;
     }
 }
 
@@ -155,12 +155,12 @@ static bool wants_up(const struct world *world, size_t from, size_t to)
 {
     const struct network_link *link = &world->network.links[from][to];
     return from != to && !link->up && !link->cut && runs(&world->members[from]) &&
-           runs(&world->members[to]) && roster_may_link(world, from, to);
+           runs(&world->members[to]) && membership_may_link(world, from, to);
 }
 
 static bool has_news(const struct world *world, size_t from, const struct network_link *link)
 {
-    return runs(&world->members[from]) && (link->broke || link->told != link->up);
+    return runs(&world->members[from]) && (link->broke || link->reported != link->up);
 }
 
 static uint64_t link_next(const struct world *world, size_t from, size_t to)
@@ -224,14 +224,14 @@ static void end_stall(struct world *world, size_t from, size_t to)
     }
 }
 
-static void tell(struct world *world, size_t from, size_t to)
+static void report(struct world *world, size_t from, size_t to)
 {
     struct network_link *link = &world->network.links[from][to];
-    if (link->broke && link->told) {
+    if (link->broke && link->reported) {
         member_link(&world->members[from], to + 1, false);
     }
     link->broke = false;
-    link->told = link->up;
+    link->reported = link->up;
     if (link->up) {
         member_link(&world->members[from], to + 1, true);
     }
@@ -243,16 +243,16 @@ static void link_step(struct world *world, size_t from, size_t to)
     if (link->stalled_till != 0 && link->stalled_till <= world->now_ns) {
         end_stall(world, from, to);
     }
-    if (link->up && !roster_may_link(world, from, to)) {
+    if (link->up && !membership_may_link(world, from, to)) {
         network_reset(world, from, to);
     }
     if (wants_up(world, from, to) && link->up_at_ns <= world->now_ns) {
         link->up = true;
-        roster_met(world, from, to);
+        membership_met(world, from, to);
         world_trace(world, "link %zu>%zu is up", from + 1, to + 1);
     }
     if (has_news(world, from, link)) {
-        tell(world, from, to);
+        report(world, from, to);
     }
     if (link->stalled_till == 0 && link->head != NULL && link->head->at_ns <= world->now_ns &&
         runs(&world->members[to])) {

@@ -53,7 +53,7 @@ static void call_reply(struct sr_call *call, struct sr_buf *message)
     sr_buf_clear(message);
 }
 
-static bool call_has_room(struct sr_call *call)
+static bool call_has_space(struct sr_call *call)
 {
     const struct rpc *rpc = rpc_of(call);
     return rpc->request.window == 0 || rpc->out.count < rpc->request.window;
@@ -61,7 +61,7 @@ static bool call_has_room(struct sr_call *call)
 
 static bool call_send(struct sr_call *call, struct sr_buf *message)
 {
-    if (!call_has_room(call)) {
+    if (!call_has_space(call)) {
         return false;
     }
     respond(rpc_of(call), MESSAGE_DATA, message->data, message->size);
@@ -74,7 +74,7 @@ static void call_end(struct sr_call *call)
     rpc_respond_error(rpc_of(call), "the stream has ended"); /* no client here closes its side */
 }
 
-static void call_refuse(struct sr_call *call, enum sr_grpc_code code, const char *text)
+static void call_reject(struct sr_call *call, enum sr_grpc_code code, const char *text)
 {
     sr_check(code != SR_GRPC_OK);
     rpc_respond_error(rpc_of(call), text);
@@ -103,11 +103,11 @@ static void call_resume(struct sr_call *call)
 const struct sr_call_operations rpc_operations = {.reply = call_reply,
                                                   .send = call_send,
                                                   .end = call_end,
-                                                  .reject = call_refuse,
+                                                  .reject = call_reject,
                                                   .read = call_read,
                                                   .reserve = call_gather,
                                                   .resume = call_resume,
-                                                  .has_space = call_has_room};
+                                                  .has_space = call_has_space};
 
 const struct rpc_request *rpc_request_of(struct sr_call *call)
 {

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "tests/simulation/files.h"
-#include "tests/simulation/keys.h"
+#include "tests/simulation/member/files.h"
+#include "tests/simulation/member/keys.h"
 #include "tests/simulation/world.h"
 
 struct run {
@@ -100,7 +100,7 @@ static struct run run_of(int argc, char **argv)
         {"help", no_argument, NULL, 'h'},
         {NULL, 0, NULL, 0},
     };
-    struct run run = {.options = {.seed = 1, .ms = WORLD_LIFE_MS}, .seeds = 1, .program = argv[0]};
+    struct run run = {.options = {.seed = 1, .ms = WORLD_RUN_MS}, .seeds = 1, .program = argv[0]};
     int option = 0;
     while ((option = getopt_long(argc, argv, "", known, NULL)) != -1) {
         switch (option) {
@@ -171,7 +171,7 @@ static void add(struct totals *totals, const struct world_summary *summary)
     totals->sum.locks.acquired += summary->locks.acquired;
     totals->sum.locks.retried += summary->locks.retried;
     totals->sum.snapshots += summary->snapshots;
-    totals->sum.set_backs += summary->set_backs;
+    totals->sum.rollbacks += summary->rollbacks;
     totals->sum.rollback_timeouts += summary->rollback_timeouts;
     totals->sum.excused += summary->excused;
     totals->sum.changes += summary->changes;
@@ -183,7 +183,7 @@ static void add(struct totals *totals, const struct world_summary *summary)
     totals->sum.watched.compacted += summary->watched.compacted;
     totals->sum.calls.changes += summary->calls.changes;
     totals->sum.calls.permitted += summary->calls.permitted;
-    totals->sum.calls.refused += summary->calls.refused;
+    totals->sum.calls.rejected += summary->calls.rejected;
     totals->sum.calls.overtaken += summary->calls.overtaken;
     totals->sum.calls.withheld += summary->calls.withheld;
 }
@@ -233,7 +233,7 @@ static void report(const struct totals *totals, double seconds)
            (unsigned long long)sum->unknown, (unsigned long long)sum->entries,
            (unsigned long long)sum->starts, (unsigned long long)sum->leaders,
            (unsigned long long)sum->faults, (unsigned long long)sum->changes,
-           (unsigned long long)sum->snapshots, (unsigned long long)sum->set_backs);
+           (unsigned long long)sum->snapshots, (unsigned long long)sum->rollbacks);
     printf("%llu rollback timeouts, %llu runs with a permitted loss, ",
            (unsigned long long)sum->rollback_timeouts, (unsigned long long)sum->excused);
     printf("%llu renewals, %llu leases ended, ", (unsigned long long)sum->renewals,
@@ -249,7 +249,7 @@ static void report(const struct totals *totals, double seconds)
     printf("%llu permission changes, %llu calls permitted, %llu denied (%llu in a race, %llu after "
            "a first success), ",
            (unsigned long long)sum->calls.changes, (unsigned long long)sum->calls.permitted,
-           (unsigned long long)sum->calls.refused, (unsigned long long)sum->calls.overtaken,
+           (unsigned long long)sum->calls.rejected, (unsigned long long)sum->calls.overtaken,
            (unsigned long long)sum->calls.withheld);
     printf("%.0f simulated seconds in %.1f (%.0f a second)\n", (double)sum->virtual_ms / 1000,
            seconds, (double)sum->virtual_ms / 1000 / seconds);

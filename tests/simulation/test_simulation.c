@@ -9,18 +9,18 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "tests/simulation/keys.h"
+#include "tests/simulation/member/keys.h"
 #include "tests/simulation/world.h"
 #include "tests/unit/cmocka.h"
 
 static char directory[64];
 
-static struct world_summary life_with(bool users, uint64_t seed, size_t members,
+static struct world_summary run_with(bool users, uint64_t seed, size_t members,
                                       uint32_t guards_off, uint32_t bugs)
 {
     struct world_options options = {.seed = seed,
                                     .members = members,
-                                    .ms = bugs != 0 ? WORLD_LIFE_MS / 2 : WORLD_LIFE_MS,
+                                    .ms = bugs != 0 ? WORLD_RUN_MS / 2 : WORLD_RUN_MS,
                                     .users = users,
                                     .guards_off = guards_off,
                                     .bugs = bugs,
@@ -31,9 +31,9 @@ static struct world_summary life_with(bool users, uint64_t seed, size_t members,
 }
 
 /* Runs one seed with the same options as the simulate program. */
-static struct world_summary life(uint64_t seed, size_t members)
+static struct world_summary run_once(uint64_t seed, size_t members)
 {
-    return life_with(seed % 2 == 0, seed, members, 0, 0);
+    return run_with(seed % 2 == 0, seed, members, 0, 0);
 }
 
 static void same_seed_gives_the_same_run(void **state)
@@ -42,8 +42,8 @@ static void same_seed_gives_the_same_run(void **state)
     uint64_t before = 0;
     for (uint64_t seed = 1; seed <= 4; seed++) {
         size_t members = seed % 3 == 0 ? 5 : 3;
-        struct world_summary first = life(seed, members);
-        struct world_summary second = life(seed, members);
+        struct world_summary first = run_once(seed, members);
+        struct world_summary second = run_once(seed, members);
         assert_string_equal(first.violation, "");
         assert_int_equal(first.trace_hash, second.trace_hash);
         assert_int_equal(first.trace_lines, second.trace_lines);
@@ -58,7 +58,7 @@ static void runs_are_not_idle(void **state)
     (void)state;
     struct world_summary sum = {0};
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        struct world_summary one = life(seed, 3);
+        struct world_summary one = run_once(seed, 3);
         sum.acknowledged += one.acknowledged;
         sum.reads += one.reads;
         sum.starts += one.starts;
@@ -80,12 +80,12 @@ static void runs_are_not_idle(void **state)
         sum.watched.compacted += one.watched.compacted;
         sum.calls.changes += one.calls.changes;
         sum.calls.permitted += one.calls.permitted;
-        sum.calls.refused += one.calls.refused;
+        sum.calls.rejected += one.calls.rejected;
         sum.calls.overtaken += one.calls.overtaken;
         sum.calls.withheld += one.calls.withheld;
     }
     for (uint64_t seed = 11; sum.rollback_timeouts == 0 && seed <= 60; seed++) { /* they are rare */
-        sum.rollback_timeouts = life(seed, 3).rollback_timeouts;
+        sum.rollback_timeouts = run_once(seed, 3).rollback_timeouts;
     }
     assert_true(sum.acknowledged > 1000);
     assert_true(sum.reads > 300);
@@ -108,7 +108,7 @@ static void runs_are_not_idle(void **state)
     assert_true(sum.watched.compacted > 10);
     assert_true(sum.calls.changes > 100);
     assert_true(sum.calls.permitted > 100);
-    assert_true(sum.calls.refused > 100);
+    assert_true(sum.calls.rejected > 100);
     assert_true(sum.calls.overtaken > 0);
     assert_true(sum.calls.withheld > 0);
 }
@@ -118,25 +118,25 @@ static void runs_include_membership_changes_and_snapshots(void **state)
     (void)state;
     struct world_summary sum = {0};
     for (uint64_t seed = 1; seed <= 12; seed++) {
-        struct world_summary one = life(seed, 5);
+        struct world_summary one = run_once(seed, 5);
         assert_string_equal(one.violation, "");
         sum.changes += one.changes;
         sum.snapshots += one.snapshots;
-        sum.set_backs += one.changes > 1 ? one.set_backs : 0;
+        sum.rollbacks += one.changes > 1 ? one.rollbacks : 0;
     }
     assert_true(sum.changes >= 12);
     assert_true(sum.snapshots >= 1);
-    assert_true(sum.set_backs >= 1); /* in a life in which members change */
+    assert_true(sum.rollbacks >= 1); /* in a run in which members change */
 }
 
 /* Asserts that one of @seeds runs has a violation containing @what. Users are enabled only for the
  * permission bugs, because their check would catch some other bugs first. */
 static void is_found(uint32_t guards_off, uint32_t bugs, uint64_t seeds, const char *what)
 {
-    const uint32_t of_users = WORLD_BUG_GATE_ONLY | WORLD_BUG_OLD_PASSWORD | WORLD_BUG_HASTY_READ |
-                              WORLD_BUG_HASTY_REFUSAL;
+    const uint32_t of_users = WORLD_BUG_NO_APPLY_CHECK | WORLD_BUG_OLD_PASSWORD | WORLD_BUG_STALE_READ_PERMISSION |
+                              WORLD_BUG_STALE_DENIAL;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
-        struct world_summary summary = life_with((bugs & of_users) != 0, seed, 3, guards_off, bugs);
+        struct world_summary summary = run_with((bugs & of_users) != 0, seed, 3, guards_off, bugs);
         if (summary.violation[0] != 0 && strstr(summary.violation, what) != NULL) {
             printf("found with seed %llu: %s\n", (unsigned long long)seed, summary.violation);
             return;
@@ -148,7 +148,7 @@ static void is_found(uint32_t guards_off, uint32_t bugs, uint64_t seeds, const c
 static void an_early_response_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_EARLY_ANSWER, 100, "operation");
+    is_found(0, WORLD_BUG_EARLY_RESPONSE, 100, "operation");
 }
 
 static void dropped_request_ids_are_found(void **state)
@@ -160,7 +160,7 @@ static void dropped_request_ids_are_found(void **state)
 static void a_disk_that_ignores_sync_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_LYING_DISK, 100, "member");
+    is_found(0, WORLD_BUG_IGNORED_SYNC, 100, "member");
 }
 
 static void a_read_without_a_quorum_round_is_found(void **state)
@@ -220,7 +220,7 @@ static void an_unreported_compaction_is_found(void **state)
 static void a_write_that_outlives_its_permission_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_GATE_ONLY, 100, "without permission");
+    is_found(0, WORLD_BUG_NO_APPLY_CHECK, 100, "without permission");
 }
 
 static void a_write_that_outlives_its_password_is_found(void **state)
@@ -232,13 +232,13 @@ static void a_write_that_outlives_its_password_is_found(void **state)
 static void a_read_that_outlives_its_permission_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_HASTY_READ, 100, "P9: read");
+    is_found(0, WORLD_BUG_STALE_READ_PERMISSION, 100, "P9: read");
 }
 
 static void a_denial_by_a_lagging_member_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_HASTY_REFUSAL, 100, "wrongly denied");
+    is_found(0, WORLD_BUG_STALE_DENIAL, 100, "wrongly denied");
 }
 
 static void a_second_lock_holder_is_found(void **state)

@@ -64,7 +64,7 @@ void world_violate(struct world *world, const char *format, ...)
     if (world_is_broken(world)) {
         return;
     }
-    world->is_excused = member_copy_may_lose_writes(world);
+    world->is_excused = member_rollback_may_lose_writes(world);
     va_list args;
     va_start(args, format);
     /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it is, one line above */
@@ -88,7 +88,7 @@ static void step(struct world *world, uint64_t end_ns)
     world_earlier(&next, leases_next(world));
     world_earlier(&next, users_next(world));
     world_earlier(&next, faults_next(world));
-    world_earlier(&next, roster_next(world));
+    world_earlier(&next, membership_next(world));
     if (next > end_ns) {
         world->now_ns = end_ns;
         return;
@@ -106,7 +106,7 @@ static void step(struct world *world, uint64_t end_ns)
     users_step(world);
     watchers_step(world);
     faults_step(world);
-    roster_step(world);
+    membership_step(world);
 }
 
 bool world_run_until(struct world *world, unsigned ms, bool (*done)(struct world *world))
@@ -124,7 +124,7 @@ bool world_run_until(struct world *world, unsigned ms, bool (*done)(struct world
 size_t world_any_member(struct world *world)
 {
     size_t at = world_random(world, world->count);
-    while (!roster_has(world, at)) {
+    while (!membership_has(world, at)) {
         at = world_random(world, world->count);
     }
     return at;
@@ -149,7 +149,7 @@ size_t world_leader(struct world *world)
 static void configure(struct world *world)
 {
     sr_config_set_defaults(&world->config);
-    if (world_chance(world, 2)) { /* by default, no life would see a progress notification */
+    if (world_chance(world, 2)) { /* by default, no run would see a progress notification */
         world->config.client.watch_progress_interval_ms = (unsigned)world_skewed(world, 100, 3000);
     }
     if (world_chance(world, 3)) {
@@ -175,12 +175,12 @@ static void open_world(struct world *world, const struct world_options *options)
     rpcs_init(world);
     clients_init(world);
     faults_init(world);
-    roster_init(world);
+    membership_init(world);
     world->snapshots_wanted = world_chance(world, 2);
-    world->forgetful = world_random(world, 2 * world->count);
+    world->rollback_member = world_random(world, 2 * world->count);
     for (size_t i = 0; i < world->count; i++) {
         member_init(&world->members[i], world, i);
-        world->members[i].start_at_ns = roster_has(world, i)
+        world->members[i].start_at_ns = membership_has(world, i)
                                             ? world->now_ns + world_random(world, 500 * WORLD_MS)
                                             : WORLD_NEVER;
     }
@@ -225,12 +225,12 @@ static bool agreed(struct world *world)
 {
     uint64_t last = 0;
     for (size_t i = 0; i < world->count; i++) {
-        if (roster_has(world, i) && !agrees(&world->members[i], &last)) {
+        if (membership_has(world, i) && !agrees(&world->members[i], &last)) {
             return false;
         }
     }
     return world_leader(world) != WORLD_MEMBERS_MAX && last >= world->check.last &&
-           roster_is_done(world);
+           membership_is_done(world);
 }
 
 /* Runs until @done. A starting member may wait for a removed voter that never returns. If rollback
@@ -238,9 +238,9 @@ static bool agreed(struct world *world)
  * docs/operations/rollback.md. With a fixed membership, this is neither needed nor done. */
 static bool recovers(struct world *world, bool (*done)(struct world *world))
 {
-    if (world->config.raft.rollback_timeout_ms == 0 && world->roster.changes &&
+    if (world->config.raft.rollback_timeout_ms == 0 && world->membership.changes &&
         !world_run_until(world, SETTLE_MS / 4, done) && !world_is_broken(world) &&
-        world->roster.latest.removed != 0) {
+        world->membership.latest.removed != 0) {
         world_trace(world, "operator sets a rollback timeout");
         world->config.raft.rollback_timeout_ms = SR_ROLLBACK_TIMEOUT_MS;
         faults_blackout(world);
@@ -253,7 +253,7 @@ static bool recovers(struct world *world, bool (*done)(struct world *world))
 static void settle(struct world *world)
 {
     faults_end(world);
-    world->roster.leaving = true;
+    world->membership.leaving = true;
     world->clients.leaving = true;
     world->leases.leaving = true;
     world->watchers.leaving = true;
@@ -292,7 +292,7 @@ static void check_all(struct world *world)
     }
 }
 
-static void summarise(const struct world *world, struct world_summary *ret)
+static void summarize(const struct world *world, struct world_summary *ret)
 {
     *ret = (struct world_summary){
         .trace_hash = world->trace_hash,
@@ -309,9 +309,9 @@ static void summarise(const struct world *world, struct world_summary *ret)
         .audited = world->audit.checked,
         .locks = world->locks.counts,
         .snapshots = world->snapshots,
-        .set_backs = world->set_backs,
+        .rollbacks = world->rollbacks,
         .excused = world->is_excused,
-        .changes = world->roster.asked,
+        .changes = world->membership.requested,
         .renewals = world->leases.renewed,
         .leases = world->leases.ended,
         .watched = world->watchers.counts,
@@ -344,7 +344,7 @@ bool world_run(const struct world_options *options, struct world_summary *ret)
     if (world->is_excused) {
         world_trace(world, "the violation is permitted: the rollback timeout had expired");
     }
-    summarise(world, ret);
+    summarize(world, ret);
     bool good = !world_is_broken(world) || world->is_excused;
     close_world(world);
     sr_free(world);

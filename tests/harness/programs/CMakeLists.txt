@@ -1,6 +1,6 @@
-# The tests themselves are pytest's. This is preloaded into nodes to set their clocks.
+# Helper programs for the Python tests. This one is preloaded into nodes to shift their clocks.
 add_library(clock_shift MODULE clock_shift.c)
-# Makes the replicas differ, which nothing else does.
+# Makes one replica's state diverge.
 add_executable(lose_entry lose_entry.c)
 target_link_libraries(lose_entry PRIVATE sr_datadir)
 # Programs on libstrongroom, for test_library_*.py.
@@ -8,6 +8,6 @@ add_executable(library_remote library_remote.c)
 target_link_libraries(library_remote PRIVATE strongroom_static sr_base PkgConfig::jansson)
 add_executable(library_load library_load.c library_caller.c)
 target_link_libraries(library_load PRIVATE strongroom_static sr_base)
-# Shows what somebody with a disk and its master key can read.
+# Dumps everything that can be read with a disk and its master key.
 add_executable(dump_datadir dump_datadir.c)
 target_link_libraries(dump_datadir PRIVATE sr_datadir)

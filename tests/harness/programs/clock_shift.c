@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Preloaded into a node under test: its wall clock is off by as many nanoseconds as the first eight
- * bytes of the file STRONGROOM_CLOCK_SHIFT say, from one moment to the next. Its monotonic clock,
- * which no administrator can set, stays as it is.
+ * An LD_PRELOAD library that shifts a node's wall clock. The first eight bytes of the file
+ * $STRONGROOM_CLOCK_SHIFT hold the offset in nanoseconds, and changes take effect immediately. The
+ * monotonic clock is not affected.
  */
 #define _GNU_SOURCE
 #include <fcntl.h>
@@ -25,7 +25,7 @@ __attribute__((constructor)) static void begin(void)
     int fd = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : -1;
     void *page = fd >= 0 ? mmap(NULL, sizeof(*shift_ns), PROT_READ, MAP_SHARED, fd, 0) : MAP_FAILED;
     if (page == MAP_FAILED) {
-        fputs("clock_shift: STRONGROOM_CLOCK_SHIFT names no file of eight bytes\n", stderr);
+        fputs("clock_shift: STRONGROOM_CLOCK_SHIFT must name a file of eight bytes\n", stderr);
         abort();
     }
     shift_ns = page;

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * dump_datadir CONFIG prints all that the master key of a stopped node opens: the entries of its
- * log, and its state as a snapshot. Each entry and each chunk comes behind its size u32.
+ * Usage: dump_datadir CONFIG
+ *
+ * Prints everything that the master key of a stopped node decrypts: its log entries, and its state
+ * as a snapshot. Each entry and chunk is preceded by its size as a u32.
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A disk that fails, for LD_PRELOAD: calls on files fail as the lines of the file
- * $STRONGROOM_FAULTS say at the moment:
+ * An LD_PRELOAD library that injects disk errors. File operations fail according to the current
+ * lines of the file $STRONGROOM_FAULTS:
  *
- *   CALL SUBSTRING ERRNO      e.g.  fdatasync .seg 5
+ *   CALL SUBSTRING ERRNO      e.g. sync .seg 5
  *
- * CALL is write (all kinds), sync (all kinds), read or rename; SUBSTRING is of the file's path. A
- * call that fails does nothing at all. With ERRNO 0 it does not return as long as the line is
- * there, as on a mount whose server is gone.
+ * CALL is write (all variants), sync (all variants), read, or rename. SUBSTRING is matched against
+ * the file's path. A failed call has no effect. With ERRNO 0 the call blocks until the line is
+ * removed, as on a hung network mount.
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -72,7 +72,7 @@ static int fails(const char *call, int fd)
     return error != 0;
 }
 
-/* The one behind ours. ISO C has no way from an object pointer to a function pointer. */
+/* Looks up the real function. ISO C cannot convert an object pointer to a function pointer. */
 #define REAL(type, name)                                                                           \
     static type real;                                                                              \
     if (real == NULL)                                                                              \

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Waits for a call: in the library, on a semaphore, or in a loop of its own.
+ * Waits for a call in one of three ways: in the library, on a semaphore, or in the caller's event
+ * loop.
  */
 #include "tests/harness/programs/library_caller.h"
 
@@ -19,7 +20,7 @@ void caller_open(struct caller *caller, enum caller_style style, const char *zon
     sr_check(strongroom_open(&config, &caller->client, NULL) == STRONGROOM_OK);
 }
 
-/* It dispatches only when the descriptor says so: a wake-up that is lost shows. */
+/* Dispatches only when the descriptor is readable, so that a lost wakeup is detected. */
 static void turn(struct caller *caller, int timeout_ms)
 {
     struct pollfd ready = {.fd = caller->style == CALLER_OWN_LOOP ? strongroom_fd(caller->client)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The three ways to call libstrongroom behind one face, so that a workload is written once.
- * A caller belongs to one thread.
+ * Wraps the three calling styles of libstrongroom in one interface, so that a workload is written
+ * once. A caller belongs to one thread.
  */
 #ifndef TESTS_LIBRARY_CALLER_H
 #define TESTS_LIBRARY_CALLER_H
@@ -19,14 +19,14 @@ struct caller {
     struct strongroom_options options;
     const struct strongroom_result *result;
 
-    /* What the last call gave. */
+    /* The result of the last call. */
     enum strongroom_code code;
     char message[256];
     struct strongroom_request_id request_id;
     bool succeeded;
     int64_t number; /* or the value of its first record */
     int64_t mod_revision;
-    struct strongroom_lock lock; /* the last that was taken */
+    struct strongroom_lock lock; /* the last one acquired */
 };
 
 /* Make the call @function(..., @with) and wait for its code. Prints "late MS" if the call ends

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * library_load SEED PAUSE_MS FLAGS: 16 clients of libstrongroom count in four ways, until the input
- * ends. They believe what the library tells them, and print it for test_library_chaos.py:
+ * Usage: library_load SEED PAUSE_MS FLAGS
  *
- *   done KIND NUMBER TAG     this write has made NUMBER
- *   unknown, resolved        of the outcome of a write
- *   event CLIENT KEY VALUE   of the journal
- *   cached CLIENT NUMBER     the counter in the end
- *   wrong TEXT               what must not happen
+ * Runs 16 libstrongroom clients that increment counters in four ways until stdin closes. They print
+ * what the library reports, for test_library_chaos.py:
+ *
+ *   done KIND NUMBER TAG     this write produced NUMBER
+ *   unknown, resolved        the outcome of a write was unknown, or became known
+ *   event CLIENT KEY VALUE   a watch event from the journal
+ *   cached CLIENT NUMBER     the final cached value of the counter
+ *   wrong TEXT               a violated guarantee
  */
 #include <inttypes.h>
 #include <pthread.h>
@@ -53,7 +55,7 @@ static unsigned draw(struct worker *worker, unsigned below)
     return (unsigned)rand_r(&worker->seed) % below;
 }
 
-/* Some end while the request is on its way, some during an election, some outlast it. */
+/* Some deadlines expire in transit, some during an election, and some after it. */
 static struct strongroom_options some_deadline(struct worker *worker)
 {
     static const unsigned limits_ms[] = {3, 30, 500, 5000};
@@ -67,8 +69,8 @@ static void expect(struct caller *caller, bool good, const char *what)
     }
 }
 
-/* Whether the last call has ended with OK or @also. Faults explain only two other codes. */
-static bool went_well(struct caller *caller, enum strongroom_code also, const char *what)
+/* Whether the last call returned OK or @also. Faults can explain only two other codes. */
+static bool succeeded(struct caller *caller, enum strongroom_code also, const char *what)
 {
     bool well = caller->code == STRONGROOM_OK || caller->code == also;
     expect(caller,
@@ -98,7 +100,7 @@ static enum strongroom_code send_write(struct worker *worker, enum kind kind,
     }
 }
 
-/* Write, and repeat it until its outcome is known. Whether that is OK. */
+/* Retries a write until its outcome is known. Returns whether it succeeded. */
 static bool write_once(struct worker *worker, enum kind kind)
 {
     static const struct strongroom_request_id none;
@@ -114,7 +116,7 @@ static bool write_once(struct worker *worker, enum kind kind)
         } while (send_write(worker, kind, &id) == STRONGROOM_OUTCOME_UNKNOWN);
         puts("resolved");
     }
-    went_well(caller, kind == FENCED ? STRONGROOM_EXPIRED : STRONGROOM_OK, keys[kind]);
+    succeeded(caller, kind == FENCED ? STRONGROOM_EXPIRED : STRONGROOM_OK, keys[kind]);
     return caller->code == STRONGROOM_OK;
 }
 
@@ -124,14 +126,15 @@ static void done(enum kind kind, int64_t number, int64_t tag)
     printf("done %s %" PRId64 " %" PRId64 "\n", keys[kind], number, tag);
 }
 
-/* One more than the key holds, also as worker->value. 0: it could not be read. */
+/* Returns the key's value plus one, and stores it in worker->value. Returns 0 if the read
+ * failed. */
 static int64_t read_next(struct worker *worker, enum kind kind)
 {
     struct caller *caller = &worker->caller;
     int64_t before = made[kind];
     CALL(caller, some_deadline(worker), strongroom_get, caller->client,
          strongroom_text(keys[kind]));
-    if (!went_well(caller, STRONGROOM_NOT_FOUND, "get")) {
+    if (!succeeded(caller, STRONGROOM_NOT_FOUND, "get")) {
         return 0;
     }
     expect(caller, caller->number >= before, "a stale read");
@@ -152,13 +155,13 @@ static void count_by_txn(struct worker *worker)
     }
 }
 
-/* Only the lock and its fence keep two from writing the same number. */
+/* Only the lock and its fencing keep two clients from writing the same number. */
 static void count_under_lock(struct worker *worker)
 {
     struct caller *caller = &worker->caller;
     if (CALL(caller, some_deadline(worker), strongroom_acquire, caller->client,
              strongroom_text("lock"), LOCK_TTL_S) != STRONGROOM_OK) {
-        went_well(caller, STRONGROOM_EXPIRED, "acquire");
+        succeeded(caller, STRONGROOM_EXPIRED, "acquire");
         return;
     }
     int64_t next = read_next(worker, FENCED);
@@ -173,7 +176,8 @@ static void count_under_lock(struct worker *worker)
 
 static void count(struct worker *worker)
 {
-    /* All would wait for the lock most of the time: so only some take it. */
+    /* Only some clients use the lock; otherwise all would spend most of their time waiting for
+     * it. */
     enum kind kind = draw(worker, worker->index % 4 == 0 ? KINDS : FENCED);
     int64_t tag = ++worker->sequence * CLIENTS + worker->index;
     snprintf(worker->value, sizeof worker->value, "%" PRId64, tag);
@@ -188,7 +192,7 @@ static void count(struct worker *worker)
 
 static void on_events(void *arg, const struct strongroom_result *result);
 
-static void ask_for_events(struct worker *worker)
+static void request_events(struct worker *worker)
 {
     struct strongroom_options options = {.timeout_ms = 200, .done = on_events, .arg = worker};
     enum strongroom_code code = strongroom_next(worker->watch, &options, NULL);
@@ -205,7 +209,7 @@ static void on_events(void *arg, const struct strongroom_result *result)
         worker->events++;
     }
     if (result->code == STRONGROOM_OK || result->code == STRONGROOM_TIMEOUT) {
-        ask_for_events(worker);
+        request_events(worker);
     } else if (result->code != STRONGROOM_CANCELLED) {
         printf("wrong watch: %s %s\n", strongroom_code_name(result->code), result->message);
     }
@@ -220,7 +224,7 @@ static void begin_watching(struct worker *worker)
                   &worker->watch) == STRONGROOM_OK);
     sr_check(CALL(caller, patient, strongroom_cache_open, caller->client,
                   strongroom_text(keys[COUNTER]), &worker->cache) == STRONGROOM_OK);
-    ask_for_events(worker);
+    request_events(worker);
 }
 
 static void read_cache(struct worker *worker)
@@ -228,7 +232,7 @@ static void read_cache(struct worker *worker)
     struct caller *caller = &worker->caller;
     CALL(caller, some_deadline(worker), strongroom_cache_get, worker->cache,
          strongroom_text(keys[COUNTER]));
-    if (went_well(caller, STRONGROOM_NOT_FOUND, "cache")) {
+    if (succeeded(caller, STRONGROOM_NOT_FOUND, "cache")) {
         expect(caller, caller->number >= worker->cached, "the cache went back");
         worker->cached = caller->number;
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A client of libstrongroom that client.py steers. Each line of input is a call in JSON,
- * and each line of output is its result. It has one stream, one cache and one lock at a time.
+ * A libstrongroom client controlled by client.py. Each input line is a call in JSON, and each
+ * output line is its result. It holds at most one stream, one cache, and one lock.
  */
 #include <jansson.h>
 #include <malloc.h>
@@ -146,7 +146,7 @@ static json_t *describe(const struct strongroom_result *result)
                      "exactly_once", result->status != NULL && result->status->exactly_once);
 }
 
-static json_t *answer(void)
+static json_t *respond(void)
 {
     if (is("heap")) {
         struct mallinfo2 heap = mallinfo2();
@@ -187,7 +187,7 @@ static json_t *answer(void)
 int main(void)
 {
     while ((request = json_loadf(stdin, JSON_DISABLE_EOF_CHECK, NULL)) != NULL) {
-        json_t *response = answer();
+        json_t *response = respond();
         sr_check(json_dumpf(response, stdout, 0) == 0);
         puts("");
         fflush(stdout);

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * lose_entry CONFIG TERM: let the state of a node that is not running skip the next entry of its
- * log, as a defect would. What it skipped is printed: a number that the log goes on after.
+ * Usage: lose_entry CONFIG TERM
+ *
+ * Makes the state of a stopped node skip its next log entry, as a bug would. Prints the skipped
+ * index, after which the log continues.
  */
 #include <inttypes.h>
 #include <stdio.h>

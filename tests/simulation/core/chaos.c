@@ -6,9 +6,9 @@
 
 #include <stdio.h>
 
-#include "lies.h"
+#include "byzantine.h"
 #include "rollbacks.h"
-#include "troubles.h"
+#include "node_faults.h"
 
 static size_t alive_count(const struct sim *sim)
 {
@@ -34,7 +34,7 @@ static void crash_or_restart(struct sim *sim, size_t node)
 }
 
 /* Picks a random node, other than one that has not been added to the cluster yet. */
-static size_t somebody(struct sim *sim)
+static size_t random_node(struct sim *sim)
 {
     size_t node = sim_random(sim, sim->count);
     while (sim->churn && !sim->nodes[node].alive && !sim_members_may_start(sim, node)) {
@@ -45,23 +45,23 @@ static size_t somebody(struct sim *sim)
 
 static void act(struct sim *sim)
 {
-    size_t a = somebody(sim);
-    size_t b = somebody(sim);
+    size_t a = random_node(sim);
+    size_t b = random_node(sim);
     bool alive = sim->nodes[a].alive;
     if (sim->churn && alive && sim_random(sim, 25) == 0) {
         sim_members_churn(sim, a);
         return;
     }
-    if (sim->liar != 0 && sim->nodes[sim->liar - 1].alive && sim_random(sim, 4) == 0) {
-        sim_lie(sim, sim->liar - 1);
+    if (sim->byzantine != 0 && sim->nodes[sim->byzantine - 1].alive && sim_random(sim, 4) == 0) {
+        sim_forge_message(sim, sim->byzantine - 1);
         return;
     }
     if (sim->rolls_back && !alive && sim_random(sim, 3) == 0) {
         crash_or_restart(sim, a); /* rollback detection needs all voters to be up occasionally */
         return;
     }
-    if (sim->troubled && sim_random(sim, 8) == 0) {
-        sim_trouble(sim, a);
+    if (sim->node_faults && sim_random(sim, 8) == 0) {
+        sim_node_fault(sim, a);
         return;
     }
     alive = alive && !sim->nodes[a].paused;
@@ -111,21 +111,21 @@ static void check_failures(struct sim *sim)
 /* Isolates the Byzantine node permanently, and heals all other faults. */
 static void settle(struct sim *sim)
 {
-    sim_calm(sim);
+    sim_clear_node_faults(sim);
     sim->full_per_mille = 0;
-    if (sim->liar != 0) {
-        struct sim_node *liar = &sim->nodes[sim->liar - 1];
-        if (liar->alive) {
-            sim_crash(sim, sim->liar - 1);
+    if (sim->byzantine != 0) {
+        struct sim_node *byzantine = &sim->nodes[sim->byzantine - 1];
+        if (byzantine->alive) {
+            sim_crash(sim, sim->byzantine - 1);
         }
-        liar->gone = true;
+        byzantine->gone = true;
         sim_heal(sim);
         sim_start_members(sim);
         sim_run(sim, 2 * SR_ROLLBACK_TIMEOUT_MS + 1000,
                 NULL); /* rollback detection waits for the Byzantine node */
     }
     sim->is_excused = sim->rolls_back && !sim_rollbacks_settle(sim);
-    if (sim->troubled && !sim->churn && !sim->is_excused) {
+    if (sim->node_faults && !sim->churn && !sim->is_excused) {
         sim_check_idle_reads(sim);
     }
 }

@@ -13,7 +13,7 @@ void sim_rollbacks_crashed(struct sim *sim, size_t at);
 /* Runs for @ms, and may hit a leader just after its election. Returns false once the timeout has
  * expired on a node that was rolled back: P1 promises nothing from there on. */
 bool sim_rollbacks_run(struct sim *sim, unsigned ms);
-/* Prepares the end of a life, in which all members return. Returns as sim_rollbacks_run does. */
+/* Prepares the end of a run, in which all members return. Returns as sim_rollbacks_run does. */
 bool sim_rollbacks_settle(struct sim *sim);
 
 #endif

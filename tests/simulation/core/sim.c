@@ -95,7 +95,7 @@ int sim_restart(struct sim *sim, size_t at, struct sr_err *err)
     int status = sr_core_start(&options, &node->core, err);
     if (status == SR_OK) {
         node->alive = true;
-        sim_members_tell(node);
+        sim_members_notify(node);
         node->tick_at_ns = sim->now_ns + sim_random(sim, SIM_TICK_MS * 1000000);
         sr_core_step(node->core);
     }
@@ -368,7 +368,7 @@ bool sim_has_leader(struct sim *sim)
     return sim_leader(sim) != SIM_NODES_MAX;
 }
 
-bool sim_all_answered(struct sim *sim)
+bool sim_all_completed(struct sim *sim)
 {
     for (size_t i = 0; i < sim->command_count; i++) {
         if (sim->commands[i].state == SIM_WAITS) {
@@ -436,9 +436,9 @@ void sim_finish(struct sim *sim)
             return;
         }
         last = sim_propose(sim, sim_leader(sim));
-        sim_run(sim, 30000, sim_all_answered);
+        sim_run(sim, 30000, sim_all_completed);
     } while (sim->nodes[sim->commands[last].owner - 1].gone);
-    if (!sim_all_answered(sim) || sim->commands[last].state != SIM_ACKED) {
+    if (!sim_all_completed(sim) || sim->commands[last].state != SIM_ACKED) {
         sim_violate(sim, "no write after healing: state %d, error %d",
                     (int)sim->commands[last].state, (int)sim->commands[last].error);
     }

@@ -107,11 +107,11 @@ static int set_finding(void *arg, const struct sr_rollback_finding *finding, str
     return SR_OK;
 }
 
-static void push(struct sr_msg ***end, struct sr_msg *mail)
+static void push(struct sr_msg ***end, struct sr_msg *msg)
 {
-    mail->next = NULL;
-    **end = mail;
-    *end = &mail->next;
+    msg->next = NULL;
+    **end = msg;
+    *end = &msg->next;
 }
 
 static void log_submit(void *arg, struct sr_core_op *op)
@@ -168,8 +168,8 @@ void sim_disk_run_ops(struct sim_node *node)
     struct sr_msg *list = node->ops;
     node->ops = NULL;
     node->ops_end = &node->ops;
-    for (struct sr_msg *mail = list; mail != NULL; mail = mail->next) {
-        run_op(&node->disk, sr_container(mail, struct sr_core_op, msg));
+    for (struct sr_msg *msg = list; msg != NULL; msg = msg->next) {
+        run_op(&node->disk, sr_container(msg, struct sr_core_op, msg));
     }
     while (list != NULL) {
         struct sr_core_op *op = sr_container(list, struct sr_core_op, msg);
@@ -234,9 +234,9 @@ void sim_disk_run_tasks(struct sim_node *node)
 /* A prefix of the pending operations may still have reached the disk. */
 void sim_disk_crash(struct sim_node *node)
 {
-    for (struct sr_msg *mail = node->ops; mail != NULL && sim_random(node->sim, 2) == 0;
-         mail = mail->next) {
-        run_op(&node->disk, sr_container(mail, struct sr_core_op, msg));
+    for (struct sr_msg *msg = node->ops; msg != NULL && sim_random(node->sim, 2) == 0;
+         msg = msg->next) {
+        run_op(&node->disk, sr_container(msg, struct sr_core_op, msg));
     }
     node->ops = NULL;
     node->ops_end = &node->ops;

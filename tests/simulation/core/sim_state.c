@@ -58,7 +58,7 @@ static void apply_command(struct sim_node *node, uint64_t index, struct sr_bytes
     }
     if (origin == node->id && known->state == SIM_WAITS) {
         known->state = SIM_ACKED;
-        known->answered_ns = sim->now_ns;
+        known->responded_ns = sim->now_ns;
         sim->acked++;
         sim->acked_index = index > sim->acked_index ? index : sim->acked_index;
     }
@@ -140,7 +140,7 @@ static uint64_t env_durable(void *arg)
     return node->disk.state_index;
 }
 
-static void answer_command(struct sim_node *node, uint64_t number, enum sr_api_error error)
+static void complete_command(struct sim_node *node, uint64_t number, enum sr_api_error error)
 {
     struct sim_command *command = &node->sim->commands[number];
     if (command->state != SIM_WAITS) {
@@ -150,14 +150,14 @@ static void answer_command(struct sim_node *node, uint64_t number, enum sr_api_e
                  error == SR_API_STOPPED || error == SR_API_REQUEST_TOO_LARGE;
     command->state = never ? SIM_NEVER : SIM_UNKNOWN;
     command->error = error;
-    command->answered_ns = node->sim->now_ns;
+    command->responded_ns = node->sim->now_ns;
     if (never && command->applied_at != 0) {
         sim_violate(node->sim, "command %llu was applied, but is rejected with %d",
                     (unsigned long long)number, (int)error);
     }
 }
 
-static void answer_read(struct sim_node *node, uint64_t number, enum sr_api_error error)
+static void complete_read(struct sim_node *node, uint64_t number, enum sr_api_error error)
 {
     struct sim_read *read = &node->sim->reads[number];
     read->waits = false;
@@ -173,15 +173,15 @@ static void answer_read(struct sim_node *node, uint64_t number, enum sr_api_erro
 }
 
 /* Origins of reads have bit 32 set. */
-static void env_answer(void *arg, uint64_t origin, uint64_t sequence, enum sr_api_error error,
+static void env_result(void *arg, uint64_t origin, uint64_t sequence, enum sr_api_error error,
                        uint64_t index)
 {
     struct sim_node *node = arg;
     (void)index;
     if (origin >> 32 != 0) {
-        answer_read(node, sequence, error);
+        complete_read(node, sequence, error);
     } else {
-        answer_command(node, sequence, error);
+        complete_command(node, sequence, error);
     }
 }
 
@@ -194,7 +194,7 @@ static void env_proposal_done(void *arg, struct sr_proposal *proposal)
 
 static void env_read_done(void *arg, struct sr_read *read, enum sr_api_error error)
 {
-    env_answer(arg, read->origin, read->sequence, error, read->index);
+    env_result(arg, read->origin, read->sequence, error, read->index);
     sr_read_free(read);
 }
 
@@ -204,7 +204,7 @@ void sim_state_env(struct sr_core_env *env)
     env->apply_backlog = env_backlog;
     env->durable_index = env_durable;
     env->snapshot_needed = sim_snapshot_needed;
-    env->post_result = env_answer;
+    env->post_result = env_result;
     env->proposal_done = env_proposal_done;
     env->read_done = env_read_done;
 }
@@ -225,7 +225,7 @@ void sim_state_close(struct sim_state *state)
 void sim_state_apply(struct sim_node *node)
 {
     node->apply_at_ns = UINT64_MAX;
-    sim_members_tell(node);
+    sim_members_notify(node);
     sr_core_applied(node->core, node->applied);
 }
 
@@ -246,8 +246,8 @@ void sim_state_restart(struct sim_node *node)
     sim_state_copy(&node->state, &node->disk.state);
     node->snapshot_from = 0;
     node->snapshot_at_ns = UINT64_MAX;
-    node->told = 0;
-    node->heard = (struct sim_record){0};
+    node->reported = 0;
+    node->hint = (struct sim_record){0};
     node->posted = 0;
     node->apply_at_ns = UINT64_MAX;
     node->flush_at_ns = node->sim->now_ns + sim_random(node->sim, 500000000);

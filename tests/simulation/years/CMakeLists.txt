@@ -1,9 +1,9 @@
-# Years of shipping in virtual time. See docs/testing.md.
+# Simulates years of backups in virtual time. See docs/testing.md.
 pkg_check_modules(cmocka IMPORTED_TARGET cmocka)
 if(cmocka_FOUND)
-    add_executable(years years.c quick.c recall.c)
+    add_executable(years years.c fakes.c parse_cache.c)
     target_link_libraries(years PRIVATE sr_backup_jobs sr_restore PkgConfig::cmocka)
-    # What quick.c does in the place of the real one.
+    # fakes.c and parse_cache.c replace these functions.
     foreach(name sr_ed25519_public sr_ed25519_sign sr_ed25519_verify sr_x25519_public sr_x25519
                  strongroom__backup_catalog__unpack strongroom__backup_catalog__free_unpacked
                  sr_manifest_open sr_manifest_free

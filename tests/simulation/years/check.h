@@ -78,7 +78,7 @@ static inline void show(struct years *years)
 }
 
 /* Runs a restore from @place, and compares the result with the model. */
-static inline int64_t check_restore(struct years *years, const struct sr_restore_options *wish,
+static inline int64_t check_restore(struct years *years, const struct sr_restore_options *options,
                                     const struct model *model,
                                     const struct sr_archive_keyring *ring)
 {
@@ -86,7 +86,7 @@ static inline int64_t check_restore(struct years *years, const struct sr_restore
     struct restored restored = {0};
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
-    int status = sr_plan_create(target, wish, &plan, &err);
+    int status = sr_plan_create(target, options, &plan, &err);
     if (status == SR_OK) {
         status = restore(&years->place, plan, ring, &restored, &err);
     }
@@ -96,19 +96,19 @@ static inline int64_t check_restore(struct years *years, const struct sr_restore
         }
         show(years);
         for (size_t i = 0; i < plan->incremental_count; i++) {
-            const Strongroom__Manifest *said = plan->incrementals[i]->body;
+            const Strongroom__Manifest *reported = plan->incrementals[i]->body;
             print_error("incremental %llu: %lld to %lld, started %llu, newest %llu\n",
-                        (unsigned long long)said->sequence, (long long)said->since_revision,
-                        (long long)said->until_revision, (unsigned long long)said->started_ms,
-                        (unsigned long long)said->newest_change_ms);
+                        (unsigned long long)reported->sequence, (long long)reported->since_revision,
+                        (long long)reported->until_revision, (unsigned long long)reported->started_ms,
+                        (unsigned long long)reported->newest_change_ms);
         }
         fail_msg("seed %llu, day %llu: revision %lld, time %llu should be restorable: %s",
                  (unsigned long long)years->seed, (unsigned long long)years->counts.days,
-                 (long long)wish->revision, (unsigned long long)wish->time_ms, err.text);
+                 (long long)options->revision, (unsigned long long)options->time_ms, err.text);
     }
     expect_contents(years, model, &restored);
-    if (wish->time_ms != 0) {
-        expect_time(years, model, wish->time_ms, plan, restored.revision);
+    if (options->time_ms != 0) {
+        expect_time(years, model, options->time_ms, plan, restored.revision);
     }
     sr_plan_free(plan);
     sr_target_close(target);
@@ -116,7 +116,7 @@ static inline int64_t check_restore(struct years *years, const struct sr_restore
     return restored.revision;
 }
 
-static inline int64_t shipped_until(const Strongroom__BackupCatalog *record, const char *name)
+static inline int64_t backed_up_until(const Strongroom__BackupCatalog *record, const char *name)
 {
     const Strongroom__BackupChain *full = sr_backup_chain(record, name, SR_ARCHIVE_FULL);
     const Strongroom__BackupChain *changes = sr_backup_chain(record, name, SR_ARCHIVE_INCREMENTAL);
@@ -125,25 +125,25 @@ static inline int64_t shipped_until(const Strongroom__BackupCatalog *record, con
                : full->until_revision;
 }
 
-static inline void check_with_secret(struct years *years, const struct sr_restore_options *wish)
+static inline void check_with_secret(struct years *years, const struct sr_restore_options *options)
 {
     struct sr_archive_keyring ring = {0};
     struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
     fixture_ok(sr_store_backup_secret(years->world->fixture.store, &secret, &err), &err);
     ring.secret = secret;
-    (void)check_restore(years, wish, &years->model, &ring);
+    (void)check_restore(years, options, &years->model, &ring);
     sr_backup_secret_free(secret);
 }
 
 /* The current recovery key alone must restore the newest state. */
-static inline void check_with_recovery_key(struct years *years, struct sr_restore_options wish)
+static inline void check_with_recovery_key(struct years *years, struct sr_restore_options options)
 {
     const struct sr_archive_keyring ring = {.recovery_private = years->world->recovery};
     if (years->new_keys == 0 && chance(years, 10) == 0) {
-        wish.revision = 0;
-        wish.time_ms = 0;
-        (void)check_restore(years, &wish, &years->model, &ring);
+        options.revision = 0;
+        options.time_ms = 0;
+        (void)check_restore(years, &options, &years->model, &ring);
     }
 }
 
@@ -160,7 +160,7 @@ static inline void check_reach(const struct years *years, const struct sr_backup
 }
 
 /* Picks a time in @window, preferring its ends and the times of writes. */
-static inline uint64_t draw_time(struct years *years, const struct sr_backup_window *window)
+static inline uint64_t pick_time(struct years *years, const struct sr_backup_window *window)
 {
     const struct model *model = &years->model;
     uint64_t span_ms = window->until_ms - window->from_ms;
@@ -180,18 +180,18 @@ static inline uint64_t draw_time(struct years *years, const struct sr_backup_win
 }
 
 /* Restores random revisions and times that the backup status reports as restorable. */
-static inline void check_living(struct years *years)
+static inline void check_current_cluster(struct years *years)
 {
     struct world *world = years->world;
     Strongroom__BackupCatalog *record = world_record(world);
     const char *name = world->target.name;
     struct sr_backup_window window;
     const Strongroom__BackupEntry *newest = sr_backup_newest(record, name, false);
-    struct sr_restore_options wish = {.cluster_id =
+    struct sr_restore_options options = {.cluster_id =
                                           sr_backup_prefix_id(record, name, FIXTURE_CLUSTER)};
     if (newest != NULL && sr_backup_can_decrypt(record, newest) && chance(years, 2) == 0 &&
         newest->missing_ms == 0) {
-        wish.public_key = record->public_key.data; /* it has signed a stored full backup */
+        options.public_key = record->public_key.data; /* it has signed a stored full backup */
     }
     if (!sr_backup_window(record, name, &window) || years->place.away || years->harmed > 0) {
         years->counts.impossible++;
@@ -201,12 +201,12 @@ static inline void check_living(struct years *years)
     check_reach(years, &window);
     int64_t from = window.first->revision;
     if (window.from_ms > 0 && chance(years, 2) == 0) {
-        wish.time_ms = draw_time(years, &window);
+        options.time_ms = pick_time(years, &window);
     } else {
-        wish.revision = from + (int64_t)chance(years, (uint64_t)(window.until_revision - from) + 1);
+        options.revision = from + (int64_t)chance(years, (uint64_t)(window.until_revision - from) + 1);
     }
-    check_with_secret(years, &wish);
-    check_with_recovery_key(years, wish);
+    check_with_secret(years, &options);
+    check_with_recovery_key(years, options);
     world_record_free(record);
 }
 
@@ -216,8 +216,8 @@ static inline void check_lost(struct years *years)
     for (size_t i = 0; i < years->lost_count && !years->place.away; i++) {
         const struct lost *lost = &years->lost[i];
         const struct sr_archive_keyring ring = {.secret = lost->secret};
-        const struct sr_restore_options wish = {.cluster_id = lost->place};
-        int64_t reached = lost->revision > 0 ? check_restore(years, &wish, &lost->model, &ring) : 0;
+        const struct sr_restore_options options = {.cluster_id = lost->place};
+        int64_t reached = lost->revision > 0 ? check_restore(years, &options, &lost->model, &ring) : 0;
         if (reached <
             lost->revision) { /* the target may hold more than the catalog listed under that name */
             fail_msg("seed %llu, day %llu: a lost cluster had backed up revision %lld, but only "

@@ -53,7 +53,7 @@ static inline void event_clock(struct years *years)
 
 /* ---- Targets ---- */
 
-static inline void event_away(struct years *years)
+static inline void event_unreachable(struct years *years)
 {
     years->place.away = true;
     years->away_days = 1 + (unsigned)chance(years, 5);
@@ -101,7 +101,7 @@ static inline void event_rename(struct years *years)
     years->new_keys = 3; /* existing backups under this name may predate the key change */
 }
 
-static inline void event_forget(struct years *years)
+static inline void event_remove_target(struct years *years)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRemoveTarget forget = STRONGROOM__BACKUP_REMOVE_TARGET__INIT;
@@ -140,14 +140,14 @@ static inline void remember_lost(struct years *years)
                           .place = sr_backup_prefix_id(record, name, FIXTURE_CLUSTER)};
     fixture_ok(sr_store_backup_secret(world->fixture.store, &lost->secret, &err), &err);
     if (full != NULL && full->last_sequence > 0 && years->harmed == 0) {
-        lost->revision = shipped_until(record, name);
+        lost->revision = backed_up_until(record, name);
     }
     world_record_free(record);
     years->model = (struct model){0};
 }
 
 /* Loses all nodes, and creates a new cluster from the same configuration. */
-static inline void event_anew(struct years *years)
+static inline void event_recreate(struct years *years)
 {
     if (years->lost_count < LOST_MAX) {
         remember_lost(years);
@@ -161,9 +161,9 @@ static const struct {
     unsigned days; /* average interval */
 } events[] = {
     {event_restart, 10}, {event_kill, 15},    {event_leader, 5},   {event_power_cut, 60},
-    {event_clock, 40},   {event_away, 50},    {event_full, 120},   {event_for_ever, 200},
-    {event_lose, 150},   {event_keys, 250},   {event_rename, 400}, {event_forget, 500},
-    {event_anew, 600},   {event_remove, 100},
+    {event_clock, 40},   {event_unreachable, 50},    {event_full, 120},   {event_for_ever, 200},
+    {event_lose, 150},   {event_keys, 250},   {event_rename, 400}, {event_remove_target, 500},
+    {event_recreate, 600},   {event_remove, 100},
 };
 
 #endif

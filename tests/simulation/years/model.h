@@ -27,22 +27,22 @@ struct moment {
 
 struct model {
     struct moment *moments; /* by revision */
-    size_t room;
+    size_t space;
     int64_t revision;
 };
 
 static inline void model_note(struct model *model, int64_t revision,
                               const struct contents *contents, uint64_t time_ms)
 {
-    if ((size_t)revision >= model->room) {
-        size_t room = 2 * (size_t)revision + 64;
-        struct moment *grown = sr_calloc(room, sizeof(*grown));
+    if ((size_t)revision >= model->space) {
+        size_t space = 2 * (size_t)revision + 64;
+        struct moment *grown = sr_calloc(space, sizeof(*grown));
         if (model->moments != NULL) {
-            memcpy(grown, model->moments, model->room * sizeof(*grown));
+            memcpy(grown, model->moments, model->space * sizeof(*grown));
         }
         sr_free(model->moments);
         model->moments = grown;
-        model->room = room;
+        model->space = space;
     }
     model->moments[revision] = (struct moment){.contents = *contents, .time_ms = time_ms};
     model->revision = revision;

@@ -21,7 +21,7 @@
 #include "base/log.h"
 #include "storage/snapshot/incremental.h"
 #include "tests/simulation/years/events.h"
-#include "tests/simulation/years/quick.h"
+#include "tests/simulation/years/fakes.h"
 
 #define BURSTS 3 /* per day: writes, followed by a scheduler check */
 #define TICKS  4
@@ -159,7 +159,7 @@ static void happen(struct years *years)
 
 /* Publishes a restore test result for the newest full backup, as a node does. Some results are
  * random failures. */
-static void drill(struct years *years)
+static void publish_restore_test(struct years *years)
 {
     static char none[] = "";
     static char bad[] = "mismatch";
@@ -167,37 +167,37 @@ static void drill(struct years *years)
     Strongroom__BackupCatalog *record = world_record(world);
     const Strongroom__BackupEntry *newest = sr_backup_newest(record, world->target.name, false);
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    Strongroom__BackupRestoreTest proven = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
+    Strongroom__BackupRestoreTest tested = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
     if (newest != NULL && newest->tested_ms == 0 && newest->missing_ms == 0 &&
         sr_backup_can_decrypt(record, newest) && !years->place.away && years->harmed == 0) {
-        const struct sr_restore_options wish = {
+        const struct sr_restore_options options = {
             .cluster_id = sr_backup_prefix_id(record, world->target.name, FIXTURE_CLUSTER),
             .public_key = record->public_key.data,
             .target = world->target.name,
             .sequence = newest->sequence};
         change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST;
-        change.restore_test = &proven;
-        proven.target = newest->target;
-        proven.sequence = newest->sequence;
-        proven.archive_id = newest->archive_id;
-        proven.now_ms = world->now_ms;
-        proven.success = chance(years, 20) != 0;
-        proven.reason = proven.success ? none : bad;
-        check_with_secret(years, &wish);
+        change.restore_test = &tested;
+        tested.target = newest->target;
+        tested.sequence = newest->sequence;
+        tested.archive_id = newest->archive_id;
+        tested.now_ms = world->now_ms;
+        tested.success = chance(years, 20) != 0;
+        tested.reason = tested.success ? none : bad;
+        check_with_secret(years, &options);
         assert_int_equal(world_apply(world, &change), SR_API_NONE);
         fixture_flush(&world->fixture);
     }
     world_record_free(record);
 }
 
-static void live_a_day(struct years *years)
+static void run_day(struct years *years)
 {
     happen(years);
     for (unsigned i = 0; i < BURSTS; i++) {
         burst(years);
     }
-    drill(years);
-    check_living(years);
+    publish_restore_test(years);
+    check_current_cluster(years);
     if (years->counts.days % 30 == 0) {
         check_lost(years);
     }
@@ -212,7 +212,7 @@ static void run(uint64_t seed, uint64_t days, uint64_t end_ns)
     years.now_ms = MIDNIGHT;
     years_found(&years);
     while (years.counts.days < days && (end_ns == 0 || sr_clock_monotonic_ns() < end_ns)) {
-        live_a_day(&years);
+        run_day(&years);
     }
     check_lost(&years);
     printf("seed %llu: %llu days, %llu restores, %llu expected failures, %llu events, %llu "
@@ -243,7 +243,7 @@ static void prepare(void)
     (void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0); /* tables are small, and cleared often */
 }
 
-struct wish {
+struct options {
     uint64_t seed; /* the first */
     uint64_t years;
     uint64_t seeds;
@@ -251,7 +251,7 @@ struct wish {
     uint64_t jobs;
 };
 
-static bool parse(int argc, char **argv, struct wish *wish)
+static bool parse(int argc, char **argv, struct options *options)
 {
     static const struct option options[] = {{"seed", required_argument, NULL, 's'},
                                             {"years", required_argument, NULL, 'y'},
@@ -262,42 +262,42 @@ static bool parse(int argc, char **argv, struct wish *wish)
                                             {NULL, 0, NULL, 0}};
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         uint64_t value = optarg == NULL ? 0 : strtoull(optarg, NULL, 10);
-        wish->seed = option == 's' ? value : wish->seed;
-        wish->years = option == 'y' ? value : wish->years;
-        wish->seeds = option == 'n' ? value : wish->seeds;
-        wish->minutes = option == 'm' ? value : wish->minutes;
-        wish->jobs = option == 'j' ? value : wish->jobs;
-        quick_has_curves = quick_has_curves || option == 'c';
+        options->seed = option == 's' ? value : options->seed;
+        options->years = option == 'y' ? value : options->years;
+        options->seeds = option == 'n' ? value : options->seeds;
+        options->minutes = option == 'm' ? value : options->minutes;
+        options->jobs = option == 'j' ? value : options->jobs;
+        fakes_use_real_curves = fakes_use_real_curves || option == 'c';
         if (option == '?') {
             return false;
         }
     }
-    return wish->jobs > 0;
+    return options->jobs > 0;
 }
 
 /* Runs the share of seeds of process @job, numbered from 0. */
-static void run_seeds(const struct wish *wish, uint64_t job)
+static void run_seeds(const struct options *options, uint64_t job)
 {
-    uint64_t end_ns = wish->minutes == 0
+    uint64_t end_ns = options->minutes == 0
                           ? 0
-                          : sr_clock_monotonic_ns() + wish->minutes * 60 * UINT64_C(1000000000);
-    for (uint64_t i = job; end_ns == 0 ? i < wish->seeds : sr_clock_monotonic_ns() < end_ns;
-         i += wish->jobs) {
-        run(wish->seed + i, wish->years * 365, end_ns);
+                          : sr_clock_monotonic_ns() + options->minutes * 60 * UINT64_C(1000000000);
+    for (uint64_t i = job; end_ns == 0 ? i < options->seeds : sr_clock_monotonic_ns() < end_ns;
+         i += options->jobs) {
+        run(options->seed + i, options->years * 365, end_ns);
     }
-    quick_close();
+    fakes_close();
 }
 
 /* A failed process prints its own error; the others continue. */
-static bool run_jobs(const struct wish *wish)
+static bool run_jobs(const struct options *options)
 {
     int status = 0;
     bool good = true;
-    for (uint64_t job = 0; job < wish->jobs; job++) {
+    for (uint64_t job = 0; job < options->jobs; job++) {
         pid_t child = fork();
         assert_true(child >= 0);
         if (child == 0) {
-            run_seeds(wish, job);
+            run_seeds(options, job);
             exit(0);
         }
     }
@@ -309,15 +309,15 @@ static bool run_jobs(const struct wish *wish)
 
 int main(int argc, char **argv)
 {
-    struct wish wish = {.seed = (uint64_t)time(NULL), .years = 2, .seeds = 1, .jobs = 1};
-    if (!parse(argc, argv, &wish)) {
+    struct options options = {.seed = (uint64_t)time(NULL), .years = 2, .seeds = 1, .jobs = 1};
+    if (!parse(argc, argv, &options)) {
         return 2;
     }
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, "");
     prepare();
-    if (wish.jobs > 1) {
-        return run_jobs(&wish) ? 0 : 1;
+    if (options.jobs > 1) {
+        return run_jobs(&options) ? 0 : 1;
     }
-    run_seeds(&wish, 0);
+    run_seeds(&options, 0);
     return 0;
 }

@@ -70,8 +70,8 @@ static inline void years_forget_times(struct years *years)
     Strongroom__BackupCatalog *record = world_record(years->world);
     const Strongroom__BackupChain *changes =
         sr_backup_chain(record, years->world->target.name, SR_ARCHIVE_INCREMENTAL);
-    int64_t shipped = changes == NULL ? 0 : changes->until_revision;
-    for (int64_t i = years->model.revision; i > shipped && !years->model.moments[i].is_late; i--) {
+    int64_t uploaded = changes == NULL ? 0 : changes->until_revision;
+    for (int64_t i = years->model.revision; i > uploaded && !years->model.moments[i].is_late; i--) {
         years->model.moments[i].is_late = true;
     }
     world_record_free(record);

@@ -23,7 +23,7 @@ static void write_some(size_t node, int count)
 {
     for (int i = 0; i < count; i++) {
         sim_propose(&sim, node);
-        assert_true(sim_run(&sim, 5000, sim_all_answered));
+        assert_true(sim_run(&sim, 5000, sim_all_completed));
     }
 }
 

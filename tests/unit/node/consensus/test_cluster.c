@@ -30,7 +30,7 @@ static size_t follower_of(size_t leader)
 
 static void expect_acked(size_t command)
 {
-    assert_true(sim_run(&sim, 10000, sim_all_answered));
+    assert_true(sim_run(&sim, 10000, sim_all_completed));
     assert_int_equal(sim.commands[command].state, SIM_ACKED);
 }
 
@@ -40,7 +40,7 @@ static void test_single_node_leads_and_commits(void **state)
     begin(1);
     expect_acked(sim_propose(&sim, 0));
     size_t read = sim_read(&sim, 0);
-    assert_true(sim_run(&sim, 1000, sim_all_answered));
+    assert_true(sim_run(&sim, 1000, sim_all_completed));
     assert_int_equal(sim.reads[read].error, SR_API_NONE);
     finish();
 }
@@ -82,7 +82,7 @@ static void test_reads_everywhere_see_the_last_write(void **state)
         expect_acked(sim_propose(&sim, (size_t)round % 3));
         for (size_t i = 0; i < 3; i++) {
             size_t read = sim_read(&sim, i);
-            assert_true(sim_run(&sim, 1000, sim_all_answered));
+            assert_true(sim_run(&sim, 1000, sim_all_completed));
             assert_int_equal(sim.reads[read].error, SR_API_NONE);
         }
     }
@@ -100,7 +100,7 @@ static void test_commands_share_entries(void **state)
     for (int i = 0; i < 1000; i++) {
         sim_propose(&sim, leader);
     }
-    assert_true(sim_run(&sim, 5000, sim_all_answered));
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
     assert_int_equal(sim.acked, 1001);
     assert_true(sim.nodes[leader].applied - before <= 4);
     finish();
@@ -116,7 +116,7 @@ static void test_forwarded_commands_share_entries(void **state)
     for (int i = 0; i < 1000; i++) {
         sim_propose(&sim, follower);
     }
-    assert_true(sim_run(&sim, 5000, sim_all_answered));
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
     assert_int_equal(sim.acked, 1001);
     assert_true(sim.nodes[follower].applied - before <= 8);
     finish();
@@ -148,7 +148,7 @@ static void test_without_majority_writes_end_in_time(void **state)
     sim_run(&sim, 2000, NULL);                /* which steps down */
     size_t late = sim_propose(&sim, leader);
     size_t read = sim_read(&sim, leader);
-    assert_true(sim_run(&sim, 6000, sim_all_answered));
+    assert_true(sim_run(&sim, 6000, sim_all_completed));
     assert_int_equal(sim.commands[early].state, SIM_UNKNOWN);
     assert_int_equal(sim.commands[late].state, SIM_NEVER);
     assert_int_equal(sim.commands[late].error, SR_API_NO_LEADER);
@@ -278,7 +278,7 @@ static void test_yield_goes_on(void **state)
     sr_core_step(sim.nodes[leader].core);
     assert_true(sim_run(&sim, 5000, nobody_else_leads));
     assert_true(sim.now_ns - before_ns < 250 * 1000000u);
-    assert_true(sim_run(&sim, 5000, sim_all_answered));
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
     assert_int_equal(sim.acked, 21);
     expect_acked(sim_propose(&sim, leader));
     sim_crash(&sim, leader);
@@ -297,7 +297,7 @@ static void test_writes_survive_hand_over(void **state)
     }
     sr_core_step_down(sim.nodes[leader].core);
     sr_core_step(sim.nodes[leader].core);
-    assert_true(sim_run(&sim, 5000, sim_all_answered));
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
     assert_int_equal(sim.acked, 21);
     sim_crash(&sim, leader);
     finish();
@@ -325,7 +325,7 @@ static void test_move_leader(void **state)
         sr_core_step(sim.nodes[leader].core);
         assert_true(sim_run(&sim, 5000, watched_leads));
         assert_true(sim.now_ns - before_ns < 250 * 1000000u);
-        assert_true(sim_run(&sim, 5000, sim_all_answered));
+        assert_true(sim_run(&sim, 5000, sim_all_completed));
     }
     assert_int_equal(sim.acked, 37);
     finish();
@@ -399,7 +399,7 @@ static void test_replaced_entries_are_proposed_again(void **state)
     sim_propose(&sim, other); /* takes that index */
     sim_run(&sim, 100, NULL);
     sim_heal(&sim);
-    assert_true(sim_run(&sim, 3000, sim_all_answered));
+    assert_true(sim_run(&sim, 3000, sim_all_completed));
     assert_int_equal(sim.commands[write].state, SIM_ACKED);
     finish();
 }
@@ -419,7 +419,7 @@ static void test_entries_behind_a_new_reign_are_proposed_again(void **state)
     assert_true(sim_run(&sim, 2000, nobody_else_leads)); /* with one entry, of its own */
     sim_run(&sim, 100, NULL);
     sim_heal(&sim);
-    assert_true(sim_run(&sim, 1000, sim_all_answered));
+    assert_true(sim_run(&sim, 1000, sim_all_completed));
     assert_int_equal(sim.commands[second].state, SIM_ACKED);
     finish();
 }
@@ -437,7 +437,7 @@ static void test_backlog_holds_proposals_back(void **state)
     expect_acked(write);
     sim.nodes[leader].backlog_entries = SR_APPLY_ENTRIES_MAX;
     write = sim_propose(&sim, leader);
-    assert_true(sim_run(&sim, 6000, sim_all_answered));
+    assert_true(sim_run(&sim, 6000, sim_all_completed));
     assert_int_equal(sim.commands[write].error, SR_API_TOO_MANY_REQUESTS);
     sim.nodes[leader].backlog_entries = 0;
     finish();
@@ -468,7 +468,7 @@ static void test_a_leader_whose_disk_does_not_answer_makes_way(void **state)
     sim_run(&sim, 60000, NULL);
     sim.nodes[leader].disk_stuck = false; /* it is no reason to end, however long that was */
     assert_false(sim.nodes[leader].failed);
-    assert_true(sim_run(&sim, 6000, sim_all_answered));
+    assert_true(sim_run(&sim, 6000, sim_all_completed));
     assert_int_not_equal(sim.commands[write].state, SIM_WAITS);
     finish();
 }
@@ -486,7 +486,7 @@ static void test_disks_that_all_hang_are_waited_for(void **state)
         assert_false(sim.nodes[i].failed);
         sim.nodes[i].disk_stuck = false;
     }
-    assert_true(sim_run(&sim, 6000, sim_all_answered));
+    assert_true(sim_run(&sim, 6000, sim_all_completed));
     expect_acked(sim_propose(&sim, sim_leader(&sim)));
     finish();
 }

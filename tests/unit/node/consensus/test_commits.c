@@ -16,7 +16,7 @@ static size_t begin(void)
     sim_start(&sim);
     assert_true(sim_run(&sim, 5000, sim_has_leader));
     sim_propose(&sim, 0);
-    assert_true(sim_run(&sim, 5000, sim_all_answered));
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
     return sim_leader(&sim);
 }
 
@@ -31,7 +31,7 @@ static void finish(void)
 static uint64_t wait_us(void)
 {
     uint64_t before_ns = sim.now_ns;
-    assert_true(sim_run(&sim, 5000, sim_all_answered));
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
     return (sim.now_ns - before_ns) / 1000;
 }
 

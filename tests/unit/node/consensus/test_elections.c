@@ -33,7 +33,7 @@ static void begin(uint32_t guards_off)
     leader = sim_leader(&sim);
     candidate = (leader + 1) % 3;
     sim_propose(&sim, leader);
-    assert_true(sim_run(&sim, 5000, sim_all_answered) && sim_run(&sim, 5000, sim_converged));
+    assert_true(sim_run(&sim, 5000, sim_all_completed) && sim_run(&sim, 5000, sim_converged));
     sr_core_move_leader(sim.nodes[leader].core, sim.nodes[candidate].id);
     assert_true(sim_run(&sim, 3000, stands));
 }
@@ -103,7 +103,7 @@ static uint64_t slowest_write_at_return(uint32_t guards_off)
         sim_propose(&sim, i % 2 == 0 ? leader : 3 - leader - candidate);
         sim_run(&sim, 5, NULL);
     }
-    assert_true(sim_run(&sim, 5000, sim_all_answered));
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
     for (size_t i = first; i < sim.command_count; i++) {
         const struct sim_command *command = &sim.commands[i];
         uint64_t ms = (command->answered_ns - command->proposed_ns) / 1000000;

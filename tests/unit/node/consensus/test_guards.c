@@ -293,7 +293,7 @@ static void test_metadata_hold(void **state)
 
 static bool caught_up(struct sim *s)
 {
-    return sim_converged(s) && sim_all_answered(s);
+    return sim_converged(s) && sim_all_completed(s);
 }
 
 /* Bytes of entries that a leader sends for one command to a follower that was away for a while
@@ -313,7 +313,7 @@ static uint64_t bytes_sent(uint32_t guards_off)
     sim_cut(&sim, follower, (leader + 2) % 3, true);
     sim_run(&sim, 1000, NULL);
     sim_propose(&sim, leader);
-    assert_true(sim_run(&sim, 1000, sim_all_answered));
+    assert_true(sim_run(&sim, 1000, sim_all_completed));
     uint64_t before = sim.nodes[leader].entry_bytes_out;
     sim_heal(&sim);
     assert_true(sim_run(&sim, 5000, caught_up));
@@ -369,14 +369,14 @@ static void read_from_sleeper(uint32_t guards_off)
     assert_true(sim_run(&sim, 5000, sim_has_leader));
     size_t old = sim_leader(&sim);
     sim_propose(&sim, old);
-    assert_true(sim_run(&sim, 5000, sim_all_answered));
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
     sim.nodes[old].paused = true;
     assert_true(sim_run(&sim, 5000, another_leads));
     sim_propose(&sim, sim_leader(&sim));
-    assert_true(sim_run(&sim, 5000, sim_all_answered));
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
     sim.nodes[old].paused = false;
     sim_read(&sim, old);
-    sim_run(&sim, 5000, sim_all_answered);
+    sim_run(&sim, 5000, sim_all_completed);
 }
 
 static void test_read_round(void **state)
@@ -419,7 +419,7 @@ static void read_across_restart(uint32_t guards_off)
     size_t leader = sim_leader(&sim);
     size_t follower = (leader + 1) % 5;
     sim_propose(&sim, leader);
-    assert_true(sim_run(&sim, 5000, sim_all_answered) && sim_run(&sim, 5000, sim_converged));
+    assert_true(sim_run(&sim, 5000, sim_all_completed) && sim_run(&sim, 5000, sim_converged));
     sim.nodes[follower].disk.state_index = sim.nodes[follower].applied;
     confirmations = false;
     starved = follower;

@@ -26,7 +26,7 @@ static void begin(size_t nodes, uint32_t guards_off)
     leader = sim_leader(&sim);
     leaving = (leader + 1) % nodes;
     sim_propose_record(&sim, leader, (struct sim_record){.voters = (1u << nodes) - 1});
-    assert_true(sim_run(&sim, 5000, sim_all_answered) && sim_run(&sim, 5000, sim_members_settled));
+    assert_true(sim_run(&sim, 5000, sim_all_completed) && sim_run(&sim, 5000, sim_members_settled));
 }
 
 static void finish(void)
@@ -83,7 +83,7 @@ static void test_a_leader_that_is_being_removed_is_heard(void **state)
     sim_crash(&sim, leader);
     sim_heal(&sim);
     size_t write = sim_propose(&sim, third);
-    assert_true(sim_run(&sim, 4000, sim_all_answered));
+    assert_true(sim_run(&sim, 4000, sim_all_completed));
     assert_int_equal(sim.commands[write].state, SIM_ACKED);
     finish();
 }
@@ -144,7 +144,7 @@ static void test_who_starts_anew_finds_who_is_leaving(void **state)
     assert_true(sim_run(&sim, 5000, sim_has_leader));
     sim_propose_record(&sim, sim_leader(&sim), (struct sim_record){.voters = 7});
     assert_int_equal(sim_restart(&sim, 2, &err), SR_OK);
-    assert_true(sim_run(&sim, 5000, sim_all_answered) && sim_run(&sim, 9000, sim_members_settled));
+    assert_true(sim_run(&sim, 5000, sim_all_completed) && sim_run(&sim, 9000, sim_members_settled));
     sim_crash(&sim, 1);
     assert_true(sim_run(&sim, 20000, sim_has_leader));
     sim_propose_record(&sim, sim_leader(&sim), (struct sim_record){.voters = 3, .removed = 4});
@@ -172,7 +172,7 @@ static void test_who_starts_anew_finds_who_has_just_come(void **state)
     sim.nodes[follower].flush_never = true;
     sim_propose_record(&sim, 1 - follower, (struct sim_record){.voters = 7});
     assert_int_equal(sim_restart(&sim, 2, &err), SR_OK);
-    assert_true(sim_run(&sim, 5000, sim_all_answered) && sim_run(&sim, 9000, sim_members_settled));
+    assert_true(sim_run(&sim, 5000, sim_all_completed) && sim_run(&sim, 9000, sim_members_settled));
     sim_crash(&sim, 1 - follower);
     sim_crash(&sim, follower);
     assert_int_equal(sim.nodes[follower].disk.record.voters, 3);

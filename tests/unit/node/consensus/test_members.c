@@ -39,7 +39,7 @@ static void join(size_t node)
 
 static bool settled(struct sim *s)
 {
-    return sim_members_settled(s) && sim_all_answered(s);
+    return sim_members_settled(s) && sim_all_completed(s);
 }
 
 static void become(unsigned voters, unsigned learners, unsigned removed)
@@ -68,7 +68,7 @@ static void test_a_node_joins_and_gets_its_vote(void **state)
     for (int i = 0; i < 20; i++) {
         sim_propose(&sim, (size_t)i % 3);
     }
-    assert_true(sim_run(&sim, 5000, sim_all_answered));
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
     become(0xf, 0, 0);
     sim_run(&sim, 1000, NULL);
     assert_int_equal(role_of(sim_leader(&sim), 3), RAFT_STANDBY); /* not before it has come */
@@ -195,7 +195,7 @@ static void test_a_removal_waits_for_a_majority_that_answers(void **state)
     sim_run(&sim, 5000, NULL);
     assert_int_equal(role_of(leader, victim), RAFT_VOTER);
     size_t write = sim_propose(&sim, leader);
-    assert_true(sim_run(&sim, 5000, sim_all_answered));
+    assert_true(sim_run(&sim, 5000, sim_all_completed));
     assert_int_equal(sim.commands[write].state, SIM_ACKED);
     finish();
 }
@@ -246,7 +246,7 @@ static void write_some(size_t at, int count)
 {
     for (int i = 0; i < count; i++) {
         sim_propose(&sim, at);
-        assert_true(sim_run(&sim, 5000, sim_all_answered));
+        assert_true(sim_run(&sim, 5000, sim_all_completed));
         sim_run(&sim, 20, NULL);
     }
 }

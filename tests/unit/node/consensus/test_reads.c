@@ -33,7 +33,7 @@ static size_t read_what_will_be_lost(void)
     assert_true(sim_run(&sim, 5000, sim_has_leader));
     size_t leader = sim_leader(&sim);
     sim_propose(&sim, leader);
-    assert_true(sim_run(&sim, 5000, sim_all_answered) && sim_run(&sim, 5000, sim_converged));
+    assert_true(sim_run(&sim, 5000, sim_all_completed) && sim_run(&sim, 5000, sim_converged));
     sim.watched = leader;
     sim_crash(&sim, (leader + 2) % 3);
     sim.nodes[(leader + 1) % 3].backlog_entries = 100000; /* it takes no entries for now */
@@ -73,7 +73,7 @@ static void finish(void)
 
 static void expect_answered(size_t read)
 {
-    assert_true(sim_run(&sim, 1000, sim_all_answered));
+    assert_true(sim_run(&sim, 1000, sim_all_completed));
     assert_int_equal(sim.reads[read].error, SR_API_NONE);
 }
 
@@ -111,7 +111,7 @@ static size_t start_with_a_write(size_t nodes)
     sim_start(&sim);
     assert_true(sim_run(&sim, 5000, sim_has_leader));
     sim_propose(&sim, sim_leader(&sim));
-    assert_true(sim_run(&sim, 5000, sim_all_answered) && sim_run(&sim, 5000, sim_converged));
+    assert_true(sim_run(&sim, 5000, sim_all_completed) && sim_run(&sim, 5000, sim_converged));
     return sim_leader(&sim);
 }
 
@@ -145,7 +145,7 @@ static void test_a_spared_voter_is_asked_when_the_other_stops(void **state)
         struct sim_node *stopped = &sim.nodes[(leader + 1 + i % 2) % 3];
         stopped->paused = true;
         sim_read(&sim, leader);
-        assert_true(sim_run(&sim, 120, sim_all_answered));
+        assert_true(sim_run(&sim, 120, sim_all_completed));
         stopped->paused = false;
     }
     finish();

@@ -27,7 +27,7 @@ static size_t fifth;
 static void write_one(size_t at)
 {
     size_t command = sim_propose(&sim, at);
-    sim_run(&sim, 1000, sim_all_answered);
+    sim_run(&sim, 1000, sim_all_completed);
     assert_int_equal(sim.commands[command].state, SIM_ACKED);
 }
 

@@ -71,7 +71,7 @@ static void run_seeds(size_t nodes, uint64_t seeds, void (*prepare)(struct sim *
            (unsigned long long)totals.timeouts, (unsigned long long)totals.excused);
     assert_true(totals.acked > 20 * seeds); /* a cluster that does nothing breaks no rule */
     assert_true(totals.reads > 10 * seeds);
-    assert_true(sim.retention_bytes == 0 || sim.troubled || totals.snapshots > seeds / 4);
+    assert_true(sim.retention_bytes == 0 || sim.node_faults || totals.snapshots > seeds / 4);
     assert_true(!sim.rolls_back ||
                 (totals.rollbacks > seeds && totals.timeouts > 0 && totals.excused < seeds / 2));
     assert_true(!sim.churn || totals.changes > 2 * seeds);
@@ -154,9 +154,9 @@ static void test_members_come_and_go_with_a_short_log(void **state)
 }
 
 /* Disks, pauses, queues that are full, power cuts; and an idle cluster reads afterwards. */
-static void troubled(struct sim *s)
+static void node_faults(struct sim *s)
 {
-    s->troubled = true;
+    s->node_faults = true;
     if (s->seed % 2 == 0) {
         s->full_per_mille = (unsigned)(s->seed % 100);
         s->delay_max_ns = s->seed % 80 * 1000000 + 200000;
@@ -171,12 +171,12 @@ static void troubled(struct sim *s)
 static void test_five_nodes_in_trouble(void **state)
 {
     (void)state;
-    run_seeds(5, 40, troubled);
+    run_seeds(5, 40, node_faults);
 }
 
 static void troubled_churn(struct sim *s)
 {
-    troubled(s);
+    node_faults(s);
     churn(s);
 }
 
@@ -189,8 +189,8 @@ static void test_members_come_and_go_in_trouble(void **state)
 /* The others may stand still while it lies; they go on without it, and nothing is lost. */
 static void one_lies(struct sim *s)
 {
-    s->liar = 1 + s->seed % s->count;
-    s->troubled = s->seed % 4 == 0;
+    s->byzantine = 1 + s->seed % s->count;
+    s->node_faults = s->seed % 4 == 0;
 }
 
 static void test_one_of_three_lies(void **state)
@@ -209,7 +209,7 @@ static void test_one_of_five_lies(void **state)
 static void with_rollbacks(struct sim *s)
 {
     s->rolls_back = true;
-    s->troubled = s->seed % 2 == 0;
+    s->node_faults = s->seed % 2 == 0;
     s->election_timeout_ms = s->seed % 5 < 2 ? 1000 : 300;
     s->rollback_timeout_ms = s->seed % 3 == 0 ? 0 : SR_ROLLBACK_TIMEOUT_MS;
     s->log_keep_bytes = UINT64_MAX / 2;

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Enables auditing, and compares each member's audit log with the client history.
+ */
+#include "tests/simulation/checks/audit.h"
+
+#include "base/alloc.h"
+#include "node/cluster/audit.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "tests/simulation/world.h"
+
+#define AUDITED_KEY 0 /* reads of this register are audited in some runs */
+
+void audit_init(struct world *world)
+{
+    static char prefix[] = "r0";
+    static char *reads[] = {prefix};
+    world->config.audit.enabled = world_chance(world, 2);
+    world->config.audit.read_prefixes = reads;
+    world->config.audit.read_prefixes_count = world->config.audit.enabled && world_chance(world, 3);
+}
+
+uint64_t audit_next(const struct world *world)
+{
+    return world->config.audit.enabled && world->audit.enabled_ns == 0 ? world->audit.at_ns
+                                                                       : WORLD_NEVER;
+}
+
+void audit_step(struct world *world)
+{
+    if (audit_next(world) > world->now_ns) {
+        return;
+    }
+    world->audit.at_ns = world->now_ns + 500 * WORLD_MS;
+    size_t leader = world_leader(world);
+    if (leader == WORLD_MEMBERS_MAX || !member_serves(&world->members[leader])) {
+        return;
+    }
+    Strongroom__V1__AuditPolicy policy = sr_audit_policy_of(&world->config);
+    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
+    change.extend = &policy;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
+    command.audit = &change;
+    member_propose_own(&world->members[leader], &command);
+}
+
+/* ---- Invariant ---- */
+
+/* The entries of one operation. */
+struct tally {
+    unsigned effects;
+    unsigned reads;
+    uint64_t revision;
+};
+
+struct tallies {
+    struct tally *list; /* indexed by operation number; 0: all other clients */
+    size_t count;
+};
+
+static void count_entry(void *arg, const struct sr_audit_entry *entry)
+{
+    struct tallies *tallies = arg;
+    struct sr_bytes serial = entry->fields[SR_AUDIT_SERIAL];
+    uint64_t number = serial.size == sizeof(uint64_t) ? sr_get_u64(serial.data) : 0;
+    sr_check(number < tallies->count);
+    struct tally *tally = &tallies->list[number];
+    if (sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("admitted"))) {
+        tally->reads++;
+    } else if (sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("ok")) &&
+               !sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("repeated"))) {
+        tally->effects++;
+        tally->revision = entry->revision;
+    }
+}
+
+static void read_log(struct member *member, struct tallies *tallies)
+{
+    struct sr_view *view = NULL;
+    struct sr_err err = {0};
+    sr_check(sr_view_open(member->store, &view, &err) == SR_OK);
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    int status = SR_OK;
+    while (status == SR_OK && cursor.at.number < cursor.span.head.number) {
+        struct sr_audit_block block;
+        status = sr_audit_next(&cursor, &block, &err);
+        status = status == SR_OK ? sr_audit_block_each(&block, count_entry, tallies, &err) : status;
+    }
+    if (status != SR_OK) {
+        world_violate(member->world, "member %zu cannot read its audit log: %.200s", member->at + 1,
+                      err.text);
+    }
+    sr_audit_cursor_close(&cursor);
+    sr_view_close(view);
+}
+
+static bool fits(const struct world *world, const struct op *op, const struct tally *tally)
+{
+    if (!op_writes(op)) {
+        bool is_audited = op->kind >= OP_READ && op->key == AUDITED_KEY &&
+                          world->config.audit.read_prefixes_count > 0 && op->state == OP_DONE;
+        return !is_audited || tally->reads > 0;
+    }
+    if (op->state == OP_DONE && op->invoked_ns > world->audit.enabled_ns) {
+        return tally->effects == 1 && tally->revision == (uint64_t)op->revision;
+    }
+    return tally->effects <= (op->state == OP_NEVER ? 0 : 1);
+}
+
+static void check_log(struct member *member)
+{
+    struct world *world = member->world;
+    struct tallies tallies = {.count = world->history.op_count + 1};
+    tallies.list = sr_calloc(tallies.count, sizeof(*tallies.list));
+    read_log(member, &tallies);
+    for (size_t i = 0; i < world->history.op_count; i++) {
+        const struct op *op = &world->history.ops[i];
+        const struct tally *tally = &tallies.list[op->number];
+        world->audit.checked += tally->effects + tally->reads > 0;
+        if (!fits(world, op, tally)) {
+            world_violate(world,
+                          "the audit log of member %zu has %u entries for operation %llu (kind %d, "
+                          "state %d, revision %lld), the last at revision %llu",
+                          member->at + 1, tally->effects + tally->reads,
+                          (unsigned long long)op->number, (int)op->kind, (int)op->state,
+                          (long long)op->revision, (unsigned long long)tally->revision);
+        }
+    }
+    sr_free(tallies.list);
+}
+
+void audit_check(struct world *world)
+{
+    for (size_t i = 0; i < world->count && world->audit.enabled_ns != 0; i++) {
+        if (membership_has(world, i)) {
+            check_log(&world->members[i]);
+        }
+    }
+}

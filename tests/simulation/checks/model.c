@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the reference model as simply as possible, with lists and linear search.
+ */
+#include "tests/simulation/checks/model.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "proto/command.pb-c.h"
+#include "tests/simulation/world.h"
+
+/* ---- Lists ---- */
+
+/* Returns @list with capacity for one more element. It doubles at each power of two. */
+static void *with_capacity(void *list, size_t count, size_t size)
+{
+    return (count & (count - 1)) == 0 ? sr_realloc(list, (2 * count + 1) * size) : list;
+}
+
+static void add_pair(struct model_table *table, int64_t id, int64_t value)
+{
+    table->list = with_capacity(table->list, table->count, sizeof(*table->list));
+    table->list[table->count++] = (struct model_pair){id, value};
+}
+
+static struct model_pair *find_pair(const struct model_table *table, int64_t id)
+{
+    for (size_t i = 0; i < table->count; i++) {
+        if (table->list[i].id == id && table->list[i].value != 0) {
+            return &table->list[i];
+        }
+    }
+    return NULL;
+}
+
+void model_close(struct model *model)
+{
+    sr_free(model->events);
+    sr_free(model->keys);
+    sr_free(model->leases.list);
+    sr_free(model->requests.list);
+}
+
+/* ---- Keys ---- */
+
+static struct sr_bytes bytes_of(ProtobufCBinaryData data)
+{
+    return (struct sr_bytes){data.data, data.len};
+}
+
+bool model_is_within(const char *key, struct sr_bytes begin, struct sr_bytes end)
+{
+    int order = sr_bytes_compare(sr_bytes_of(key), begin);
+    return end.size == 0 ? order == 0 : order >= 0 && sr_bytes_compare(sr_bytes_of(key), end) < 0;
+}
+
+static const struct model_event *key_at(const struct model *model, size_t at)
+{
+    return &model->events[model->keys[at]];
+}
+
+/* Whether @key exists. *ret_at is where it is, or belongs. */
+static bool find_key(const struct model *model, ProtobufCBinaryData key, size_t *ret_at)
+{
+    for (*ret_at = 0; *ret_at < model->key_count; ++*ret_at) {
+        int order = sr_bytes_compare(sr_bytes_of(key_at(model, *ret_at)->key), bytes_of(key));
+        if (order >= 0) {
+            return order == 0;
+        }
+    }
+    return false;
+}
+
+static size_t add_event(struct model *model, const struct model_event *event)
+{
+    model->events = with_capacity(model->events, model->event_count, sizeof(*event));
+    model->events[model->event_count] = *event;
+    return model->event_count++;
+}
+
+static void put(struct model *model, const Etcdserverpb__PutRequest *request)
+{
+    struct model_event event = {.revision = model->revision + 1,
+                                .created = model->revision + 1,
+                                .version = 1,
+                                .lease = request->lease,
+                                .value = check_hash(0, request->value.data, request->value.len),
+                                .previous = MODEL_NONE};
+    size_t at = 0;
+    if (request->lease != 0 && find_pair(&model->leases, request->lease) == NULL) {
+        return;
+    }
+    sr_check(request->key.len < sizeof(event.key));
+    memcpy(event.key, request->key.data, request->key.len);
+    sr_check(!request->ignore_lease);
+    if (find_key(model, request->key, &at)) {
+        event.value = request->ignore_value ? key_at(model, at)->value : event.value;
+        event.previous = model->keys[at];
+        event.created = key_at(model, at)->created;
+        event.version = key_at(model, at)->version + 1;
+    } else {
+        model->keys = with_capacity(model->keys, model->key_count, sizeof(size_t));
+        memmove(model->keys + at + 1, model->keys + at, (model->key_count++ - at) * sizeof(size_t));
+    }
+    model->keys[at] = add_event(model, &event);
+}
+
+/* Delete the keys of @request, or without one those of @lease. */
+static void delete_keys(struct model *model, const Etcdserverpb__DeleteRangeRequest *request,
+                        int64_t lease)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < model->key_count; i++) {
+        struct model_event event = {.revision = model->revision + 1,
+                                    .value = check_hash(0, NULL, 0),
+                                    .previous = model->keys[i],
+                                    .by_lease = request == NULL};
+        memcpy(event.key, key_at(model, i)->key, sizeof(event.key));
+        bool power_fails_now = request == NULL ? key_at(model, i)->lease == lease
+                                    : model_is_within(event.key, bytes_of(request->key),
+                                                      bytes_of(request->range_end));
+        if (power_fails_now) {
+            add_event(model, &event);
+        } else {
+            model->keys[kept++] = model->keys[i];
+        }
+    }
+    model->key_count = kept;
+}
+
+/* ---- Commands ---- */
+
+static bool holds(const struct model *model, const Etcdserverpb__Compare *compare)
+{
+    size_t at = 0;
+    sr_check(compare->result == ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL);
+    bool exists = find_key(model, compare->key, &at);
+    if (compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE) {
+        return compare->create_revision == (exists ? key_at(model, at)->created : 0);
+    }
+    sr_check(compare->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD);
+    return compare->mod_revision == (exists ? key_at(model, at)->revision : 0);
+}
+
+static void transact(struct model *model, const Etcdserverpb__TxnRequest *txn)
+{
+    bool succeeds = true;
+    for (size_t i = 0; i < txn->n_compare; i++) {
+        succeeds = succeeds && holds(model, txn->compare[i]);
+    }
+    for (size_t i = 0; i < (succeeds ? txn->n_success : txn->n_failure); i++) {
+        const Etcdserverpb__RequestOp *op = succeeds ? txn->success[i] : txn->failure[i];
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            put(model, op->request_put);
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+            delete_keys(model, op->request_delete_range, 0);
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            sr_check(i == 0); /* its compare must see nothing of this command */
+            transact(model, op->request_txn);
+        }
+    }
+}
+
+static void change_lease(struct world *world, const Strongroom__LeaseChange *change, uint64_t term)
+{
+    struct model *model = &world->model;
+    if (change->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT) {
+        add_pair(&model->leases, change->grant->id, (int64_t)model->leases.count + 1);
+        leases_granted(world, change->grant->id);
+        return;
+    }
+    bool revokes = change->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE;
+    struct model_pair *lease =
+        find_pair(&model->leases, revokes ? change->revoke->id : change->expire->id);
+    if (lease != NULL && (revokes || (lease->value == (int64_t)change->expire->number &&
+                                      change->expire->term == term))) {
+        delete_keys(model, NULL, lease->id);
+        lease->value = 0;
+        leases_ended(world, lease->id, revokes);
+    }
+}
+
+static void compact(struct model *model, int64_t revision)
+{
+    if (revision > model->compacted && revision <= model->revision) {
+        model->compacted = revision;
+    }
+}
+
+static void execute(struct world *world, const Strongroom__Command *command, uint64_t term)
+{
+    struct model *model = &world->model;
+    size_t before = model->event_count;
+    switch (command->operation_case) {
+    case STRONGROOM__COMMAND__OPERATION_PUT:
+        put(model, command->put);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_DELETE_RANGE:
+        delete_keys(model, command->delete_range, 0);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_TXN:
+        transact(model, command->txn);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_LEASE:
+        change_lease(world, command->lease, term);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_COMPACTION:
+        compact(model, command->compaction->revision);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_AUDIT:
+        if (command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND &&
+            world->audit.enabled_ns == 0) {
+            world->audit.enabled_ns = world->now_ns;
+        }
+        break;
+    default:
+        break;
+    }
+    model->revision += model->event_count > before;
+}
+
+/* Returns the revision of the response. If the planted bug drops request IDs, the model drops them
+ * too, so that checks/at_most_once.c has to find the bug. */
+static int64_t execute_once(struct world *world, const Strongroom__Command *command, uint64_t term)
+{
+    struct model *model = &world->model;
+    bool has_id = command->request_id.len > 0 && !world_has_bug(world, WORLD_BUG_NO_REQUEST_IDS);
+    int64_t id = has_id ? (int64_t)sr_get_u64(command->request_id.data) : 0;
+    const struct model_pair *first = has_id ? find_pair(&model->requests, id) : NULL;
+    if (first != NULL) {
+        return first->value;
+    }
+    execute(world, command, term);
+    if (has_id) {
+        add_pair(&model->requests, id, model->revision);
+    }
+    return model->revision;
+}
+
+/* The position plus 1 of the user's attempt (users.h) that @command is for; 0: none. */
+static size_t user_attempt_of(struct world *world, const Strongroom__Command *command)
+{
+    if (command->origin == USERS_ORIGIN) {
+        return command->sequence + 1;
+    }
+    const struct attempt *attempt =
+        command->origin == 0 ? NULL
+                             : history_find(&world->history, command->origin, command->sequence);
+    return attempt == NULL ? 0 : attempt->user_attempt;
+}
+
+void model_apply(struct world *world, uint64_t term, struct sr_bytes packed)
+{
+    Strongroom__Command *command = strongroom__command__unpack(NULL, packed.size, packed.data);
+    sr_check(command != NULL);
+    size_t user_attempt = user_attempt_of(world, command);
+    /* A member that does not know yet that authentication is enabled names no user. */
+    bool lacks_user = command->user != NULL && command->user->user[0] == 0;
+    bool is_run_again =
+        lacks_user && world->users.permissions.enabled && command->origin != USERS_ORIGIN;
+    if (user_attempt != 0 && !is_run_again) {
+        struct user_attempt *attempt = users_logged(world, user_attempt - 1, lacks_user);
+        attempt->revision =
+            attempt->succeeds ? execute_once(world, command, term) : world->model.revision;
+    } else if (!lacks_user || !world->users.permissions.enabled) {
+        execute_once(world, command, term);
+    }
+    strongroom__command__free_unpacked(command, NULL);
+}
+
+void model_check(struct member *member)
+{
+    uint64_t index = sr_store_applied_index(member->store);
+    const struct check_index *known = check_at(&member->world->check, index);
+    if (known->revision != known->model_revision) {
+        world_violate(member->world, "at %llu member %zu has revision %lld, but the log gives %lld",
+                      (unsigned long long)index, member->at + 1, (long long)known->revision,
+                      (long long)known->model_revision);
+    }
+}

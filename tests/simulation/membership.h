@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Simulates membership changes, in runs that have them. An operator adds machines, promotes
+ * learners, and removes members through the log. The links follow the membership, as in
+ * node/consensus/membership.c. A removed machine does not return.
+ */
+#ifndef SR_TESTS_SIMULATION_ROSTER_H
+#define SR_TESTS_SIMULATION_ROSTER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct world;
+struct member;
+
+/* A simplified membership: bit sets of members. */
+struct membership_view {
+    uint64_t epoch;
+    uint32_t members;
+    uint32_t voters;
+    uint32_t removed;
+};
+
+struct membership {
+    bool changes;   /* enabled in this run */
+    bool leaving;   /* no new changes are requested */
+    bool has_raced; /* a removal was proposed without an expected epoch */
+    size_t initial_members;
+    uint64_t at_ns;
+    uint64_t every_ns;
+    uint64_t requested;              /* changes that the operator requested */
+    struct membership_view latest; /* that any member has applied */
+};
+
+void membership_init(struct world *world);
+uint64_t membership_next(const struct world *world);
+void membership_step(struct world *world);
+
+/* Whether the machine is a member, by the latest membership or initially. */
+bool membership_has(const struct world *world, size_t at);
+/* Returns the IDs of the peers that it contacts at startup, in ascending order. */
+size_t membership_known(const struct world *world, size_t at, uint64_t *ids);
+/* Called after apply. Notifies the core if the membership has changed. */
+void membership_applied(struct member *member);
+/* Whether both sides would accept the link. */
+bool membership_may_link(const struct world *world, size_t from, size_t to);
+/* Exchanges memberships when a link comes up. */
+void membership_met(struct world *world, size_t from, size_t to);
+/* Whether the leader's Raft configuration matches the membership. */
+bool membership_is_done(struct world *world);
+
+#endif
