@@ -34,7 +34,7 @@ def put_with(tmp_path, environment, expired=()):
     (tmp_path / "object").write_bytes(b"content")
     with serving(answer) as endpoint:
         outcome = outcome_of(start_tool("s3://bucket/prefix", "put", "name", tmp_path / "object", endpoint=endpoint,
-                                        region="eu-west-2", attempts=2, environment=environment))
+                                        region="eu-west-2", max_attempts=2, environment=environment))
     assert "never-shown" not in outcome.text
     return outcome, seen
 

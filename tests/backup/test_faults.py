@@ -189,7 +189,7 @@ def test_a_server_that_says_nothing(s3, faults):
     assert outcome.status == "OK" and outcome.retries == 1
     s3.run("remove", "a")
     faults.plan = lambda request: Fault(stall=True)
-    outcome = put_in_parts(s3, stall_timeout_ms=1000, attempts=2)
+    outcome = put_in_parts(s3, stall_timeout_ms=1000, max_attempts=2)
     assert outcome.status == "TIMEOUT" and "2 attempts" in outcome.sentence
 
 
@@ -202,9 +202,9 @@ def test_a_slow_server_is_waited_for(s3, faults):
 
 def test_a_server_that_is_gone(s3, faults):
     faults.close()
-    outcome = s3.put("a", b"x", attempts=3)
+    outcome = s3.put("a", b"x", max_attempts=3)
     assert outcome.status == "NETWORK" and "3 attempts" in outcome.sentence
-    outcome = s3.run("list", endpoint="https://no-such-host.invalid", attempts=2)
+    outcome = s3.run("list", endpoint="https://no-such-host.invalid", max_attempts=2)
     assert outcome.status == "NETWORK" and "no-such-host.invalid" in outcome.sentence
 
 
@@ -241,7 +241,7 @@ def test_bandwidth(s3):
 
 
 def test_a_proxy_in_between(s3, tmp_path):
-    outcome = s3.run("list", proxy="http://127.0.0.1:1", attempts=1)
+    outcome = s3.run("list", proxy="http://127.0.0.1:1", max_attempts=1)
     assert outcome.status == "NETWORK"
     outcome = s3.run("list", proxy="http://user:word@127.0.0.1:1")
     assert outcome.status == "INVALID" and SECRET_KEY not in outcome.text
@@ -254,7 +254,7 @@ def test_a_server_that_goes_and_comes_back(s3):
     for the dead one whenever a bucket is made."""
     with Faults(s3.ceph, lambda request: Fault(bytes_per_second=8 * MIB)) as slow:
         process = s3.start("put", "a", s3.file("put", noise(12 * MIB)), part_bytes=5 * MIB,
-                           endpoint=slow.endpoint, attempts=20)
+                           endpoint=slow.endpoint, max_attempts=20)
         wait_for(lambda: any(is_part(2)(request) for request in list(slow.seen)))
         s3.ceph.kill_gateway()
         s3.ceph.start_gateway()

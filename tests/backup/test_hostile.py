@@ -18,7 +18,7 @@ def run(answer, *arguments, environment=None, logs="", **settings):
     with serving(answer) as endpoint:
         process = start_tool("s3://bucket", *arguments, endpoint=endpoint,
                              environment=KEYS if environment is None else environment,
-                             **{"attempts": 2, **settings})
+                             **{"max_attempts": 2, **settings})
         out, errors = process.communicate(timeout=120)
     assert process.returncode in (0, 1) and logs in errors and bool(logs) == bool(errors), \
         out + errors
@@ -43,7 +43,7 @@ def test_what_a_server_calls_its_region_is_not_repeated():
         return 200, {}, f"<LocationConstraint>{EVIL}</LocationConstraint>".encode()
     outcome = run(header, "probe")
     assert outcome.status == "REJECTED" and "lost" not in outcome.sentence
-    outcome = run(document, "probe", region="eu-west-3", regions_allowed="eu-west-3")
+    outcome = run(document, "probe", region="eu-west-3", allowed_regions="eu-west-3")
     assert "lost" not in outcome.sentence
 
     def plain(*_):
@@ -79,7 +79,7 @@ def test_a_refusal_tells_how_far_clocks_differ():
 
 def test_a_bucket_that_does_not_say_where_it_is():
     bucket = Bucket(lambda method, query: 403 if query == "location=" else None)
-    outcome = run(bucket.answer, "probe", region="eu-west-3", regions_allowed="eu-west-3")
+    outcome = run(bucket.answer, "probe", region="eu-west-3", allowed_regions="eu-west-3")
     assert outcome.status == "REJECTED"
     assert "failed to determine the bucket's region" in outcome.sentence
     assert run(bucket.answer, "probe", region="eu-west-3").status == "OK"
@@ -87,7 +87,7 @@ def test_a_bucket_that_does_not_say_where_it_is():
     def header(method, path, query, body):
         status, headers, content = bucket.answer(method, path, query, body)
         return status, headers | {"x-amz-bucket-region": "eu-west-3"}, content
-    assert run(header, "probe", region="eu-west-3", regions_allowed="eu-west-3").status == "OK"
+    assert run(header, "probe", region="eu-west-3", allowed_regions="eu-west-3").status == "OK"
 
 
 def test_a_page_without_end():
@@ -114,7 +114,7 @@ def test_a_server_that_does_not_know_locks_does_not_keep_the_request_for_one(con
 
     def answer(method, path, query, body):
         return bucket.answer(method, path, "", body)
-    outcome = run(answer, "put", "a", content, lock=1, retain_until_ms=4000000000000)
+    outcome = run(answer, "put", "a", content, object_lock_mode=1, retain_until_ms=4000000000000)
     assert outcome.status == "REJECTED" and "the server does not support object lock" in outcome.sentence
     assert bucket.objects == {}
 
@@ -122,7 +122,7 @@ def test_a_server_that_does_not_know_locks_does_not_keep_the_request_for_one(con
 def test_a_server_that_does_not_know_the_question_where_it_is():
     def answer(method, path, query, body):
         return 200, {}, b"<ListBucketResult><Name>bucket</Name></ListBucketResult>"
-    outcome = run(answer, "probe", region="eu-west-3", regions_allowed="eu-west-3")
+    outcome = run(answer, "probe", region="eu-west-3", allowed_regions="eu-west-3")
     assert outcome.status == "REJECTED" and "failed to determine the bucket's region" in outcome.sentence
 
 
@@ -174,7 +174,7 @@ def test_a_server_that_trickles_is_not_waited_for_without_an_end(tmp_path):
 def test_what_cannot_be_locked_does_not_stay(content):
     """The retry of a shipment has another name: what stayed would fill the target."""
     bucket = Bucket(lambda method, query: 403 if "retention" in query else None)
-    outcome = run(bucket.answer, "put", "a", content, lock=1, retain_until_ms=4000000000000)
+    outcome = run(bucket.answer, "put", "a", content, object_lock_mode=1, retain_until_ms=4000000000000)
     assert outcome.status == "REJECTED" and "not locked" in outcome.sentence
     assert ("PUT", "") in bucket.seen and bucket.objects == {}
 
@@ -211,7 +211,7 @@ def test_other_credentials_are_tried_when_one_attempt_is_all(tmp_path):
         refuse_first.seen += 1
         return 403 if refuse_first.seen == 1 else 200, {"ETag": '"1"'}, b""
     refuse_first.seen = 0
-    outcome = run(refuse_first, "probe", environment={}, credentials_command=command, attempts=1)
+    outcome = run(refuse_first, "probe", environment={}, credentials_command=command, max_attempts=1)
     assert outcome.status == "OK" and refuse_first.seen > 1
     assert calls.read_text().count("\n") == 2
 
@@ -241,7 +241,7 @@ def test_a_status_that_is_none(line):
                     connection.recv(65536)
                     connection.sendall(line.encode() + b"\r\nContent-Length: 0\r\n\r\n")
         threading.Thread(target=serve, daemon=True).start()
-        process = start_tool("s3://bucket", "probe", attempts=1, environment=KEYS,
+        process = start_tool("s3://bucket", "probe", max_attempts=1, environment=KEYS,
                              endpoint=f"http://127.0.0.1:{server.getsockname()[1]}")
         out, errors = process.communicate(timeout=60)
     assert process.returncode == 1 and not errors, out + errors

@@ -32,7 +32,7 @@ def test_one_request(s3, size):
 @pytest.mark.parametrize("piece", [1000, 4 * MIB, 64 * MIB])
 def test_parts(s3, piece):
     content = noise(5 * MIB * 2 + 12345)
-    outcome = s3.put("big", content, piece, part_bytes=5 * MIB, parts_parallel=2)
+    outcome = s3.put("big", content, piece, part_bytes=5 * MIB, upload_concurrency=2)
     assert outcome.status == "OK" and outcome.sent >= len(content)
     assert s3.stored("big") == content
     assert s3.client.uploads(s3.bucket) == []
@@ -136,7 +136,7 @@ def test_settings_that_this_server_lacks(s3):
 def test_lock(locked, mode):
     until_ms = int(time.time() * 1000) // 1000 * 1000 + DAY_MS
     for name, size in (("small", 1000), ("large", 6 * MIB)):
-        outcome = locked.put(name, noise(size), lock=mode, retain_until_ms=until_ms,
+        outcome = locked.put(name, noise(size), object_lock_mode=mode, retain_until_ms=until_ms,
                              part_bytes=5 * MIB)
         assert outcome.status == "OK"
         answer = locked.client.call("HEAD", f"/{locked.bucket}/{locked.key(name)}")
@@ -157,9 +157,9 @@ def test_all_versions_are_removed(locked):
 
 
 def test_lock_without_a_bucket_for_it(s3, locked):
-    outcome = s3.run("probe", lock=2)
+    outcome = s3.run("probe", object_lock_mode=2)
     assert outcome.status == "REJECTED" and "without object lock" in outcome.sentence
-    assert locked.run("probe", lock=2).status == "OK"
+    assert locked.run("probe", object_lock_mode=2).status == "OK"
     outcome = s3.put("a", b"x", retain_until_ms=1)
     assert outcome.status == "INVALID" and s3.client.keys(s3.bucket) == []
 
@@ -246,10 +246,10 @@ def test_a_session_that_has_expired(s3, role):
 
 def test_residency(s3):
     allowed = f"eu-west-9,{REGION}"
-    assert s3.run("probe", regions_allowed=allowed).status == "OK"
-    outcome = s3.run("probe", regions_allowed="eu-west-9")
+    assert s3.run("probe", allowed_regions=allowed).status == "OK"
+    outcome = s3.run("probe", allowed_regions="eu-west-9")
     assert outcome.status == "REJECTED" and outcome.requests == 0
-    outcome = s3.run("probe", regions_allowed=allowed, region="eu-west-9")
+    outcome = s3.run("probe", allowed_regions=allowed, region="eu-west-9")
     assert outcome.status == "REJECTED" and "region" in outcome.sentence and REGION in outcome.sentence
 
 

@@ -56,7 +56,7 @@ TEST(a_key_has_a_history)
     assert_true(*last->hint != 0 && strstr(last->endpoint, "127.0.0.1") != NULL);
 }
 
-TEST(ranges_end_where_they_should)
+TEST(range_bounds_are_respected)
 {
     const char *keys[] = {"a", "a\xff", "a\xff\xff", "b", "\xff", "\xff\x01"};
     for (size_t i = 0; i < 6; i++) {
@@ -70,7 +70,7 @@ TEST(ranges_end_where_they_should)
     assert_true(last->more && last->count == 3);
 }
 
-TEST(mistakes_are_named_and_change_nothing)
+TEST(invalid_arguments_are_reported_and_change_nothing)
 {
     static const char large[5 << 20];
     EXPECT(OK, put, db, T("a"), (struct strongroom_bytes){large, 1 << 20}, NULL);
@@ -114,7 +114,7 @@ TEST(a_transaction_takes_one_branch)
     strongroom_txn_free(txn);
 }
 
-TEST(a_range_is_of_one_revision)
+TEST(a_range_reads_one_revision)
 {
     const int64_t limits[] = {0, 77, 1000};
     for (size_t i = 0; i < 3; i++) {
@@ -137,7 +137,7 @@ TEST(a_range_is_of_one_revision)
     }
 }
 
-TEST(a_watch_that_is_not_read_holds_nobody_up)
+TEST(an_unread_watch_blocks_no_other_call)
 {
     struct strongroom_stream *watch = NULL;
     EXPECT(OK, watch, db, T("k/"), &watch, WITH(.flags = STRONGROOM_PREFIX | STRONGROOM_PREVIOUS));
@@ -161,7 +161,7 @@ TEST(a_watch_that_is_not_read_holds_nobody_up)
     assert_int_equal(waiting.code, STRONGROOM_CANCELLED);
 }
 
-TEST(a_watch_tells_of_a_compaction)
+TEST(a_watch_reports_a_compaction)
 {
     int64_t revision = fill(300, 1);
     struct strongroom_stream *watch = NULL;
@@ -195,12 +195,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RUN(a_key_has_a_history),
-        RUN(ranges_end_where_they_should),
-        RUN(mistakes_are_named_and_change_nothing),
+        RUN(range_bounds_are_respected),
+        RUN(invalid_arguments_are_reported_and_change_nothing),
         RUN(a_transaction_takes_one_branch),
-        RUN(a_range_is_of_one_revision),
-        RUN(a_watch_that_is_not_read_holds_nobody_up),
-        RUN(a_watch_tells_of_a_compaction),
+        RUN(a_range_reads_one_revision),
+        RUN(an_unread_watch_blocks_no_other_call),
+        RUN(a_watch_reports_a_compaction),
         RUN(a_cache_follows_until_it_is_full),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

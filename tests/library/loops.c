@@ -34,7 +34,7 @@ TEST(a_wrong_config_names_its_field)
     }
 }
 
-TEST(a_write_that_reached_nobody_is_not_in_doubt)
+TEST(an_unsent_write_has_a_known_outcome)
 {
     struct strongroom *client = open_with((struct strongroom_config){.endpoints = "localhost:1"});
     EXPECT(UNAVAILABLE, put, client, T("a"), T(""), WITH(.flags = STRONGROOM_FAIL_FAST));
@@ -48,7 +48,7 @@ TEST(a_write_that_reached_nobody_is_not_in_doubt)
     strongroom_close(client);
 }
 
-TEST(completions_wait_for_the_own_loop)
+TEST(completions_run_on_the_callers_loop)
 {
     struct strongroom *client =
         open_with((struct strongroom_config){.own_loop = true, .calls_max = 5000});
@@ -91,7 +91,7 @@ static void *wait_for_ever(void *watch)
     return (void *)(uintptr_t)strongroom_next(watch, WITH(.timeout_ms = STRONGROOM_FOREVER), NULL);
 }
 
-TEST(a_shutdown_wakes_who_waits)
+TEST(a_shutdown_wakes_blocked_calls)
 {
     struct strongroom_stream *watches[3];
     struct strongroom_cache *cache = NULL;
@@ -122,9 +122,9 @@ TEST(a_shutdown_wakes_who_waits)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        RUN(a_wrong_config_names_its_field),    RUN(a_write_that_reached_nobody_is_not_in_doubt),
-        RUN(completions_wait_for_the_own_loop), RUN(a_completion_may_wait),
-        RUN(a_shutdown_wakes_who_waits),
+        RUN(a_wrong_config_names_its_field),    RUN(an_unsent_write_has_a_known_outcome),
+        RUN(completions_run_on_the_callers_loop), RUN(a_completion_may_wait),
+        RUN(a_shutdown_wakes_blocked_calls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,7 @@
 
 #include <pthread.h>
 
-TEST(a_renewal_on_its_way_does_not_keep_what_is_revoked)
+TEST(a_keepalive_in_flight_does_not_keep_a_revoked_lease)
 {
     struct strongroom *client = open_with((struct strongroom_config){.own_loop = true});
     struct outcome renewed = {0};
@@ -20,7 +20,7 @@ TEST(a_renewal_on_its_way_does_not_keep_what_is_revoked)
     strongroom_close(client);
 }
 
-TEST(a_lease_lives_while_it_is_kept)
+TEST(keepalives_keep_a_lease_alive)
 {
     EXPECT(OK, lease_grant, db, 4, NULL);
     int64_t kept = last->lease;
@@ -43,7 +43,7 @@ TEST(a_lease_lives_while_it_is_kept)
     assert_int_equal(strongroom_lease_left_ms(db, kept), 0);
 }
 
-TEST(a_lock_goes_in_order_and_fences)
+TEST(a_lock_is_granted_in_order_and_fences)
 {
     struct outcome next[2] = {0};
     EXPECT(OK, acquire, db, T("door"), 600, NULL);
@@ -71,7 +71,7 @@ TEST(a_lock_goes_in_order_and_fences)
                      STRONGROOM_EXPIRED); /* it is first in the queue, but its key is gone */
 }
 
-TEST(who_waits_learns_that_its_lease_has_ended)
+TEST(a_waiter_learns_that_its_lease_has_expired)
 {
     struct outcome waiting = {0};
     EXPECT(OK, acquire, db, T("door"), 600, NULL);
@@ -84,7 +84,7 @@ TEST(who_waits_learns_that_its_lease_has_ended)
     assert_int_equal(waiting.code, STRONGROOM_EXPIRED);
 }
 
-TEST(who_closes_leaves_the_queue)
+TEST(a_closed_client_leaves_the_lock_queue)
 {
     struct outcome waiting = {0};
     struct strongroom *other = open_with((struct strongroom_config){0});
@@ -168,7 +168,7 @@ TEST(asynchronous_appends_to_one_journal_take_turns)
     assert_int_equal(count_below("turns/"), 100);
 }
 
-TEST(a_repeat_gets_the_first_answer)
+TEST(a_retry_gets_the_first_response)
 {
     EXPECT(OK, counter_add, db, T("n"), 1, NULL);
     struct strongroom_request_id id = last->request_id;
@@ -198,15 +198,15 @@ TEST(a_repeat_gets_the_first_answer)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        RUN(a_lease_lives_while_it_is_kept),
-        RUN(a_renewal_on_its_way_does_not_keep_what_is_revoked),
-        RUN(a_lock_goes_in_order_and_fences),
-        RUN(who_waits_learns_that_its_lease_has_ended),
-        RUN(who_closes_leaves_the_queue),
+        RUN(keepalives_keep_a_lease_alive),
+        RUN(a_keepalive_in_flight_does_not_keep_a_revoked_lease),
+        RUN(a_lock_is_granted_in_order_and_fences),
+        RUN(a_waiter_learns_that_its_lease_has_expired),
+        RUN(a_closed_client_leaves_the_lock_queue),
         RUN(an_election_is_observed),
         RUN(threads_lose_no_change),
         RUN(asynchronous_appends_to_one_journal_take_turns),
-        RUN(a_repeat_gets_the_first_answer),
+        RUN(a_retry_gets_the_first_response),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -67,7 +67,7 @@ class S3Target:
         self.client = ceph.client()
         self.url = f"s3://{bucket}/{PREFIX}"
         self.settings = {"endpoint": ceph.endpoint, "region": REGION, "ca_file": ceph.ca,
-                         "attempts": 4}
+                         "max_attempts": 4}
         self.environment = {"AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
 
     def start(self, *arguments, environment=None, url=None, **settings):

@@ -112,7 +112,7 @@ void check_state(struct member *member)
     compare(member, index, &known->state, state, "state");
     if (member->builds_all_responses) {
         uint64_t outcomes = check->members[member->at].outcomes | 1;
-        compare(member, index, &known->outcomes, outcomes, "answer");
+        compare(member, index, &known->outcomes, outcomes, "result");
     }
     check->last = index > check->last ? index : check->last;
     world_trace(world, "member %zu applies %llu: revision %lld, state %016llx", member->at + 1,
