@@ -24,7 +24,7 @@
 enum { PREFIX_BYTES = 5, GET_BYTES = PREFIX_BYTES + 2 + 24, PUT_BYTES = GET_BYTES + 3 + 256 };
 static uint8_t request[PUT_BYTES] = "\0\0\0\0\0\x0a\x18/bench/key-0000000000000\x12\x80\x02";
 static bool is_put;
-static bool has_answer;
+static bool has_response;
 static bool has_ended;
 
 static double seconds_of(clockid_t clock)
@@ -49,7 +49,7 @@ static ssize_t read_request(nghttp2_session *session, int32_t stream, uint8_t *o
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
 {
     (void)session, (void)arg;
-    has_answer |= frame->hd.type == NGHTTP2_DATA;
+    has_response |= frame->hd.type == NGHTTP2_DATA;
     has_ended |= frame->hd.type == NGHTTP2_HEADERS && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM);
     return 0;
 }
@@ -75,11 +75,11 @@ static void call(SSL *ssl, nghttp2_session *session)
         memcpy(bytes + size, frame, (size_t)more);
     }
     sr_check(SSL_write_ex(ssl, bytes, size, &size) == 1);
-    for (has_answer = has_ended = false; !has_ended;) {
+    for (has_response = has_ended = false; !has_ended;) {
         sr_check(SSL_read_ex(ssl, bytes, sizeof(bytes), &size) == 1);
         sr_check(nghttp2_session_mem_recv(session, bytes, size) >= 0);
     }
-    sr_check(has_answer);
+    sr_check(has_response);
 }
 
 /* The latency that it prints is the mean. */

@@ -94,7 +94,7 @@ static void on_done(struct load_client *client, bool ok)
         }
     } else if (run.bad++ < 5) {
         fprintf(stderr, "strongroom-load: call failed: grpc-status %d %s, %zu bytes\n",
-                client->grpc_status, client->grpc_message, client->answer_bytes);
+                client->grpc_status, client->grpc_message, client->response_bytes);
     }
     if (run.options.survive && !ok) {
         client->resume_ns = now_ns + PAUSE_NS;

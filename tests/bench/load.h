@@ -91,7 +91,7 @@ struct load_client {
     bool is_open;                  /* waits for a response */
     struct load_client *next_idle; /* with --rate: the list of idle clients */
     uint64_t resume_ns; /* with --survive: when to retry after a failure; 0: no retry pending */
-    size_t answer_bytes;
+    size_t response_bytes;
     struct sr_buf message; /* for streams: the partial next message, with its prefix */
     int grpc_status;       /* -1: not seen */
     char grpc_message[200];

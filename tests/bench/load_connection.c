@@ -64,7 +64,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     if (client == NULL) {
         return 0;
     }
-    client->answer_bytes += size;
+    client->response_bytes += size;
     if (client->request.is_stream) {
         load_stream_take(connection->options, client, (struct sr_bytes){data, size});
     }
@@ -78,7 +78,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
 static bool is_good(const struct load_client *client, uint32_t http2_error)
 {
     size_t least = client->request.is_get ? 64 : 5;
-    return http2_error == 0 && client->grpc_status == 0 && client->answer_bytes >= least;
+    return http2_error == 0 && client->grpc_status == 0 && client->response_bytes >= least;
 }
 
 static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t error, void *arg)
@@ -152,7 +152,7 @@ void load_submit(struct load_connection *connection, struct load_client *client)
     };
     nghttp2_data_provider body = {.source.ptr = client, .read_callback = read_body};
     client->sent = 0;
-    client->answer_bytes = 0;
+    client->response_bytes = 0;
     client->grpc_status = -1;
     client->grpc_message[0] = '\0';
     client->stream_id = nghttp2_submit_request(
@@ -196,7 +196,7 @@ static int connect_to(const char *endpoint, char *authority, size_t authority_si
 }
 
 static struct load_connection *connect_failed(struct load_connection *connection, const char *what,
-                                        const char *why)
+                                              const char *why)
 {
     if (connection->events->on_lost == NULL) {
         load_die(what, why);
@@ -220,7 +220,7 @@ struct load_connection *load_connect(const struct load_options *options, SSL_CTX
     if (connection->ssl == NULL || SSL_set_fd(connection->ssl, connection->fd) != 1 ||
         SSL_connect(connection->ssl) != 1) {
         return connect_failed(connection, "TLS handshake",
-                        ERR_reason_error_string(ERR_peek_last_error()));
+                              ERR_reason_error_string(ERR_peek_last_error()));
     }
     fcntl(connection->fd, F_SETFL, fcntl(connection->fd, F_GETFL) | O_NONBLOCK);
     connection->session = make_session(connection);

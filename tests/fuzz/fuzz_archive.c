@@ -15,13 +15,13 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static int unwrap(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
-                  uint8_t ret_dek[SR_KEY_BYTES], struct sr_err *err)
+                  uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
 {
     (void)arg;
     (void)wrapped;
     (void)err;
     sr_check(context.size == SR_ARCHIVE_CONTEXT_BYTES);
-    memset(ret_dek, 7, SR_KEY_BYTES);
+    memset(ret_key, 7, SR_KEY_BYTES);
     return SR_OK;
 }
 

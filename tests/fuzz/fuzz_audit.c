@@ -39,7 +39,7 @@ static void read_checkpoint(struct sr_bytes payload)
     sr_check(sr_signed_pack("strongroom audit proof", seed, payload, &document, &err) == SR_OK);
     if (sr_audit_checkpoint_open((struct sr_bytes){document.data, document.size}, &proof, &err) ==
         SR_OK) {
-        sr_check(!sr_audit_checkpoint_is_signed_by(&proof, "nobody"));
+        sr_check(!sr_audit_checkpoint_is_signed_by(&proof, "absent"));
     }
     sr_audit_checkpoint_close(&proof);
     sr_buf_close(&document);

@@ -108,10 +108,10 @@ static void load_master_key(const uint8_t *data, size_t size)
     struct sr_master_keys *master_key = NULL;
     struct sr_err err;
     char path[PATH_MAX];
-    scratch_write("kek", data, size);
-    scratch_path("kek", path);
-    if (sr_master_keys_load(&(struct sr_master_key_source){.file = path}, NULL, &master_key, &err) ==
-        SR_OK) {
+    scratch_write("master-key", data, size);
+    scratch_path("master-key", path);
+    if (sr_master_keys_load(&(struct sr_master_key_source){.file = path}, NULL, &master_key,
+                            &err) == SR_OK) {
         sr_check(size == SR_KEY_BYTES || size / 2 >= master_key->count * SR_KEY_BYTES);
         sr_master_keys_free(master_key);
     }
@@ -122,10 +122,10 @@ static void load_keyring(const uint8_t *data, size_t size)
     struct sr_keyring *keyring = NULL;
     struct sr_err err;
     char path[PATH_MAX];
-    scratch_write("damaged", data, size);
-    scratch_path("damaged", path);
-    if (sr_keyring_open(path, scratch_master_key, SCRATCH_CLUSTER, SCRATCH_MEMBER, &keyring, &err) ==
-        SR_OK) {
+    scratch_write("corrupt", data, size);
+    scratch_path("corrupt", path);
+    if (sr_keyring_open(path, scratch_master_key, SCRATCH_CLUSTER, SCRATCH_MEMBER, &keyring,
+                        &err) == SR_OK) {
         sr_keyring_close(keyring);
     }
 }

@@ -79,14 +79,14 @@ static void unwrap(struct sr_bytes wrapped)
 {
     static struct sr_backup_secret *secret;
     uint8_t packed[SR_BACKUP_SECRET_BYTES] = {1};
-    uint8_t dek[SR_KEY_BYTES];
+    uint8_t data_key[SR_KEY_BYTES];
     struct sr_err err;
     if (secret == NULL) {
         sr_check(sr_backup_secret_unpack(packed, &secret, &err) == SR_OK);
     }
     struct sr_archive_keyring ring = {.secret = secret};
     struct sr_archive_keys keys = sr_archive_keys_of(&ring);
-    (void)keys.unwrap(keys.arg, wrapped, (struct sr_bytes){0}, dek, &err);
+    (void)keys.unwrap(keys.arg, wrapped, (struct sr_bytes){0}, data_key, &err);
 }
 
 static void read_name(struct sr_bytes text)

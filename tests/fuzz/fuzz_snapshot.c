@@ -39,7 +39,7 @@ static struct {
     bool is_bad_hello;
     bool is_raw;
     bool is_cut;
-    bool begins_anew;
+    bool restarts;
     uint64_t chunks; /* of the snapshot, as the input has them */
     struct sr_bytes chunk[CHUNKS_MAX];
     uint8_t content[SR_SNAPSHOT_HASH_BYTES]; /* of the last one */
@@ -65,7 +65,7 @@ static void respond_to_hello(Strongroom__Hello *hello)
     send_frame(&envelope, (struct sr_bytes){NULL, 0});
 }
 
-static void send_chunk(uint64_t number, bool is_said)
+static void send_chunk(uint64_t number, bool is_sent)
 {
     struct sr_err err;
     Strongroom__SnapshotChunk chunk = STRONGROOM__SNAPSHOT_CHUNK__INIT;
@@ -80,7 +80,7 @@ static void send_chunk(uint64_t number, bool is_said)
     chunk.last = number + 1 == sender.chunks;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_CHUNK;
     envelope.snapshot_chunk = &chunk;
-    if (is_said) {
+    if (is_sent) {
         send_frame(&envelope, sender.chunk[number]);
     }
 }
@@ -93,7 +93,7 @@ static void respond_to_request(const Strongroom__SnapshotRequest *request)
     if (request->position.len == SR_SNAPSHOT_POSITION_BYTES) {
         sr_snapshot_position_unpack(request->position.data, &position);
     }
-    begin.resumed = position.chunk > 0 && !sender.begins_anew;
+    begin.resumed = position.chunk > 0 && !sender.restarts;
     begin.bytes = sender.input.size;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_BEGIN;
     envelope.snapshot_begin = &begin;
@@ -297,7 +297,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     sender.is_bad_hello = (data[0] & 1) != 0;
     sender.is_raw = (data[0] & 2) != 0;
     sender.is_cut = (data[0] & 4) != 0;
-    sender.begins_anew = (data[0] & 8) != 0;
+    sender.restarts = (data[0] & 8) != 0;
     sender.input = (struct sr_bytes){data + 1, size - 1};
     cut_chunks();
     is_complete = false;

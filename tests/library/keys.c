@@ -75,7 +75,7 @@ TEST(invalid_arguments_are_reported_and_change_nothing)
     static const char large[5 << 20];
     EXPECT(OK, put, db, T("a"), (struct strongroom_bytes){large, 1 << 20}, NULL);
     EXPECT(INVALID, delete, db, T(NULL), WITH(.flags = STRONGROOM_PREFIX));
-    assert_says("key");
+    assert_message_has("key");
     EXPECT(INVALID, delete, db, T(""), WITH(.flags = STRONGROOM_PREFIX, .limit = 1));
     EXPECT(INVALID, delete, db, T("a"), WITH(.flags = STRONGROOM_PREFIX, .end = T("b")));
     EXPECT(INVALID, put, db, T("a"), T("v"), WITH(.fence = &(struct strongroom_lock){0}));
@@ -110,7 +110,7 @@ TEST(a_transaction_takes_one_branch)
         strongroom_txn_get(txn, T("a"), NULL);
     }
     EXPECT(INVALID, commit, db, txn, NULL);
-    assert_says("128");
+    assert_message_has("128");
     strongroom_txn_free(txn);
 }
 

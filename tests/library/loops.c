@@ -12,7 +12,7 @@ TEST(a_wrong_config_names_its_field)
 {
     const struct {
         struct strongroom_config config;
-        const char *sent;
+        const char *message;
     } cases[] = {
         {{0}, "endpoints"},
         {{.endpoints = "a,https://me:secret@b"}, "number 2"},
@@ -29,7 +29,7 @@ TEST(a_wrong_config_names_its_field)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct strongroom *client = db;
         EXPECT(INVALID, open, &cases[i].config, &client);
-        assert_says(cases[i].sent);
+        assert_message_has(cases[i].message);
         assert_true(client == NULL && strstr(last->message, "secret") == NULL);
     }
 }
@@ -39,7 +39,7 @@ TEST(an_unsent_write_has_a_known_outcome)
     struct strongroom *client = open_with((struct strongroom_config){.endpoints = "localhost:1"});
     EXPECT(UNAVAILABLE, put, client, T("a"), T(""), WITH(.flags = STRONGROOM_FAIL_FAST));
     EXPECT(TIMEOUT, put, client, T("a"), T(""), WITH(.timeout_ms = 30));
-    assert_says("https://localhost:1: connect");
+    assert_message_has("https://localhost:1: connect");
     EXPECT(OK, counter_add, db, T("n"), 1, NULL);
     struct strongroom_request_id id =
         last->request_id; /* but the outcome of a retry stays unknown */
@@ -62,7 +62,7 @@ TEST(completions_run_on_the_callers_loop)
     assert_int_equal(gets.count, 0);
     while (gets.count < 5000) {
         assert_int_equal(
-            poll(&(struct pollfd){.fd = strongroom_fd(client), .events = POLLIN}, 1, PATIENCE_MS),
+            poll(&(struct pollfd){.fd = strongroom_fd(client), .events = POLLIN}, 1, TIMEOUT_MS),
             1);
         strongroom_dispatch(client);
     }
@@ -122,7 +122,7 @@ TEST(a_shutdown_wakes_blocked_calls)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        RUN(a_wrong_config_names_its_field),    RUN(an_unsent_write_has_a_known_outcome),
+        RUN(a_wrong_config_names_its_field),      RUN(an_unsent_write_has_a_known_outcome),
         RUN(completions_run_on_the_callers_loop), RUN(a_completion_may_wait),
         RUN(a_shutdown_wakes_blocked_calls),
     };

@@ -42,7 +42,7 @@ void __wrap_free(void *memory)
 
 /* Retries a call after NO_MEMORY, and with its request ID after OUTCOME_UNKNOWN. The result is
  * kept, so that the next call cannot reuse its memory. */
-#define RETRY(function, ...)                                                                      \
+#define RETRY(function, ...)                                                                       \
     do {                                                                                           \
         struct strongroom_options options = {.flags = flags};                                      \
         enum strongroom_code code =                                                                \
@@ -156,7 +156,7 @@ static void use_leases(struct strongroom *client)
 static bool run_with_failure(void (*use)(struct strongroom *), long number)
 {
     const struct strongroom_config config = {
-        .from_environment = true, .only_endpoints = true, .timeout_ms = PATIENCE_MS};
+        .from_environment = true, .only_endpoints = true, .timeout_ms = TIMEOUT_MS};
     struct strongroom *client = NULL;
     failing = use == NULL ? allocations + number : 0;
     flags = 0;

@@ -18,9 +18,9 @@
 #include <strongroom.h>
 #include <unistd.h>
 
-#define T(text)     strongroom_text(text)
-#define WITH(...)   (&(struct strongroom_options){__VA_ARGS__})
-#define PATIENCE_MS 60000
+#define T(text)    strongroom_text(text)
+#define WITH(...)  (&(struct strongroom_options){__VA_ARGS__})
+#define TIMEOUT_MS 60000
 
 static struct strongroom *db;
 static const struct strongroom_result *last; /* the result of the last EXPECT */
@@ -42,18 +42,18 @@ static const struct strongroom_result *last; /* the result of the last EXPECT */
         assert_memory_equal((bytes).data, text, strlen(text));                                     \
     } while (0)
 
-#define assert_says(text) assert_non_null(strstr(last->message, text))
+#define assert_message_has(text) assert_non_null(strstr(last->message, text))
 
 #define WAIT_UNTIL(condition)                                                                      \
     for (int waited_ms = 0; !(condition); waited_ms += 2, usleep(2000)) {                          \
-        assert_true(waited_ms < PATIENCE_MS);                                                      \
+        assert_true(waited_ms < TIMEOUT_MS);                                                       \
     }
 
 static inline struct strongroom *open_with(struct strongroom_config config)
 {
     struct strongroom *client = NULL;
     config.from_environment = true;
-    config.timeout_ms = PATIENCE_MS;
+    config.timeout_ms = TIMEOUT_MS;
     EXPECT(OK, open, &config, &client);
     return client;
 }

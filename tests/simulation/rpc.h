@@ -59,7 +59,7 @@ void rpc_start(struct world *world, struct rpc **handle, const struct rpc_reques
 void rpc_send(struct rpc *rpc, const ProtobufCMessage *message);
 /* Abandon the call, if there is one. No callback follows. The member learns of it later. */
 void rpc_cancel(struct rpc **handle);
-/* Whether @error only says that the cluster is unavailable, so that a retry may succeed. */
+/* Whether @error only means that the cluster is unavailable, so that a retry may succeed. */
 bool rpc_is_transient(enum sr_api_error error);
 /* Whether a write that failed with @error may have taken effect, or still may. */
 bool rpc_is_outcome_unknown(enum sr_api_error error);

@@ -21,10 +21,10 @@
 #include "base/check.h"
 #include "tests/harness/programs/library_caller.h"
 
-#define CLIENTS     16
-#define WATCHERS    6 /* the first clients also have a watch and a cache */
-#define PATIENCE_MS 30000
-#define LOCK_TTL_S  2
+#define CLIENTS    16
+#define WATCHERS   6 /* the first clients also have a watch and a cache */
+#define TIMEOUT_MS 30000
+#define LOCK_TTL_S 2
 
 enum kind { TXN, COUNTER, JOURNAL, FENCED, KINDS };
 static const char *const keys[KINDS] = {"txn", "counter", "journal", "fenced"};
@@ -43,7 +43,7 @@ struct worker {
     _Atomic int64_t events;
 };
 
-static const struct strongroom_options patient = {.timeout_ms = PATIENCE_MS};
+static const struct strongroom_options long_timeout = {.timeout_ms = TIMEOUT_MS};
 static unsigned pause_ms;
 static uint32_t write_flags;
 static atomic_bool stopping;
@@ -168,7 +168,8 @@ static void count_under_lock(struct worker *worker)
     if (next > 0 && write_once(worker, FENCED)) {
         done(FENCED, next, caller->lock.token);
     }
-    if (CALL(caller, patient, strongroom_release, caller->client, &caller->lock) == STRONGROOM_OK &&
+    if (CALL(caller, long_timeout, strongroom_release, caller->client, &caller->lock) ==
+            STRONGROOM_OK &&
         draw(worker, 4) == 0) {
         expect(caller, !write_once(worker, FENCED), "a write of a former holder");
     }
@@ -219,10 +220,10 @@ static void begin_watching(struct worker *worker)
 {
     struct caller *caller = &worker->caller;
     struct strongroom_options all = {
-        .timeout_ms = PATIENCE_MS, .flags = STRONGROOM_PREFIX, .revision = 1};
+        .timeout_ms = TIMEOUT_MS, .flags = STRONGROOM_PREFIX, .revision = 1};
     sr_check(CALL(caller, all, strongroom_watch, caller->client, strongroom_text("journal/"),
                   &worker->watch) == STRONGROOM_OK);
-    sr_check(CALL(caller, patient, strongroom_cache_open, caller->client,
+    sr_check(CALL(caller, long_timeout, strongroom_cache_open, caller->client,
                   strongroom_text(keys[COUNTER]), &worker->cache) == STRONGROOM_OK);
     request_events(worker);
 }
@@ -240,8 +241,8 @@ static void read_cache(struct worker *worker)
 
 static void catch_up(struct worker *worker)
 {
-    for (unsigned ms = 0; ms < PATIENCE_MS && (writing > 0 || worker->events < made[JOURNAL] ||
-                                               worker->cached < made[COUNTER]);
+    for (unsigned ms = 0; ms < TIMEOUT_MS && (writing > 0 || worker->events < made[JOURNAL] ||
+                                              worker->cached < made[COUNTER]);
          ms += 20) {
         caller_pause(&worker->caller, 20);
         read_cache(worker);

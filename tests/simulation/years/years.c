@@ -253,14 +253,14 @@ struct options {
 
 static bool parse(int argc, char **argv, struct options *options)
 {
-    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
-                                            {"years", required_argument, NULL, 'y'},
-                                            {"seeds", required_argument, NULL, 'n'},
-                                            {"minutes", required_argument, NULL, 'm'},
-                                            {"jobs", required_argument, NULL, 'j'},
-                                            {"curves", no_argument, NULL, 'c'},
-                                            {NULL, 0, NULL, 0}};
-    for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
+    static const struct option long_options[] = {{"seed", required_argument, NULL, 's'},
+                                                 {"years", required_argument, NULL, 'y'},
+                                                 {"seeds", required_argument, NULL, 'n'},
+                                                 {"minutes", required_argument, NULL, 'm'},
+                                                 {"jobs", required_argument, NULL, 'j'},
+                                                 {"curves", no_argument, NULL, 'c'},
+                                                 {NULL, 0, NULL, 0}};
+    for (int option; (option = getopt_long(argc, argv, "", long_options, NULL)) != -1;) {
         uint64_t value = optarg == NULL ? 0 : strtoull(optarg, NULL, 10);
         options->seed = option == 's' ? value : options->seed;
         options->years = option == 'y' ? value : options->years;

@@ -106,7 +106,7 @@ static uint64_t slowest_write_at_return(uint32_t guards_off)
     assert_true(sim_run(&sim, 5000, sim_all_completed));
     for (size_t i = first; i < sim.command_count; i++) {
         const struct sim_command *command = &sim.commands[i];
-        uint64_t ms = (command->answered_ns - command->proposed_ns) / 1000000;
+        uint64_t ms = (command->responded_ns - command->proposed_ns) / 1000000;
         assert_int_equal(command->state, SIM_ACKED);
         slowest_ms = ms > slowest_ms ? ms : slowest_ms;
     }
