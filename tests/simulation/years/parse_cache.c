@@ -124,12 +124,13 @@ static bool build_query(struct sr_bytes file, const struct sr_manifest_expect *e
     sr_buf_append_u64(&requested, expect->cluster_id);
     append_query_text(expect->name);
     append_query_text(expect->target);
-    sr_buf_append(&requested, expect->public_key, expect->public_key != NULL ? SR_SIGNING_BYTES : 0);
+    sr_buf_append(&requested, expect->public_key,
+                  expect->public_key != NULL ? SR_SIGNING_BYTES : 0);
     return expect->name != NULL && expect->fingerprint == NULL && expect->sha256 == NULL &&
            expect->sequence_min == 0 && expect->revision_min == 0;
 }
 
-static struct opened *place_of(const struct sr_manifest_expect *expect)
+static struct opened *prefix_of(const struct sr_manifest_expect *expect)
 {
     uint64_t sum = (expect->target != NULL) + 2 * (uint64_t)(expect->public_key != NULL);
     for (const char *at = expect->name; *at != 0; at++) {
@@ -169,7 +170,7 @@ int __wrap_sr_manifest_open(struct sr_bytes file, const struct sr_manifest_expec
                             struct sr_manifest **ret, struct sr_err *err)
 {
     struct sr_manifest *manifest = NULL;
-    struct opened *opened = build_query(file, expect) ? place_of(expect) : NULL;
+    struct opened *opened = build_query(file, expect) ? prefix_of(expect) : NULL;
     if (opened != NULL && opened->requested.size == requested.size &&
         memcmp(opened->requested.data, requested.data, requested.size) == 0) {
         return result_of(opened, ret, err);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Who ships what, and when: three members, a directory, and time that belongs to the test.
+ * Tests which member backs up what and when, with three members, a directory target, and a fake
+ * clock.
  */
 #include "tests/unit/node/backup/world.h"
 
@@ -26,8 +27,8 @@ static size_t entries(struct world *world)
     return count;
 }
 
-/* A day, a look each five seconds, something written each ten minutes: five snapshots are made, and
- * the member that makes them is killed during three of them. */
+/* Simulates one day, with a check every five seconds and a write every ten minutes. Five full
+ * backups are made, and the uploading member is killed during three of them. */
 static void test_five_in_a_day_and_three_kills(void **state)
 {
     struct world *world = world_open(DAY / 5);
@@ -35,7 +36,7 @@ static void test_five_in_a_day_and_three_kills(void **state)
     static const enum kill_at kills[5] = {KILL_NEVER, KILL_AFTER_CLAIM, KILL_BEFORE_COMPLETE,
                                           KILL_NEVER, KILL_AFTER_COMPLETE};
     (void)state;
-    world_run(world, MINUTE, SECOND); /* the first one of all */
+    world_run(world, MINUTE, SECOND); /* the initial backup */
     assert_int_equal(entries(world), 1);
     for (size_t i = 0; i < 5; i++) {
         slots[i] = sr_schedule_next(&world->members[0].context.schedule, world->now_ms);
@@ -56,10 +57,11 @@ static void test_five_in_a_day_and_three_kills(void **state)
     }
     Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 6);
-    for (size_t i = 0; i < 5; i++) { /* each in its time: a kill delays it by a claim's timeout */
+    for (size_t i = 0; i < 5;
+         i++) { /* each is on schedule; a kill delays it by the claim timeout */
         assert_in_range(record->entry[i + 1]->started_ms, slots[i], slots[i] + 2 * MINUTE);
     }
-    assert_int_equal(world->claims, 6 + 2); /* the third kill was not noticed by anybody */
+    assert_int_equal(world->claims, 6 + 2); /* the third kill went unnoticed */
     const Strongroom__BackupChain *changes = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(changes->until_revision, sr_store_revision(world->fixture.store));
     size_t chained = 0;
@@ -72,7 +74,7 @@ static void test_five_in_a_day_and_three_kills(void **state)
     world_close(world);
 }
 
-static void test_a_follower_ships_before_the_leader(void **state)
+static void test_a_follower_backs_up_before_the_leader(void **state)
 {
     struct world *world = world_open(HOUR);
     (void)state;
@@ -82,7 +84,7 @@ static void test_a_follower_ships_before_the_leader(void **state)
     assert_int_equal(record->n_entry, 1);
     assert_int_not_equal(record->entry[0]->member_id, 1);
     world_record_free(record);
-    /* Alone, the leader does it: a moment later. */
+    /* If the leader is alone, it makes the backup after a short delay. */
     world->members[1].dead = true;
     world->members[2].dead = true;
     uint64_t due_ms = sr_schedule_next(&world->members[0].context.schedule, world->now_ms);
@@ -96,7 +98,7 @@ static void test_a_follower_ships_before_the_leader(void **state)
     world_close(world);
 }
 
-static void test_without_a_leader_nobody_ships(void **state)
+static void test_no_backup_runs_without_a_leader(void **state)
 {
     struct world *world = world_open(HOUR);
     (void)state;
@@ -109,7 +111,7 @@ static void test_without_a_leader_nobody_ships(void **state)
     world_close(world);
 }
 
-static void test_now_does_not_wait_for_the_schedule(void **state)
+static void test_a_requested_backup_does_not_wait_for_the_schedule(void **state)
 {
     struct world *world = world_open(DAY);
     (void)state;
@@ -124,8 +126,8 @@ static void test_now_does_not_wait_for_the_schedule(void **state)
     world_close(world);
 }
 
-/* Its claim passes on while it ships: what it put does not count, and is removed. */
-static void test_who_has_lost_its_claim_takes_back_what_it_put(void **state)
+/* The claim passes to another member during the upload, so the uploaded objects are removed. */
+static void test_a_member_that_lost_its_claim_removes_its_upload(void **state)
 {
     struct world *world = world_open(DAY);
     struct member *slow = &world->members[1];
@@ -138,7 +140,7 @@ static void test_who_has_lost_its_claim_takes_back_what_it_put(void **state)
     world->members[2].dead = false;
     world_run(world, 40 * SECOND, SECOND);
     assert_int_equal(entries(world), 1);
-    /* Both have a manifest; the first is older than what counts, and a stray. */
+    /* Both have a manifest. The first is an orphan, older than the one in the catalog. */
     size_t chained = 0;
     size_t there = world_check_manifests(world, SR_ARCHIVE_FULL, &chained);
     assert_int_equal(there, 1);
@@ -151,7 +153,7 @@ static void test_who_has_lost_its_claim_takes_back_what_it_put(void **state)
     world_close(world);
 }
 
-static void test_a_member_that_was_removed_is_succeeded_at_once(void **state)
+static void test_a_removed_members_claim_is_taken_over_at_once(void **state)
 {
     struct world *world = world_open(DAY);
     (void)state;
@@ -166,7 +168,7 @@ static void test_a_member_that_was_removed_is_succeeded_at_once(void **state)
     world_close(world);
 }
 
-static void test_a_restart_takes_up_its_own_claim(void **state)
+static void test_a_restarted_member_resumes_its_own_claim(void **state)
 {
     struct world *world = world_open(DAY);
     (void)state;
@@ -180,7 +182,8 @@ static void test_a_restart_takes_up_its_own_claim(void **state)
     world_close(world);
 }
 
-/* The directory is gone for a while: it is said why, tried again, and made up for. */
+/* While the directory is missing, the error is reported and the backup is retried until it
+ * succeeds. */
 static void test_a_target_that_is_gone_and_comes_back(void **state)
 {
     struct world *world = world_open(DAY);
@@ -212,7 +215,7 @@ static void test_a_target_that_is_gone_and_comes_back(void **state)
     world_close(world);
 }
 
-static void test_what_need_not_be_kept_goes(void **state)
+static void test_expired_backups_are_pruned(void **state)
 {
     struct world *world = world_open(HOUR);
     (void)state;
@@ -233,8 +236,8 @@ static void test_what_need_not_be_kept_goes(void **state)
     world_close(world);
 }
 
-/* Changes come in order, none is missing, and the lag says how far they are. */
-static void test_changes_follow_within_seconds(void **state)
+/* Incremental backups are ordered and have no gaps, and the lag metric shows their progress. */
+static void test_incremental_backups_follow_within_seconds(void **state)
 {
     struct world *world = world_open(DAY);
     (void)state;
@@ -251,7 +254,7 @@ static void test_changes_follow_within_seconds(void **state)
         assert_int_equal(sr_gauge_read(&world->members[0].changes.metrics.lag_revisions), 0);
         world_record_free(record);
     }
-    /* Nothing new: nothing is shipped. */
+    /* Without new writes, nothing is uploaded. */
     world_run(world, HOUR, 10 * SECOND);
     size_t chained = 0;
     assert_int_equal(world_check_manifests(world, SR_ARCHIVE_INCREMENTAL, &chained), 20);
@@ -268,9 +271,9 @@ static void test_changes_follow_within_seconds(void **state)
     world_close(world);
 }
 
-/* Compaction has removed what follows the last changes: a snapshot, and they go
- * on from there. */
-static void test_changes_that_were_compacted_begin_anew(void **state)
+/* Compaction has removed the revisions after the last incremental backup, so the chain restarts
+ * from a new full backup. */
+static void test_compaction_restarts_the_incremental_chain(void **state)
 {
     struct world *world = world_open(DAY);
     (void)state;
@@ -278,7 +281,7 @@ static void test_changes_that_were_compacted_begin_anew(void **state)
     world_run(world, MINUTE, SECOND);
     put_some(world, 5);
     world_run(world, MINUTE, SECOND);
-    world->leader = 0; /* nobody ships for a while */
+    world->leader = 0; /* no backups run for a while */
     for (unsigned i = 0; i < 50; i++) {
         applied(&world->fixture, put_text("again", "and again"));
     }
@@ -295,15 +298,15 @@ static void test_changes_that_were_compacted_begin_anew(void **state)
     assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
     size_t chained = 0;
     size_t there = world_check_manifests(world, SR_ARCHIVE_INCREMENTAL, &chained);
-    assert_int_equal(chained, there); /* it says what it leaves out, and is one chain */
+    assert_int_equal(chained, there); /* it declares the gap, and is one chain */
     assert_int_equal(there, 2);
     world_record_free(record);
     world_close(world);
 }
 
-/* A target is away, and compaction waits for what it has yet to get: also after a restart, before
- * anybody ships. */
-static void test_a_restart_keeps_what_is_yet_to_be_shipped(void **state)
+/* While a target is unreachable, compaction keeps the revisions that it lacks, even between a
+ * restart and the first upload. */
+static void test_a_restart_keeps_revisions_that_are_not_backed_up(void **state)
 {
     struct world *world = world_open(DAY);
     (void)state;
@@ -332,7 +335,7 @@ static void test_a_restart_keeps_what_is_yet_to_be_shipped(void **state)
     world_run(world, MINUTE, SECOND);
     record = world_record(world);
     const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
-    assert_int_equal(record->n_entry, 1); /* nobody needed another */
+    assert_int_equal(record->n_entry, 1); /* no further full backup was needed */
     assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
     assert_int_equal(chain->since_revision, record->entry[0]->revision);
     world_record_free(record);
@@ -343,17 +346,17 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_five_in_a_day_and_three_kills),
-        cmocka_unit_test(test_a_follower_ships_before_the_leader),
-        cmocka_unit_test(test_without_a_leader_nobody_ships),
-        cmocka_unit_test(test_now_does_not_wait_for_the_schedule),
-        cmocka_unit_test(test_who_has_lost_its_claim_takes_back_what_it_put),
-        cmocka_unit_test(test_a_member_that_was_removed_is_succeeded_at_once),
-        cmocka_unit_test(test_a_restart_takes_up_its_own_claim),
+        cmocka_unit_test(test_a_follower_backs_up_before_the_leader),
+        cmocka_unit_test(test_no_backup_runs_without_a_leader),
+        cmocka_unit_test(test_a_requested_backup_does_not_wait_for_the_schedule),
+        cmocka_unit_test(test_a_member_that_lost_its_claim_removes_its_upload),
+        cmocka_unit_test(test_a_removed_members_claim_is_taken_over_at_once),
+        cmocka_unit_test(test_a_restarted_member_resumes_its_own_claim),
         cmocka_unit_test(test_a_target_that_is_gone_and_comes_back),
-        cmocka_unit_test(test_what_need_not_be_kept_goes),
-        cmocka_unit_test(test_changes_follow_within_seconds),
-        cmocka_unit_test(test_changes_that_were_compacted_begin_anew),
-        cmocka_unit_test(test_a_restart_keeps_what_is_yet_to_be_shipped),
+        cmocka_unit_test(test_expired_backups_are_pruned),
+        cmocka_unit_test(test_incremental_backups_follow_within_seconds),
+        cmocka_unit_test(test_compaction_restarts_the_incremental_chain),
+        cmocka_unit_test(test_a_restart_keeps_revisions_that_are_not_backed_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What jobs do when the log answers late, or not at all, and when clocks are wrong: what counts is
- * never taken back, and no number is used twice.
+ * Tests backup jobs with late or lost proposal results and wrong clocks. A completed backup is
+ * never removed, and no sequence number is reused.
  */
 #include "tests/unit/node/backup/world.h"
 
@@ -23,7 +23,7 @@ static bool is_of(const Strongroom__BackupChange *change, enum sr_archive_kind k
            change->claim->kind == (uint32_t)kind;
 }
 
-/* The only one alive is @number, who does not lead. */
+/* Leaves only member @number alive, which is not the leader. */
 static struct member *alone(struct world *world, unsigned number)
 {
     for (unsigned i = 0; i < 3; i++) {
@@ -46,9 +46,9 @@ static size_t entries(struct world *world)
     return count;
 }
 
-/* ---- Completions whose outcome is not heard ---- */
+/* ---- Completions with an unknown outcome ---- */
 
-static Strongroom__BackupChange *kept; /* proposed, on its way */
+static Strongroom__BackupChange *kept; /* proposed, but not yet applied */
 
 static void keep_for_later(const Strongroom__BackupChange *change)
 {
@@ -108,7 +108,7 @@ static void test_a_completion_that_is_proposed_twice_counts_once(void **state)
     world_close(world);
 }
 
-/* The first completion is applied, and then others take over and go on, before the second. */
+/* The first completion is applied, and other members take over and continue before the second. */
 static bool complete_and_be_succeeded(struct member *member, const Strongroom__BackupChange *change,
                                       enum sr_api_error *ret)
 {
@@ -156,45 +156,45 @@ static void check_succeeded(enum sr_archive_kind kind, unsigned completions)
     world_close(world);
 }
 
-static void test_what_counts_is_not_taken_back_by_who_did_not_hear_of_it(void **state)
+static void test_a_backup_with_an_unknown_outcome_is_not_removed(void **state)
 {
     (void)state;
     check_succeeded(SR_ARCHIVE_FULL, 2);
     check_succeeded(SR_ARCHIVE_INCREMENTAL, 3);
 }
 
-/* ---- Claims that cannot be given back ---- */
+/* ---- Claims that cannot be released ---- */
 
-static unsigned refused;
+static unsigned rejected;
 
-/* The claim cannot be given back, and the manifest of what failed cannot be removed. */
+/* The claim cannot be released, and the manifest of the failed backup cannot be removed. */
 static bool lose_failures(struct member *member, const Strongroom__BackupChange *change,
                           enum sr_api_error *ret)
 {
     (void)member;
     *ret = SR_API_TIMED_OUT;
-    if (change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL && refused < 3) {
-        refused++;
+    if (change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL && rejected < 3) {
+        rejected++;
         return true;
     }
     return false;
 }
 
-static void test_nothing_is_shipped_twice_under_one_number(void **state)
+static void test_a_sequence_number_is_never_reused(void **state)
 {
     struct world *world = world_open(DAY);
     struct member *member = alone(world, 2);
     char away[80];
     (void)state;
     (void)snprintf(away, sizeof(away), "%s-away", world->dir);
-    refused = 0;
+    rejected = 0;
     member->intercept = lose_failures;
     assert_int_equal(rename(world->dir, away), 0);
     world_run(world, 2 * SECOND, SECOND);
-    assert_int_equal(refused, 1);
+    assert_int_equal(rejected, 1);
     assert_int_equal(rename(away, world->dir), 0);
     world_run(world, MINUTE, SECOND);
-    assert_int_equal(refused, 3);
+    assert_int_equal(rejected, 3);
     Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 1);
     assert_int_equal(record->entry[0]->sequence, 2);
@@ -202,8 +202,8 @@ static void test_nothing_is_shipped_twice_under_one_number(void **state)
     world_close(world);
 }
 
-/* A member that has the claim for changes only learns from now on. */
-static void test_who_may_not_ship_any_more_lets_its_claim_go(void **state)
+/* The member that holds the incremental claim becomes a learner. */
+static void test_an_ineligible_member_releases_its_claim(void **state)
 {
     struct world *world = world_open(DAY);
     struct member *member = alone(world, 2);
@@ -214,7 +214,7 @@ static void test_who_may_not_ship_any_more_lets_its_claim_go(void **state)
     Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(sr_backup_claim(record, "far", SR_ARCHIVE_INCREMENTAL)->member_id, 2);
     world_record_free(record);
-    member->learns = true;
+    member->is_learner = true;
     world->members[2].dead = false;
     put_some(world, 2);
     world_run(world, MINUTE, SECOND);
@@ -226,7 +226,8 @@ static void test_who_may_not_ship_any_more_lets_its_claim_go(void **state)
     world_close(world);
 }
 
-/* The time that passes for the others, and for the keeper of @member, while its job hangs. */
+/* Advances time for the other members, and for the claim renewer of @member, while its job
+ * hangs. */
 static void hang(struct member *member, uint64_t span_ms)
 {
     struct world *world = member->world;
@@ -255,8 +256,8 @@ static bool hang_before_completion(struct member *member, const Strongroom__Back
     return false;
 }
 
-/* It hangs for half an hour, on a mount say, with all that it put; then it goes on. */
-static void test_who_hangs_is_succeeded(void **state)
+/* The job hangs for half an hour after its upload, as on a stuck mount, and then continues. */
+static void test_a_hung_job_is_taken_over(void **state)
 {
     struct world *world = world_open(DAY);
     struct member *member = alone(world, 2);
@@ -278,8 +279,8 @@ static void test_who_hangs_is_succeeded(void **state)
 
 /* ---- Clocks ---- */
 
-/* One was shipped by a clock that was a year ahead, and is right now. */
-static void test_a_clock_that_was_ahead_does_not_end_the_shipping(void **state)
+/* One backup was made while the clock was a year ahead. The clock has since been corrected. */
+static void test_a_clock_that_was_ahead_does_not_stop_backups(void **state)
 {
     struct world *world = world_open(4 * HOUR);
     struct member *member = alone(world, 2);
@@ -292,7 +293,7 @@ static void test_a_clock_that_was_ahead_does_not_end_the_shipping(void **state)
         world->members[i].dead = false;
     }
     world_run(world, 4 * HOUR - MINUTE, 10 * SECOND);
-    assert_int_equal(entries(world), 1); /* no hurry: there is one */
+    assert_int_equal(entries(world), 1); /* not urgent: a backup exists */
     world_run(world, 2 * MINUTE, SECOND);
     assert_int_equal(entries(world), 2);
     world_run(world, DAY, 10 * SECOND);
@@ -300,8 +301,8 @@ static void test_a_clock_that_was_ahead_does_not_end_the_shipping(void **state)
     world_close(world);
 }
 
-/* While it is ahead, what it ships is not answered by shipping at once. */
-static void test_two_clocks_do_not_drive_each_other(void **state)
+/* A backup from a clock that is ahead does not trigger an immediate backup by another member. */
+static void test_skewed_clocks_do_not_cause_a_backup_loop(void **state)
 {
     struct world *world = world_open(4 * HOUR);
     (void)state;
@@ -311,8 +312,8 @@ static void test_two_clocks_do_not_drive_each_other(void **state)
     world_close(world);
 }
 
-/* What it did not see come has been there since the last backup, as far as it can know. */
-static void test_a_restart_does_not_make_what_is_behind_young(void **state)
+/* After a restart, unsaved revisions are assumed to be as old as the last backup. */
+static void test_a_restart_does_not_reset_the_backup_lag(void **state)
 {
     struct world *world = world_open(DAY);
     (void)state;
@@ -320,7 +321,7 @@ static void test_a_restart_does_not_make_what_is_behind_young(void **state)
     world_run(world, 5 * SECOND, SECOND);
     put_some(world, 2);
     world_run(world, 15 * SECOND, SECOND);
-    world->leader = 0; /* nobody ships any more */
+    world->leader = 0; /* backups stop */
     put_some(world, 2);
     world_run(world, HOUR, MINUTE);
     world_restart(world, 2);
@@ -333,21 +334,21 @@ static void test_a_restart_does_not_make_what_is_behind_young(void **state)
     world_close(world);
 }
 
-static uint64_t set_back_ms;
+static uint64_t backward_ms;
 
-/* Set back by an hour each time that somebody looks at it. */
+/* A clock that goes back an hour at each reading. */
 static uint64_t falling_wall_ms(void *arg)
 {
-    set_back_ms += HOUR;
-    return world_wall_ms(arg) - set_back_ms;
+    backward_ms += HOUR;
+    return world_wall_ms(arg) - backward_ms;
 }
 
-static void test_a_clock_that_is_set_back_meanwhile_hinders_nothing(void **state)
+static void test_a_clock_that_goes_backward_does_not_block_a_backup(void **state)
 {
     struct world *world = world_open(DAY);
     struct member *member = alone(world, 2);
     (void)state;
-    set_back_ms = 0;
+    backward_ms = 0;
     member->context.env.wall_ms = falling_wall_ms;
     world_run(world, 5 * SECOND, SECOND);
     assert_int_equal(entries(world), 1);
@@ -360,9 +361,9 @@ static void test_a_clock_that_is_set_back_meanwhile_hinders_nothing(void **state
     world_close(world);
 }
 
-/* ---- What cannot be removed ---- */
+/* ---- Failed removals ---- */
 
-/* It is lost, and in the place of its manifest there is what no removal takes. */
+/* Loses the completion, and replaces the manifest by something that cannot be removed. */
 static bool lose_what_stays(struct member *member, const Strongroom__BackupChange *change,
                             enum sr_api_error *ret)
 {
@@ -382,7 +383,7 @@ static bool lose_what_stays(struct member *member, const Strongroom__BackupChang
     return true;
 }
 
-static void test_an_archive_is_not_taken_back_before_its_manifest(void **state)
+static void test_an_abandoned_archive_is_not_removed_before_its_manifest(void **state)
 {
     struct world *world = world_open(DAY);
     (void)state;
@@ -395,20 +396,20 @@ static void test_an_archive_is_not_taken_back_before_its_manifest(void **state)
     world_close(world);
 }
 
-/* ---- A catalogue that is full ---- */
+/* ---- Full catalog ---- */
 
-static unsigned claims_refused;
+static unsigned claims_rejected;
 
-static bool refuse_claims(struct member *member, const Strongroom__BackupChange *change,
+static bool reject_claims(struct member *member, const Strongroom__BackupChange *change,
                           enum sr_api_error *ret)
 {
     (void)member;
     *ret = SR_API_BACKUP_CATALOG_FULL;
-    claims_refused += is_of(change, SR_ARCHIVE_FULL);
+    claims_rejected += is_of(change, SR_ARCHIVE_FULL);
     return is_of(change, SR_ARCHIVE_FULL);
 }
 
-static void test_a_full_catalogue_is_said_and_pruned(void **state)
+static void test_a_full_catalog_is_reported_and_pruned(void **state)
 {
     struct world *world = world_open(HOUR);
     struct member *member = alone(world, 2);
@@ -419,17 +420,17 @@ static void test_a_full_catalogue_is_said_and_pruned(void **state)
     assert_in_range(entries(world), 4, 5);
     world->config.retention.last = 2;
     world->config.retention.incremental_days = 0;
-    claims_refused = 0;
-    member->intercept = refuse_claims;
+    claims_rejected = 0;
+    member->intercept = reject_claims;
     world_run(world, 2 * HOUR, 10 * SECOND);
     assert_int_equal(entries(world), 2);
-    assert_in_range(claims_refused, 2, 40); /* later each time */
+    assert_in_range(claims_rejected, 2, 40); /* with backoff */
     assert_int_equal(sr_counter_read(&member->full.metrics.failed[SR_BACKUP_CATALOG]),
-                     claims_refused);
+                     claims_rejected);
     world_close(world);
 }
 
-/* ---- Two targets in one place ---- */
+/* ---- Two target names with one prefix ---- */
 
 static bool is_there(const struct objects *objects, const char *name)
 {
@@ -441,9 +442,9 @@ static bool is_there(const struct objects *objects, const char *name)
     return false;
 }
 
-/* The configuration calls it something else now, and numbers begin again: what was shipped under
- * the name before is not taken for strays, and what this one does not keep goes. */
-static void test_what_was_shipped_under_another_name_stays(void **state)
+/* The target is renamed, so sequence numbers restart. Backups under the old name are not treated as
+ * orphans, while those under the new name are still pruned. */
+static void test_backups_under_another_target_name_are_kept(void **state)
 {
     struct world *world = world_open(HOUR);
     static char name[] = "near";
@@ -476,17 +477,17 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_completion_that_is_proposed_twice_counts_once),
-        cmocka_unit_test(test_what_counts_is_not_taken_back_by_who_did_not_hear_of_it),
-        cmocka_unit_test(test_nothing_is_shipped_twice_under_one_number),
-        cmocka_unit_test(test_who_may_not_ship_any_more_lets_its_claim_go),
-        cmocka_unit_test(test_who_hangs_is_succeeded),
-        cmocka_unit_test(test_a_clock_that_was_ahead_does_not_end_the_shipping),
-        cmocka_unit_test(test_two_clocks_do_not_drive_each_other),
-        cmocka_unit_test(test_a_restart_does_not_make_what_is_behind_young),
-        cmocka_unit_test(test_a_clock_that_is_set_back_meanwhile_hinders_nothing),
-        cmocka_unit_test(test_an_archive_is_not_taken_back_before_its_manifest),
-        cmocka_unit_test(test_a_full_catalogue_is_said_and_pruned),
-        cmocka_unit_test(test_what_was_shipped_under_another_name_stays),
+        cmocka_unit_test(test_a_backup_with_an_unknown_outcome_is_not_removed),
+        cmocka_unit_test(test_a_sequence_number_is_never_reused),
+        cmocka_unit_test(test_an_ineligible_member_releases_its_claim),
+        cmocka_unit_test(test_a_hung_job_is_taken_over),
+        cmocka_unit_test(test_a_clock_that_was_ahead_does_not_stop_backups),
+        cmocka_unit_test(test_skewed_clocks_do_not_cause_a_backup_loop),
+        cmocka_unit_test(test_a_restart_does_not_reset_the_backup_lag),
+        cmocka_unit_test(test_a_clock_that_goes_backward_does_not_block_a_backup),
+        cmocka_unit_test(test_an_abandoned_archive_is_not_removed_before_its_manifest),
+        cmocka_unit_test(test_a_full_catalog_is_reported_and_pruned),
+        cmocka_unit_test(test_backups_under_another_target_name_are_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

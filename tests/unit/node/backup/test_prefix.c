@@ -1,48 +1,48 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Nothing that was shipped before, by whatever cluster and under whatever name of the target, is
- * removed or hidden by who comes later.
+ * Tests that existing backups are never removed or hidden by a later cluster, or after a target is
+ * renamed.
  */
 #include "tests/unit/storage/backup/uploaded.h"
 
-/* What lies there, all of it, with what is in it. */
-struct picture {
+/* The names and contents of all objects at the target. */
+struct listing {
     struct objects names[2];
     struct sr_buf *files[2];
 };
 
 static const enum sr_archive_kind kinds[] = {SR_ARCHIVE_FULL, SR_ARCHIVE_INCREMENTAL};
 
-static struct picture take_picture(struct world *world)
+static struct listing list_contents(struct world *world)
 {
-    struct picture picture = {0};
+    struct listing listing = {0};
     for (size_t k = 0; k < 2; k++) {
-        picture.names[k] = world_objects(world, kinds[k]);
-        picture.files[k] = sr_calloc(picture.names[k].count + 1, sizeof(struct sr_buf));
-        for (size_t i = 0; i < picture.names[k].count; i++) {
-            picture.files[k][i] = uploaded_read(world, picture.names[k].names[i]);
+        listing.names[k] = world_objects(world, kinds[k]);
+        listing.files[k] = sr_calloc(listing.names[k].count + 1, sizeof(struct sr_buf));
+        for (size_t i = 0; i < listing.names[k].count; i++) {
+            listing.files[k][i] = uploaded_read(world, listing.names[k].names[i]);
         }
     }
-    return picture;
+    return listing;
 }
 
-static void expect_still_there(struct world *world, struct picture *picture)
+static void expect_still_there(struct world *world, struct listing *listing)
 {
     for (size_t k = 0; k < 2; k++) {
-        assert_true(picture->names[k].count > 0);
-        for (size_t i = 0; i < picture->names[k].count; i++) {
-            struct sr_buf file = uploaded_read(world, picture->names[k].names[i]);
-            assert_int_equal(file.size, picture->files[k][i].size);
-            assert_memory_equal(file.data, picture->files[k][i].data, file.size);
+        assert_true(listing->names[k].count > 0);
+        for (size_t i = 0; i < listing->names[k].count; i++) {
+            struct sr_buf file = uploaded_read(world, listing->names[k].names[i]);
+            assert_int_equal(file.size, listing->files[k][i].size);
+            assert_memory_equal(file.data, listing->files[k][i].data, file.size);
             sr_buf_close(&file);
-            sr_buf_close(&picture->files[k][i]);
+            sr_buf_close(&listing->files[k][i]);
         }
-        sr_free(picture->files[k]);
-        sr_free(picture->names[k].names);
+        sr_free(listing->files[k]);
+        sr_free(listing->names[k].names);
     }
 }
 
-/* Days in which what need not be kept goes. */
+/* Runs for several days, with pruning. */
 static void live(struct world *world, unsigned count)
 {
     world->config.retention.last = 1;
@@ -53,7 +53,7 @@ static void live(struct world *world, unsigned count)
     }
 }
 
-static uint64_t place_of(struct world *world)
+static uint64_t prefix_of(struct world *world)
 {
     Strongroom__BackupCatalog *record = world_record(world);
     uint64_t place = sr_backup_prefix_id(record, world->target.name, FIXTURE_CLUSTER);
@@ -63,39 +63,39 @@ static uint64_t place_of(struct world *world)
 
 static void expect_reach(const struct world *world, uint64_t place, int64_t revision)
 {
-    struct sr_restore_options wish = {.cluster_id = place};
-    struct sr_plan *plan = uploaded_plan_ok(world, &wish);
+    struct sr_restore_options options = {.cluster_id = place};
+    struct sr_plan *plan = uploaded_plan_ok(world, &options);
     assert_int_equal(plan->revision, revision);
     sr_plan_free(plan);
 }
 
-/* All nodes were lost, and provisioning made them again: same names, another key. */
-static void test_a_cluster_made_anew_ships_beside_the_lost_one(void **state)
+/* All nodes were lost and provisioned again, with the same names but a different key. */
+static void test_a_recreated_cluster_uses_a_separate_prefix(void **state)
 {
     struct world *lost = backup_world();
     int64_t revision = sr_store_revision(lost->fixture.store);
-    struct picture picture = take_picture(lost);
+    struct listing listing = list_contents(lost);
     (void)state;
     world_secret = 8;
-    struct world *anew = world_open(365 * DAY);
+    struct world *recreated = world_open(365 * DAY);
     world_secret = 7;
-    world_ship_to(anew, lost);
-    world_run(anew, MINUTE, SECOND);
-    live(anew, 6);
-    assert_int_not_equal(place_of(anew), FIXTURE_CLUSTER);
+    world_share_target(recreated, lost);
+    world_run(recreated, MINUTE, SECOND);
+    live(recreated, 6);
+    assert_int_not_equal(prefix_of(recreated), FIXTURE_CLUSTER);
     expect_reach(lost, FIXTURE_CLUSTER, revision);
-    expect_reach(lost, place_of(anew), sr_store_revision(anew->fixture.store));
-    expect_still_there(lost, &picture);
-    /* And the other way round, should they both live. */
+    expect_reach(lost, prefix_of(recreated), sr_store_revision(recreated->fixture.store));
+    expect_still_there(lost, &listing);
+    /* The reverse also holds, if both clusters are running. */
     live(lost, 4);
-    expect_reach(lost, place_of(anew), sr_store_revision(anew->fixture.store));
+    expect_reach(lost, prefix_of(recreated), sr_store_revision(recreated->fixture.store));
     expect_reach(lost, FIXTURE_CLUSTER, sr_store_revision(lost->fixture.store));
-    world_close(anew);
+    world_close(recreated);
     world_close(lost);
 }
 
-/* Somebody has deleted the snapshots of the lost cluster. Its changes are still its own. */
-static void test_changes_alone_keep_a_place(void **state)
+/* The lost cluster's full backups were deleted. It still owns its incremental backups. */
+static void test_incremental_backups_alone_reserve_a_prefix(void **state)
 {
     struct world *lost = backup_world();
     struct objects full = world_objects(lost, SR_ARCHIVE_FULL);
@@ -105,19 +105,19 @@ static void test_changes_alone_keep_a_place(void **state)
     }
     sr_free(full.names);
     world_secret = 8;
-    struct world *anew = world_open(365 * DAY);
+    struct world *recreated = world_open(365 * DAY);
     world_secret = 7;
-    world_ship_to(anew, lost);
-    world_run(anew, MINUTE, SECOND);
-    live(anew, 2);
-    assert_int_not_equal(place_of(anew), FIXTURE_CLUSTER);
-    expect_reach(lost, place_of(anew), sr_store_revision(anew->fixture.store));
-    world_close(anew);
+    world_share_target(recreated, lost);
+    world_run(recreated, MINUTE, SECOND);
+    live(recreated, 2);
+    assert_int_not_equal(prefix_of(recreated), FIXTURE_CLUSTER);
+    expect_reach(lost, prefix_of(recreated), sr_store_revision(recreated->fixture.store));
+    world_close(recreated);
     world_close(lost);
 }
 
-/* As an older version has left them: in one place, each with what the other does not know. */
-static void test_two_that_share_a_place_remove_nothing_of_each_other(void **state)
+/* Two clusters share one prefix, each with objects that the other does not know. */
+static void test_clusters_that_share_a_prefix_keep_each_others_backups(void **state)
 {
     struct world *one = backup_world();
     (void)state;
@@ -145,8 +145,8 @@ static void test_two_that_share_a_place_remove_nothing_of_each_other(void **stat
     sr_free(theirs.names);
     live(one, 4);
     struct sr_plan *all = uploaded_plan_ok(other, &(struct sr_restore_options){0});
-    struct sr_restore_options wish = {.signed_by = all->fingerprint};
-    struct sr_plan *plan = uploaded_plan_ok(one, &wish);
+    struct sr_restore_options options = {.signed_by = all->fingerprint};
+    struct sr_plan *plan = uploaded_plan_ok(one, &options);
     assert_true(plan->full_count > 0);
     sr_plan_free(plan);
     sr_plan_free(all);
@@ -154,13 +154,13 @@ static void test_two_that_share_a_place_remove_nothing_of_each_other(void **stat
     world_close(one);
 }
 
-/* The configuration calls it something else; the URL is as it was. */
-static void test_a_target_that_is_renamed_keeps_all_it_has(void **state)
+/* The target has a new name but the same URL. */
+static void test_a_renamed_target_keeps_its_backups(void **state)
 {
     (void)state;
     struct world *world = backup_world();
     int64_t before = sr_store_revision(world->fixture.store);
-    struct picture picture = take_picture(world);
+    struct listing listing = list_contents(world);
     static char near[] = "near";
     world->target.name = near;
     world_run(world, MINUTE, SECOND);
@@ -170,16 +170,16 @@ static void test_a_target_that_is_renamed_keeps_all_it_has(void **state)
     int64_t oldest = plan->full[0]->body->until_revision;
     sr_plan_free(plan);
     for (int64_t revision = oldest; revision <= before; revision += 3) {
-        struct sr_restore_options wish = {.revision = revision};
-        plan = uploaded_plan_ok(world, &wish);
+        struct sr_restore_options options = {.revision = revision};
+        plan = uploaded_plan_ok(world, &options);
         assert_int_equal(plan->revision, revision);
         sr_plan_free(plan);
     }
-    expect_still_there(world, &picture);
+    expect_still_there(world, &listing);
     world_close(world);
 }
 
-static void forget_target(struct world *world)
+static void remove_target(struct world *world)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRemoveTarget forget = STRONGROOM__BACKUP_REMOVE_TARGET__INIT;
@@ -190,31 +190,31 @@ static void forget_target(struct world *world)
     fixture_flush(&world->fixture);
 }
 
-/* "What lies there stays", says its help. */
-static void test_a_target_that_was_forgotten_keeps_all_it_has(void **state)
+/* The help of `backup remove-target` promises that stored backups are kept. */
+static void test_a_removed_target_keeps_its_backups(void **state)
 {
     (void)state;
     struct world *world = backup_world();
-    struct picture picture = take_picture(world);
-    forget_target(world);
+    struct listing listing = list_contents(world);
+    remove_target(world);
     world_run(world, MINUTE, SECOND);
     live(world, 5);
     struct sr_plan *plan = uploaded_plan_ok(world, &(struct sr_restore_options){0});
     assert_int_equal(plan->revision, sr_store_revision(world->fixture.store));
     sr_plan_free(plan);
-    expect_still_there(world, &picture);
+    expect_still_there(world, &listing);
     world_close(world);
 }
 
-/* Another key signs since a member was removed. What the one before has signed goes when its time
- * has come, and a chain that begins anew begins where it did. */
-static void test_what_a_former_key_signed_is_ours(void **state)
+/* The signing key rotates when a member is removed. Backups signed by the previous key are still
+ * pruned on schedule, and a restarted chain starts at the same point. */
+static void test_backups_signed_by_a_previous_key_are_ours(void **state)
 {
     struct world *world = backup_world();
-    struct picture before = take_picture(world);
+    struct listing before = list_contents(world);
     (void)state;
     world_rotate_secret(world);
-    world_run(world, MINUTE, SECOND); /* a snapshot, at once */
+    world_run(world, MINUTE, SECOND); /* an immediate full backup */
     live(world, 4);
     for (size_t k = 0; k < 2; k++) {
         for (size_t i = 0; i < before.names[k].count; i++) {
@@ -225,16 +225,16 @@ static void test_what_a_former_key_signed_is_ours(void **state)
                            before.files[k][i].size);
         }
     }
-    forget_target(world);
+    remove_target(world);
     world_run(world, MINUTE, SECOND);
-    assert_int_equal(place_of(world), FIXTURE_CLUSTER);
+    assert_int_equal(prefix_of(world), FIXTURE_CLUSTER);
     expect_reach(world, FIXTURE_CLUSTER, sr_store_revision(world->fixture.store));
     expect_still_there(world, &before);
     world_close(world);
 }
 
-/* By another hand: it is noticed in minutes, and made up for at once. */
-static void test_what_was_deleted_is_noticed_and_shipped_anew(void **state)
+/* An external deletion is detected within minutes, and the backup is replaced immediately. */
+static void test_a_deleted_backup_is_detected_and_replaced(void **state)
 {
     struct world *world = backup_world();
     struct sr_backup_window window;
@@ -260,8 +260,8 @@ static void test_what_was_deleted_is_noticed_and_shipped_anew(void **state)
     world_close(world);
 }
 
-/* The last changes are younger than the deletion, whenever somebody looks. */
-static void test_deleted_changes_are_noticed_while_more_follow(void **state)
+/* At every check, the newest incremental backup is more recent than the deletion. */
+static void test_deleted_incremental_backups_are_detected_while_more_follow(void **state)
 {
     struct world *world = backup_world();
     (void)state;
@@ -280,14 +280,14 @@ static void test_deleted_changes_are_noticed_while_more_follow(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_cluster_made_anew_ships_beside_the_lost_one),
-        cmocka_unit_test(test_changes_alone_keep_a_place),
-        cmocka_unit_test(test_two_that_share_a_place_remove_nothing_of_each_other),
-        cmocka_unit_test(test_a_target_that_is_renamed_keeps_all_it_has),
-        cmocka_unit_test(test_a_target_that_was_forgotten_keeps_all_it_has),
-        cmocka_unit_test(test_what_a_former_key_signed_is_ours),
-        cmocka_unit_test(test_what_was_deleted_is_noticed_and_shipped_anew),
-        cmocka_unit_test(test_deleted_changes_are_noticed_while_more_follow),
+        cmocka_unit_test(test_a_recreated_cluster_uses_a_separate_prefix),
+        cmocka_unit_test(test_incremental_backups_alone_reserve_a_prefix),
+        cmocka_unit_test(test_clusters_that_share_a_prefix_keep_each_others_backups),
+        cmocka_unit_test(test_a_renamed_target_keeps_its_backups),
+        cmocka_unit_test(test_a_removed_target_keeps_its_backups),
+        cmocka_unit_test(test_backups_signed_by_a_previous_key_are_ours),
+        cmocka_unit_test(test_a_deleted_backup_is_detected_and_replaced),
+        cmocka_unit_test(test_deleted_incremental_backups_are_detected_while_more_follow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What goes from a target, in which order, and what never does: one member that ships each hour.
+ * Tests which objects pruning removes, and in which order, with one member that makes hourly
+ * backups.
  */
 #include "tests/unit/node/backup/world.h"
 
 #include <fcntl.h>
 #include <unistd.h>
 
-/* Files get the time of the test; this says of one that it has it. */
+/* Files are stamped with the test's time. This value marks a file as stamped. */
 #define STAMPED_NS 1
 
 static void path_of(const struct world *world, const char *name, char path[256])
@@ -37,13 +38,13 @@ static void stamp(struct world *world, enum sr_archive_kind kind)
     sr_free(objects.names);
 }
 
-/* Half an hour after the first snapshot. */
+/* Returns half an hour after the first full backup. */
 static struct world *open_alone(unsigned last)
 {
     struct world *world = world_open(HOUR);
     world->config.retention.last = last;
     world->config.retention.incremental_days = 0;
-    world->leader = 2; /* nobody leaves it to the others */
+    world->leader = 2; /* so the member does not defer to the others */
     world->members[1].dead = true;
     world->members[2].dead = true;
     world_run(world, 30 * MINUTE, MINUTE);
@@ -51,7 +52,7 @@ static struct world *open_alone(unsigned last)
     return world;
 }
 
-/* Something is written, and shipped as changes; then an hour goes by, and a snapshot is made. */
+/* Each hour: a write, an incremental backup, and then a full backup. */
 static void live(struct world *world, unsigned hours)
 {
     static unsigned made;
@@ -68,30 +69,30 @@ static void live(struct world *world, unsigned hours)
     }
 }
 
-/* A drill has restored it. */
-static void prove(struct world *world, uint64_t sequence)
+/* Records a successful restore test. */
+static void mark_tested(struct world *world, uint64_t sequence)
 {
     Strongroom__BackupCatalog *record = world_record(world);
     const Strongroom__BackupEntry *entry = sr_backup_entry(record, "far", sequence);
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    Strongroom__BackupRestoreTest proven = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
+    Strongroom__BackupRestoreTest tested = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
     static char none[] = "";
     assert_non_null(entry);
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST;
-    change.restore_test = &proven;
-    proven.target = entry->target;
-    proven.sequence = sequence;
-    proven.archive_id = entry->archive_id;
-    proven.now_ms = world->now_ms;
-    proven.duration_ms = 1;
-    proven.success = true;
-    proven.reason = none;
+    change.restore_test = &tested;
+    tested.target = entry->target;
+    tested.sequence = sequence;
+    tested.archive_id = entry->archive_id;
+    tested.now_ms = world->now_ms;
+    tested.duration_ms = 1;
+    tested.success = true;
+    tested.reason = none;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
     fixture_flush(&world->fixture);
     world_record_free(record);
 }
 
-/* That the catalogue has exactly these full archives, and so has the target, whole. */
+/* Asserts that the catalog and the target have exactly these full backups, intact. */
 static void expect_full(struct world *world, const uint64_t *sequences, size_t count)
 {
     Strongroom__BackupCatalog *record = world_record(world);
@@ -111,21 +112,21 @@ static void expect_full(struct world *world, const uint64_t *sequences, size_t c
     world_record_free(record);
 }
 
-static void test_the_last_proven_stays(void **state)
+static void test_the_last_tested_backup_is_kept(void **state)
 {
     struct world *world = open_alone(2);
     (void)state;
     live(world, 1);
-    prove(world, 1);
+    mark_tested(world, 1);
     live(world, 4);
     expect_full(world, (uint64_t[]){1, 5, 6}, 3);
-    prove(world, 5); /* makes up for it */
+    mark_tested(world, 5); /* supersedes it */
     live(world, 3);
     expect_full(world, (uint64_t[]){5, 8, 9}, 3);
     world_close(world);
 }
 
-static void test_what_is_locked_stays_until_then(void **state)
+static void test_a_locked_backup_is_kept_until_its_lock_expires(void **state)
 {
     struct world *world = open_alone(1);
     (void)state;
@@ -139,8 +140,9 @@ static void test_what_is_locked_stays_until_then(void **state)
     world_close(world);
 }
 
-/* One is killed when the catalogue says what is gone, and nothing is yet: the next one finds it. */
-static void test_the_catalogue_comes_first(void **state)
+/* A member is killed after it updates the catalog but before it removes anything. The next prune
+ * finishes the work. */
+static void test_the_catalog_is_updated_before_objects_are_removed(void **state)
 {
     struct world *world = open_alone(2);
     (void)state;
@@ -160,8 +162,8 @@ static void test_the_catalogue_comes_first(void **state)
     world_close(world);
 }
 
-/* More than a batch is listed first, and is not ours or cannot be read. */
-static void test_what_stays_does_not_hide_what_may_go(void **state)
+/* The listing starts with more than a batch of foreign or unreadable objects. */
+static void test_retained_objects_do_not_hide_prunable_ones(void **state)
 {
     struct world *world = open_alone(1);
     (void)state;
@@ -183,8 +185,8 @@ static void test_what_stays_does_not_hide_what_may_go(void **state)
     world_close(world);
 }
 
-/* A manifest that cannot be removed: what it is about stays too, and both are tried again. */
-static void test_an_archive_never_goes_before_its_manifest(void **state)
+/* If a manifest cannot be removed, its archive is kept too, and both are retried. */
+static void test_an_archive_is_never_removed_before_its_manifest(void **state)
 {
     struct world *world = open_alone(1);
     char manifest[SR_OBJECT_NAME_BYTES_MAX];
@@ -210,8 +212,8 @@ static void test_an_archive_never_goes_before_its_manifest(void **state)
     world_close(world);
 }
 
-/* That the target has as many changes as the record says, in one chain. */
-static size_t expect_changes(struct world *world)
+/* Asserts that the target has as many incremental backups as the catalog, in one chain. */
+static size_t expect_incrementals(struct world *world)
 {
     Strongroom__BackupCatalog *record = world_record(world);
     const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
@@ -223,31 +225,32 @@ static size_t expect_changes(struct world *world)
     return there;
 }
 
-static void test_changes_go_when_they_are_old_and_not_needed(void **state)
+static void test_old_and_unneeded_incremental_backups_are_pruned(void **state)
 {
     struct world *world = open_alone(100);
     (void)state;
     world->config.retention.incremental_days = 1;
     live(world, 30);
-    assert_int_equal(expect_changes(world), 30); /* none is proven: a restore may need them all */
-    prove(world, 4);
-    live(world, 1); /* those that the fourth one makes up for are older than a day */
-    assert_int_equal(expect_changes(world), 31 - 3);
-    prove(world, 31);
+    assert_int_equal(expect_incrementals(world),
+                     30); /* no backup is tested, so a restore may need them all */
+    mark_tested(world, 4);
+    live(world, 1); /* those superseded by the fourth full backup are now older than a day */
+    assert_int_equal(expect_incrementals(world), 31 - 3);
+    mark_tested(world, 31);
     live(world, 1); /* of the others, those that are older than a day */
-    assert_int_equal(expect_changes(world), 32 - 8);
+    assert_int_equal(expect_incrementals(world), 32 - 8);
     world->members[0].kill_at = KILL_AFTER_PRUNE;
     live(world, 1);
     assert_int_equal(world->kills, 1);
     world_restart(world, 1);
     live(world, 3);
-    assert_int_equal(expect_changes(world), 36 - 12);
+    assert_int_equal(expect_incrementals(world), 36 - 12);
     world_close(world);
 }
 
-/* That no revision is missing of which the catalogue says that it can be restored; one was written
- * at a time since @revision. */
-static void expect_what_is_promised(struct world *world, int64_t revision)
+/* Asserts that every revision that the catalog reports as restorable is present. Each write since
+ * @revision created one revision. */
+static void expect_restorable(struct world *world, int64_t revision)
 {
     Strongroom__BackupCatalog *record = world_record(world);
     const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
@@ -264,8 +267,8 @@ static void expect_what_is_promised(struct world *world, int64_t revision)
     world_record_free(record);
 }
 
-/* Changes of two names lie in one place, with the same numbers. */
-static void test_changes_of_another_name_are_not_taken_for_ours(void **state)
+/* Incremental backups of two target names share a prefix and sequence numbers. */
+static void test_incremental_backups_of_another_name_are_not_ours(void **state)
 {
     static char near[] = "near";
     static char far[] = "far";
@@ -279,12 +282,12 @@ static void test_changes_of_another_name_are_not_taken_for_ours(void **state)
     int64_t revision = sr_store_revision(world->fixture.store);
     for (unsigned i = 0; i < 12; i++) {
         live(world, 1);
-        expect_what_is_promised(world, revision);
+        expect_restorable(world, revision);
     }
     world_close(world);
 }
 
-/* By the time that it is at the target. */
+/* Stamps each object as soon as it is at the target. */
 static bool stamp_at_once(struct member *member, const Strongroom__BackupChange *change,
                           enum sr_api_error *ret)
 {
@@ -295,8 +298,9 @@ static bool stamp_at_once(struct member *member, const Strongroom__BackupChange 
     return false;
 }
 
-/* The clock of who ships is more than a year ahead: no lock has ended, and no change is old. */
-static void test_a_clock_that_is_ahead_makes_nothing_old(void **state)
+/* The uploader's clock is over a year ahead. That must not expire any lock or incremental
+ * backup. */
+static void test_a_clock_that_is_ahead_expires_nothing(void **state)
 {
     struct world *world = open_alone(1);
     (void)state;
@@ -305,16 +309,17 @@ static void test_a_clock_that_is_ahead_makes_nothing_old(void **state)
     world->locked_until_ms = world->now_ms + 6 * HOUR;
     live(world, 3);
     world->locked_until_ms = 0;
-    prove(world, 4);
+    mark_tested(world, 4);
     world->members[0].clock_ahead_ms = 400 * DAY;
     live(world, 1);
-    expect_full(world, (uint64_t[]){1, 2, 3, 4, 6}, 5); /* changes are put on the first */
-    assert_int_equal(expect_changes(world), 4);
+    expect_full(world, (uint64_t[]){1, 2, 3, 4, 6},
+                5); /* the incremental chain is based on the first */
+    assert_int_equal(expect_incrementals(world), 4);
     world_close(world);
 }
 
-/* What a killed process has begun to write goes after a day: not only when a node starts. */
-static void test_what_nobody_finishes_goes(void **state)
+/* Partial uploads of a killed process are removed after a day, not only at startup. */
+static void test_abandoned_uploads_are_removed(void **state)
 {
     struct world *world = open_alone(3);
     char old[256];
@@ -335,15 +340,15 @@ static void test_what_nobody_finishes_goes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_last_proven_stays),
-        cmocka_unit_test(test_what_is_locked_stays_until_then),
-        cmocka_unit_test(test_what_stays_does_not_hide_what_may_go),
-        cmocka_unit_test(test_the_catalogue_comes_first),
-        cmocka_unit_test(test_an_archive_never_goes_before_its_manifest),
-        cmocka_unit_test(test_changes_go_when_they_are_old_and_not_needed),
-        cmocka_unit_test(test_changes_of_another_name_are_not_taken_for_ours),
-        cmocka_unit_test(test_a_clock_that_is_ahead_makes_nothing_old),
-        cmocka_unit_test(test_what_nobody_finishes_goes),
+        cmocka_unit_test(test_the_last_tested_backup_is_kept),
+        cmocka_unit_test(test_a_locked_backup_is_kept_until_its_lock_expires),
+        cmocka_unit_test(test_retained_objects_do_not_hide_prunable_ones),
+        cmocka_unit_test(test_the_catalog_is_updated_before_objects_are_removed),
+        cmocka_unit_test(test_an_archive_is_never_removed_before_its_manifest),
+        cmocka_unit_test(test_old_and_unneeded_incremental_backups_are_pruned),
+        cmocka_unit_test(test_incremental_backups_of_another_name_are_not_ours),
+        cmocka_unit_test(test_a_clock_that_is_ahead_expires_nothing),
+        cmocka_unit_test(test_abandoned_uploads_are_removed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

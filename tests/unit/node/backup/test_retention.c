@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What may go: two years of five archives a day under the default policy, and each rule on its own.
+ * Tests backup retention: each rule separately, and the default policy over two years of five
+ * backups a day.
  */
 #include <string.h>
 
@@ -23,7 +24,7 @@ static struct sr_config_backup policy(unsigned last, unsigned daily, unsigned mo
     return config;
 }
 
-/* @count of them, the newest begun an hour before NOW, @apart_ms between two. */
+/* Creates @count backups, @apart_ms apart. The newest started an hour before NOW. */
 static void fill(struct sr_retained *list, size_t count, uint64_t apart_ms)
 {
     for (size_t i = 0; i < count; i++) {
@@ -44,7 +45,7 @@ static size_t kept(const struct sr_retained *list, size_t count)
     return result;
 }
 
-static void test_the_newest_stay(void **state)
+static void test_the_newest_are_kept(void **state)
 {
     struct sr_config_backup config = policy(3, 0, 0, 0);
     struct sr_retained list[10];
@@ -86,7 +87,7 @@ static void test_months_and_years(void **state)
     assert_true(list[799 - 365].keep);
 }
 
-static void test_the_last_proven_stays(void **state)
+static void test_the_last_tested_backup_is_kept(void **state)
 {
     struct sr_config_backup config = policy(2, 0, 0, 0);
     struct sr_retained list[10];
@@ -99,7 +100,7 @@ static void test_the_last_proven_stays(void **state)
     assert_false(list[1].keep);
 }
 
-static void test_what_is_locked_stays(void **state)
+static void test_locked_backups_are_kept(void **state)
 {
     struct sr_config_backup config = policy(1, 0, 0, 0);
     struct sr_retained list[10];
@@ -112,12 +113,12 @@ static void test_what_is_locked_stays(void **state)
     assert_false(list[3].keep);
 }
 
-/* A year under lock, five a day: more than the catalogue takes. */
-static void test_locked_ones_do_not_fill_the_catalogue(void **state)
+/* A year of locked backups, five a day, exceeds the capacity of the catalog. */
+static void test_locked_backups_do_not_fill_the_catalog(void **state)
 {
     struct sr_config_backup config = policy(10, 14, 12, 10);
     struct sr_retained *list = sr_zalloc(SR_BACKUP_ENTRIES_MAX * sizeof(*list));
-    size_t room = sr_config_backup_capacity(4);
+    size_t space = sr_config_backup_capacity(4);
     (void)state;
     config.targets_count = 4;
     fill(list, SR_BACKUP_ENTRIES_MAX, DAY / 5);
@@ -126,16 +127,16 @@ static void test_locked_ones_do_not_fill_the_catalogue(void **state)
     }
     list[0].tested = true;
     (void)sr_retention_decide(&config, list, SR_BACKUP_ENTRIES_MAX, NOW);
-    assert_int_equal(kept(list, SR_BACKUP_ENTRIES_MAX), room);
-    assert_true(list[0].keep); /* the proven one, and the months */
+    assert_int_equal(kept(list, SR_BACKUP_ENTRIES_MAX), space);
+    assert_true(list[0].keep); /* the tested one, and the monthly ones */
     for (size_t i = 0; i < 200; i++) {
         assert_true(list[SR_BACKUP_ENTRIES_MAX - 1 - i].keep); /* the newest */
     }
-    assert_true(4 * (room + 1) < SR_BACKUP_ENTRIES_MAX);
+    assert_true(4 * (space + 1) < SR_BACKUP_ENTRIES_MAX);
     sr_free(list);
 }
 
-/* Each time one is made, what may go goes: what is left is bounded, and reaches back. */
+/* With pruning after each backup, the number kept is bounded and covers the retention period. */
 static void test_two_years_of_five_a_day(void **state)
 {
     struct sr_config_backup config = policy(10, 14, 12, 10);
@@ -162,7 +163,7 @@ static void test_two_years_of_five_a_day(void **state)
     assert_int_equal(list[count - 1].sequence, 5 * 731);
 }
 
-static void test_changes_go_up_to_the_last_proven(void **state)
+static void test_incremental_backups_are_pruned_up_to_the_last_tested_backup(void **state)
 {
     struct sr_config_backup config = policy(1, 0, 0, 0);
     struct sr_retained list[5];
@@ -175,7 +176,7 @@ static void test_changes_go_up_to_the_last_proven(void **state)
     assert_int_equal(sr_retention_incremental_bound(&config, list, 5, NOW), 40);
 }
 
-/* As each time that one is made: what is not kept is gone. Returns how many are left. */
+/* Removes the backups that are not kept, as after each new one. Returns how many remain. */
 static size_t drop(struct sr_retained *list, size_t count)
 {
     size_t left = 0;
@@ -187,8 +188,9 @@ static size_t drop(struct sr_retained *list, size_t count)
     return left;
 }
 
-/* Two months, of which the second half of each could not be restored: the others stay. */
-static void test_what_could_not_be_restored_takes_the_place_of_none(void **state)
+/* In each of two months, the backups of the second half failed their restore test. The others are
+ * kept. */
+static void test_a_failed_backup_displaces_no_good_one(void **state)
 {
     struct sr_config_backup config = policy(3, 5, 2, 0);
     struct sr_retained list[60];
@@ -207,8 +209,8 @@ static void test_what_could_not_be_restored_takes_the_place_of_none(void **state
     assert_in_range(kept(list, 60), 5 + 1 + 3, 5 + 2 + 5 + 3);
 }
 
-/* One of two members is a day ahead, and ships every second one. */
-static void test_clocks_that_differ_cost_no_days(void **state)
+/* One of two members has a clock that is a day ahead, and makes every second backup. */
+static void test_clock_skew_does_not_shorten_retention(void **state)
 {
     struct sr_config_backup config = policy(1, 14, 0, 0);
     struct sr_retained list[200];
@@ -226,8 +228,8 @@ static void test_clocks_that_differ_cost_no_days(void **state)
     assert_in_range(reach, 5 * 12, 5 * 14);
 }
 
-/* One dated 1970, and one of the year 3000, change nothing for the others. */
-static void test_a_date_that_cannot_be_is_passed_over(void **state)
+/* Backups dated 1970 and 3000 do not affect the others. */
+static void test_an_impossible_date_is_ignored(void **state)
 {
     struct sr_config_backup config = policy(1, 20, 0, 0);
     struct sr_retained list[20];
@@ -261,8 +263,9 @@ static void test_backups_dated_after_today_displace_none(void **state)
     assert_true(list[800].keep && list[801].keep); /* their dates may be right */
 }
 
-/* Each day of four hundred, and each half of it: what changes are kept has a snapshot below. */
-static void test_changes_have_something_to_be_put_on(void **state)
+/* Over 400 days, checks twice a day that the retained incremental backups have a full backup as
+ * their base. */
+static void test_incremental_backups_keep_their_base(void **state)
 {
     static const unsigned policies[][3] = {{10, 14, 12}, {1, 0, 0}, {3, 7, 0}, {1, 0, 2}};
     (void)state;
@@ -270,7 +273,7 @@ static void test_changes_have_something_to_be_put_on(void **state)
         struct sr_config_backup config = policy(policies[p][0], policies[p][1], policies[p][2], 0);
         struct sr_retained list[128];
         size_t count = 0;
-        int64_t gone = 0; /* changes up to there */
+        int64_t gone = 0; /* incremental backups up to here are pruned */
         config.retention.incremental_days = 35;
         for (size_t i = 0; i < 2 * 400; i++) {
             uint64_t now_ms = NOW + i * (DAY / 2);
@@ -299,19 +302,19 @@ static void test_changes_have_something_to_be_put_on(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_newest_stay),
+        cmocka_unit_test(test_the_newest_are_kept),
         cmocka_unit_test(test_one_of_each_day),
         cmocka_unit_test(test_months_and_years),
-        cmocka_unit_test(test_the_last_proven_stays),
-        cmocka_unit_test(test_what_is_locked_stays),
-        cmocka_unit_test(test_locked_ones_do_not_fill_the_catalogue),
+        cmocka_unit_test(test_the_last_tested_backup_is_kept),
+        cmocka_unit_test(test_locked_backups_are_kept),
+        cmocka_unit_test(test_locked_backups_do_not_fill_the_catalog),
         cmocka_unit_test(test_two_years_of_five_a_day),
-        cmocka_unit_test(test_changes_go_up_to_the_last_proven),
-        cmocka_unit_test(test_what_could_not_be_restored_takes_the_place_of_none),
-        cmocka_unit_test(test_clocks_that_differ_cost_no_days),
-        cmocka_unit_test(test_a_date_that_cannot_be_is_passed_over),
+        cmocka_unit_test(test_incremental_backups_are_pruned_up_to_the_last_tested_backup),
+        cmocka_unit_test(test_a_failed_backup_displaces_no_good_one),
+        cmocka_unit_test(test_clock_skew_does_not_shorten_retention),
+        cmocka_unit_test(test_an_impossible_date_is_ignored),
         cmocka_unit_test(test_backups_dated_after_today_displace_none),
-        cmocka_unit_test(test_changes_have_something_to_be_put_on),
+        cmocka_unit_test(test_incremental_backups_keep_their_base),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * When revisions came.
+ * Tests the samples that map revisions to the times of their writes.
  */
 #include "base/alloc.h"
 #include "node/backup/revision_times.h"
 #include "tests/unit/cmocka.h"
 
-static void test_notes_what_is_new(void **state)
+static void test_records_new_revisions(void **state)
 {
     struct sr_time_samples *marks = sr_time_samples_new();
     size_t count = 9;
@@ -14,9 +14,9 @@ static void test_notes_what_is_new(void **state)
     assert_null(sr_time_samples_after(marks, 0, &count));
     assert_int_equal(count, 0);
     sr_time_samples_add(marks, 10, 1000);
-    sr_time_samples_add(marks, 10, 2000); /* nothing came */
+    sr_time_samples_add(marks, 10, 2000); /* no new revision */
     sr_time_samples_add(marks, 15, 3000);
-    sr_time_samples_add(marks, 16, 2500); /* the clock was set back */
+    sr_time_samples_add(marks, 16, 2500); /* the clock went backward */
     sr_time_samples_add(marks, 20, 4000);
     struct sr_time_marker *list = sr_time_samples_after(marks, 10, &count);
     assert_int_equal(count, 2);
@@ -34,7 +34,7 @@ static void test_notes_what_is_new(void **state)
     sr_time_samples_free(marks);
 }
 
-static void test_forgets_the_oldest(void **state)
+static void test_evicts_the_oldest(void **state)
 {
     struct sr_time_samples *marks = sr_time_samples_new();
     size_t count = 0;
@@ -53,7 +53,7 @@ static void test_forgets_the_oldest(void **state)
     sr_time_samples_free(marks);
 }
 
-static void test_a_clock_that_was_wrong_is_forgotten(void **state)
+static void test_samples_from_a_wrong_clock_are_discarded(void **state)
 {
     struct sr_time_samples *marks = sr_time_samples_new();
     size_t count = 0;
@@ -61,7 +61,7 @@ static void test_a_clock_that_was_wrong_is_forgotten(void **state)
     sr_time_samples_add(marks, 10, 100000);
     sr_time_samples_add(marks, 11, 900000000); /* a jump */
     sr_time_samples_add(marks, 12, 900000500);
-    sr_time_samples_add(marks, 12, 110000); /* set right, and nothing new yet */
+    sr_time_samples_add(marks, 12, 110000); /* corrected, with no new revision yet */
     sr_time_samples_add(marks, 13, 110500);
     sr_time_samples_add(marks, 14, 111000);
     struct sr_time_marker *list = sr_time_samples_after(marks, 0, &count);
@@ -79,9 +79,9 @@ static void test_a_clock_that_was_wrong_is_forgotten(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_notes_what_is_new),
-        cmocka_unit_test(test_forgets_the_oldest),
-        cmocka_unit_test(test_a_clock_that_was_wrong_is_forgotten),
+        cmocka_unit_test(test_records_new_revisions),
+        cmocka_unit_test(test_evicts_the_oldest),
+        cmocka_unit_test(test_samples_from_a_wrong_clock_are_discarded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

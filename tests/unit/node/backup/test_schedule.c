@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * When full archives are due: five a day whatever the day, moved by the cluster's id, missed ones
- * made up for once; over simulated days and years.
+ * Tests the full backup schedule over simulated years: five backups on every day, jitter by cluster
+ * ID, and a single catch-up for missed ones.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -33,8 +33,8 @@ static struct sr_schedule every(uint64_t every_ms, uint64_t spread_ms, uint64_t 
     return schedule;
 }
 
-/* How many a node makes that looks each minute, is awake as @awake says (NULL: always), and takes
- * @takes_ms for each. */
+/* Counts the backups of a node that checks every minute, runs when @awake returns true (NULL:
+ * always), and needs @takes_ms per backup. */
 static unsigned run(const struct sr_schedule *schedule, uint64_t from_ms, uint64_t to_ms,
                     uint64_t takes_ms, bool (*awake)(uint64_t at_ms))
 {
@@ -119,24 +119,24 @@ static bool sleeps_for_three_days(uint64_t at_ms)
     return at_ms < MIDNIGHT + 2 * DAY || at_ms >= MIDNIGHT + 5 * DAY;
 }
 
-static void test_missed_ones_are_made_up_for(void **state)
+static void test_missed_backups_are_caught_up_once(void **state)
 {
     struct sr_schedule schedule = at_times(0, 7);
     (void)state;
-    /* 00:30 and 05:00 are both made up for by one at 08:00, then 09:45, 14:30 and 23:59. */
+    /* One backup at 08:00 covers both 00:30 and 05:00. Then come 09:45, 14:30, and 23:59. */
     assert_int_equal(run(&schedule, MIDNIGHT, MIDNIGHT + DAY, MINUTE, sleeps_at_night), 4);
     assert_int_equal(run(&schedule, MIDNIGHT, MIDNIGHT + 7 * DAY, MINUTE, sleeps_for_three_days),
                      2 * 5 + 1 + 2 * 5);
 }
 
-static void test_one_that_takes_longer_than_the_span(void **state)
+static void test_a_backup_that_outlasts_the_interval(void **state)
 {
     struct sr_schedule schedule = every(HOUR, 0, 1);
     (void)state;
     assert_int_equal(run(&schedule, MIDNIGHT, MIDNIGHT + DAY, 90 * MINUTE, NULL), 16);
 }
 
-static void test_a_clock_that_was_set_back_ships_nothing_twice(void **state)
+static void test_a_clock_that_goes_backward_repeats_no_backup(void **state)
 {
     struct sr_schedule schedule = at_times(0, 7);
     (void)state;
@@ -153,7 +153,7 @@ static void test_a_clock_that_was_never_set(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(schedules) / sizeof(schedules[0]); i++) {
         for (uint64_t now_ms = 1; now_ms < 8 * DAY; now_ms += 7 * HOUR) {
-            assert_true(sr_schedule_due(&schedules[i], 0, now_ms)); /* the first one of all */
+            assert_true(sr_schedule_due(&schedules[i], 0, now_ms)); /* the initial backup */
             assert_false(sr_schedule_due(&schedules[i], now_ms, now_ms + HOUR));
             assert_false(sr_schedule_due(&schedules[i], MIDNIGHT, now_ms));
             assert_true(sr_schedule_next(&schedules[i], now_ms) > now_ms);
@@ -169,9 +169,9 @@ int main(void)
         cmocka_unit_test(test_five_a_day_for_ten_years),
         cmocka_unit_test(test_last_and_next_enclose_now),
         cmocka_unit_test(test_clusters_are_spread),
-        cmocka_unit_test(test_missed_ones_are_made_up_for),
-        cmocka_unit_test(test_one_that_takes_longer_than_the_span),
-        cmocka_unit_test(test_a_clock_that_was_set_back_ships_nothing_twice),
+        cmocka_unit_test(test_missed_backups_are_caught_up_once),
+        cmocka_unit_test(test_a_backup_that_outlasts_the_interval),
+        cmocka_unit_test(test_a_clock_that_goes_backward_repeats_no_backup),
         cmocka_unit_test(test_a_clock_that_was_never_set),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

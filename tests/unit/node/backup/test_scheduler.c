@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The scheduler with its threads, and a log that is a mutex: starts, ships, ships at once when
- * asked, stops in the middle.
+ * Tests the backup scheduler with real threads and a mutex in place of the Raft log: startup,
+ * scheduled and requested backups, and stopping during a backup.
  */
 #include <pthread.h>
 #include <time.h>
@@ -102,7 +102,7 @@ static void stop(struct threads *threads)
     world_close(threads->world);
 }
 
-/* Wait until as many snapshots are there, and all changes. */
+/* Waits until @snapshots full backups and all incremental backups are stored. */
 static void await(struct threads *threads, size_t snapshots)
 {
     struct timespec pause = {.tv_nsec = 20000000};
@@ -118,7 +118,7 @@ static void await(struct threads *threads, size_t snapshots)
     }
 }
 
-static void test_ships_with_threads(void **state)
+static void test_backs_up_with_threads(void **state)
 {
     struct threads threads;
     struct sr_backup_scheduler_view view;
@@ -141,7 +141,7 @@ static void test_ships_with_threads(void **state)
     stop(&threads);
 }
 
-static void test_stops_whenever_it_is_told_to(void **state)
+static void test_stops_at_any_moment(void **state)
 {
     (void)state;
     for (long i = 0; i < 6; i++) {
@@ -153,7 +153,7 @@ static void test_stops_whenever_it_is_told_to(void **state)
     }
 }
 
-static void test_without_a_scheduler_there_is_nothing_to_see(void **state)
+static void test_no_status_without_a_scheduler(void **state)
 {
     struct sr_backup_scheduler_view view;
     (void)state;
@@ -166,9 +166,9 @@ static void test_without_a_scheduler_there_is_nothing_to_see(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_ships_with_threads),
-        cmocka_unit_test(test_stops_whenever_it_is_told_to),
-        cmocka_unit_test(test_without_a_scheduler_there_is_nothing_to_see),
+        cmocka_unit_test(test_backs_up_with_threads),
+        cmocka_unit_test(test_stops_at_any_moment),
+        cmocka_unit_test(test_no_status_without_a_scheduler),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

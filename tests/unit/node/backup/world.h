@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Three members that ship to a directory, with one store for the state that they share, and time
- * that the test owns. A change goes through the log at once; a member can be killed around one.
+ * A fixture of three members that back up to a directory, with one shared store and a fake clock.
+ * Commands are applied immediately, and a member can be killed before or after one.
  */
 #ifndef SR_TESTS_UNIT_NODE_BACKUP_WORLD_H
 #define SR_TESTS_UNIT_NODE_BACKUP_WORLD_H
@@ -22,10 +22,10 @@
 
 enum kill_at {
     KILL_NEVER,
-    KILL_AFTER_CLAIM,     /* nothing of it is there */
-    KILL_BEFORE_COMPLETE, /* all of it is there, and nobody knows */
-    KILL_AFTER_COMPLETE,  /* it counts, and the member does not know */
-    KILL_AFTER_PRUNE      /* the catalogue says what is gone, and all of it is there */
+    KILL_AFTER_CLAIM,     /* nothing is uploaded yet */
+    KILL_BEFORE_COMPLETE, /* uploaded, but not in the catalog */
+    KILL_AFTER_COMPLETE,  /* in the catalog, but the member has not learned that */
+    KILL_AFTER_PRUNE      /* removed from the catalog, but still at the target */
 };
 
 struct member {
@@ -36,14 +36,15 @@ struct member {
     struct sr_backup_job changes;
     enum kill_at kill_at;
     bool dead;
-    bool learns;             /* may not ship */
-    uint64_t clock_ahead_ms; /* its wall clock is wrong by */
-    /* Stands in the way of what it proposes; true: that is all, *ret is what it hears. NULL: no. */
+    bool is_learner;         /* a learner, which may not make backups */
+    uint64_t clock_ahead_ms; /* offset of its wall clock */
+    /* Optional. Intercepts a proposal; if it returns true, the proposal is not applied and *ret is
+     * its result. */
     bool (*intercept)(struct member *member, const Strongroom__BackupChange *change,
                       enum sr_api_error *ret);
 };
 
-/* What the archive secret of the next world is made of: who signs. */
+/* The seed of the next fixture's backup secret, which determines the signing key. */
 static uint8_t world_secret = 7;
 
 struct world {
@@ -58,13 +59,13 @@ struct world {
     unsigned gone;   /* number of one that was removed from the cluster; 0: none */
     uint64_t removals;
     uint64_t now_ms;
-    uint64_t locked_until_ms; /* of what is shipped, as if the target had locked it */
-    unsigned claims;          /* full ones that were granted */
+    uint64_t locked_until_ms; /* simulates an object lock on uploads */
+    unsigned claims;          /* granted claims for full backups */
     unsigned kills;
-    bool flushes_late; /* what changes is flushed by the test, when somebody waits for it */
+    bool flushes_late; /* the test flushes the store, when a job waits for that */
 };
 
-/* ---- A member's world ---- */
+/* ---- A member's environment ---- */
 
 static inline uint64_t world_wall_ms(void *arg)
 {
@@ -80,9 +81,9 @@ static inline uint64_t world_monotonic_ns(void *arg)
 static inline enum sr_backup_rank world_rank(void *arg)
 {
     const struct member *member = arg;
-    return member->world->leader == 0 || member->learns ? SR_RANK_NONE
-           : member->world->leader == member->number    ? SR_RANK_LEADER
-                                                        : SR_RANK_FOLLOWER;
+    return member->world->leader == 0 || member->is_learner ? SR_RANK_NONE
+           : member->world->leader == member->number        ? SR_RANK_LEADER
+                                                            : SR_RANK_FOLLOWER;
 }
 
 static inline bool world_is_member(void *arg, uint64_t member)
@@ -202,8 +203,8 @@ static inline void world_restart(struct world *world, unsigned number)
     world_start(world, number);
 }
 
-/* Ship to where @other does, as a cluster of the same name. */
-static inline void world_ship_to(struct world *world, const struct world *other)
+/* Backs up to the same target as @other, as a cluster of the same name. */
+static inline void world_share_target(struct world *world, const struct world *other)
 {
     memcpy(world->url, other->url, sizeof(world->url));
     for (unsigned number = 1; number <= 3; number++) {
@@ -211,7 +212,7 @@ static inline void world_ship_to(struct world *world, const struct world *other)
     }
 }
 
-/* ---- All of it ---- */
+/* ---- Fixture ---- */
 
 static inline struct world *world_open(uint64_t every_ms)
 {
@@ -252,7 +253,8 @@ static inline struct world *world_open(uint64_t every_ms)
     return world;
 }
 
-/* What signs after @removals. What seals stays in these tests, so that one secret opens all. */
+/* Returns the signing secret after @removals. The encryption secret is fixed in these tests, so
+ * that it decrypts all backups. */
 static inline void world_secret_of(uint64_t removals, uint8_t secret[SR_BACKUP_SECRET_BYTES])
 {
     memset(secret, world_secret, SR_BACKUP_SECRET_BYTES);
@@ -261,17 +263,17 @@ static inline void world_secret_of(uint64_t removals, uint8_t secret[SR_BACKUP_S
     }
 }
 
-/* A member was removed, and its place taken by another one: the leader has drawn a new secret. */
+/* Rotates the backup secret, as the leader does after a member is replaced. */
 static inline void world_rotate_secret(struct world *world)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    Strongroom__BackupRotateSecret reseal = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
+    Strongroom__BackupRotateSecret rotation = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
     uint8_t secret[SR_BACKUP_SECRET_BYTES];
     world_secret_of(++world->removals, secret);
-    reseal.secret = (ProtobufCBinaryData){sizeof(secret), secret};
-    reseal.removed = 1000 + world->removals;
+    rotation.secret = (ProtobufCBinaryData){sizeof(secret), secret};
+    rotation.removed = 1000 + world->removals;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET;
-    change.rotate_secret = &reseal;
+    change.rotate_secret = &rotation;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
     fixture_flush(&world->fixture);
 }
@@ -291,7 +293,7 @@ static inline void world_close(struct world *world)
     sr_free(world);
 }
 
-/* Let @span_ms go by, a look each @step_ms. */
+/* Advances time by @span_ms, with a scheduler check every @step_ms. */
 static inline void world_run(struct world *world, uint64_t span_ms, uint64_t step_ms)
 {
     uint64_t end_ms = world->now_ms + span_ms;
@@ -326,7 +328,7 @@ static inline void world_record_free(Strongroom__BackupCatalog *record)
     strongroom__backup_catalog__free_unpacked(record, NULL);
 }
 
-/* ---- What is at the target ---- */
+/* ---- Objects at the target ---- */
 
 #define WORLD_OBJECTS_MAX 4096
 
@@ -345,7 +347,7 @@ static inline int objects_take(void *arg, const struct sr_target_object *object,
     return SR_OK;
 }
 
-/* All of @kind, with the names in order. */
+/* Lists all objects of @kind, sorted by name. */
 static inline struct objects world_objects(struct world *world, enum sr_archive_kind kind)
 {
     struct objects objects = {.names = sr_alloc(WORLD_OBJECTS_MAX * SR_OBJECT_NAME_BYTES_MAX)};
@@ -360,8 +362,8 @@ static inline struct objects world_objects(struct world *world, enum sr_archive_
     return objects;
 }
 
-/* How many archives of @kind are there that have a manifest; each that has one is checked, and that
- * those on the chain of the newest are linked. @ret_chained: how many these are. */
+/* Returns the number of archives of @kind that have a manifest. Verifies each one, and the links of
+ * the newest one's chain, whose length is returned in @ret_chained. */
 static inline size_t world_check_manifests(struct world *world, enum sr_archive_kind kind,
                                            size_t *ret_chained)
 {

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests when automatic compaction runs, and up to which revision.
+ */
 #include "tests/unit/cmocka.h"
 
 #include "node/cluster/compactor.h"
@@ -39,7 +42,7 @@ static void off_without_a_limit(void **state)
     assert_int_equal(run.compactions, 0);
 }
 
-static void what_is_older_than_the_time_goes(void **state)
+static void history_older_than_the_retention_is_compacted(void **state)
 {
     struct run run = {
         .compactor = {.retention_ms = 10 * MINUTE_MS}, .revision = 1, .compacted = -1};
@@ -53,7 +56,7 @@ static void what_is_older_than_the_time_goes(void **state)
     assert_true(run.revision - run.compacted <= 661);
 }
 
-static void a_long_time_is_compacted_each_hour(void **state)
+static void a_long_retention_is_compacted_hourly(void **state)
 {
     struct run run = {
         .compactor = {.retention_ms = 24 * 60 * MINUTE_MS}, .revision = 1, .compacted = -1};
@@ -65,18 +68,18 @@ static void a_long_time_is_compacted_each_hour(void **state)
     assert_true(run.revision - run.compacted >= 24 * 3600);
 }
 
-static void all_but_some_revisions_go(void **state)
+static void retention_by_revision_count(void **state)
 {
     struct run run = {.compactor = {.retention_revisions = 1000}, .revision = 1, .compacted = -1};
     (void)state;
     run_for(&run, 16 * MINUTE_MS, true);
-    assert_int_equal(run.compactions, 0); /* there are not so many */
+    assert_int_equal(run.compactions, 0); /* too few revisions */
     run_for(&run, 60 * MINUTE_MS, true);
     assert_in_range(run.compactions, 11, 13);
     assert_true(run.revision - run.compacted >= 1000 && run.revision - run.compacted <= 1301);
 }
 
-static void only_the_leader_compacts_and_a_new_one_knows_what_was(void **state)
+static void only_the_leader_compacts_and_a_new_leader_has_the_samples(void **state)
 {
     struct run run = {
         .compactor = {.retention_ms = 10 * MINUTE_MS}, .revision = 1, .compacted = -1};
@@ -118,10 +121,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(off_without_a_limit),
-        cmocka_unit_test(what_is_older_than_the_time_goes),
-        cmocka_unit_test(a_long_time_is_compacted_each_hour),
-        cmocka_unit_test(all_but_some_revisions_go),
-        cmocka_unit_test(only_the_leader_compacts_and_a_new_one_knows_what_was),
+        cmocka_unit_test(history_older_than_the_retention_is_compacted),
+        cmocka_unit_test(a_long_retention_is_compacted_hourly),
+        cmocka_unit_test(retention_by_revision_count),
+        cmocka_unit_test(only_the_leader_compacts_and_a_new_leader_has_the_samples),
         cmocka_unit_test(nothing_new_needs_no_compaction),
         cmocka_unit_test(samples_are_due_each_minute_or_each_tenth_of_the_retention),
     };

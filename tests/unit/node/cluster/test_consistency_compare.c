@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reports written as text: "1a 2a 3b" says that members 1 and 2 found hash a, and 3 found b.
+ * Tests the comparison of consistency check reports. "1a 2a 3b" means that members 1 and 2 reported
+ * hash a, and member 3 hash b.
  */
 #include "tests/unit/cmocka.h"
 
@@ -14,7 +15,7 @@ static struct sr_hash_report reports[SR_MEMBERS_MAX];
 static uint64_t odd[SR_MEMBERS_MAX];
 static size_t odd_count;
 
-static enum sr_consistency_result judge(const char *text, size_t member_count, bool complete)
+static enum sr_consistency_result evaluate(const char *text, size_t member_count, bool complete)
 {
     uint64_t members[SR_MEMBERS_MAX];
     size_t count = 0;
@@ -35,52 +36,53 @@ static enum sr_consistency_result judge(const char *text, size_t member_count, b
 static void all_equal(void **state)
 {
     (void)state;
-    assert_int_equal(judge("1a 2a 3a", 3, false), SR_CONSISTENCY_EQUAL);
-    assert_int_equal(judge("1a", 1, false), SR_CONSISTENCY_EQUAL);
-    assert_int_equal(judge("1a 2a", 3, true), SR_CONSISTENCY_EQUAL); /* one is down */
+    assert_int_equal(evaluate("1a 2a 3a", 3, false), SR_CONSISTENCY_EQUAL);
+    assert_int_equal(evaluate("1a", 1, false), SR_CONSISTENCY_EQUAL);
+    assert_int_equal(evaluate("1a 2a", 3, true), SR_CONSISTENCY_EQUAL); /* one is down */
 }
 
-static void more_may_come(void **state)
+static void waits_for_more_reports(void **state)
 {
     (void)state;
-    assert_int_equal(judge("", 3, false), SR_CONSISTENCY_PENDING);
-    assert_int_equal(judge("1a", 3, false), SR_CONSISTENCY_PENDING);
-    assert_int_equal(judge("1a 2a", 3, false), SR_CONSISTENCY_PENDING);
-    assert_int_equal(judge("1a 2b", 3, false), SR_CONSISTENCY_PENDING);
-    assert_int_equal(judge("1a", 3, true), SR_CONSISTENCY_PENDING); /* nobody to compare with */
+    assert_int_equal(evaluate("", 3, false), SR_CONSISTENCY_PENDING);
+    assert_int_equal(evaluate("1a", 3, false), SR_CONSISTENCY_PENDING);
+    assert_int_equal(evaluate("1a 2a", 3, false), SR_CONSISTENCY_PENDING);
+    assert_int_equal(evaluate("1a 2b", 3, false), SR_CONSISTENCY_PENDING);
+    assert_int_equal(evaluate("1a", 3, true),
+                     SR_CONSISTENCY_PENDING); /* no other report to compare with */
 }
 
-static void the_odd_one_is_named(void **state)
+static void the_diverged_member_is_identified(void **state)
 {
     (void)state;
-    assert_int_equal(judge("1a 2b 3a", 3, false), SR_CONSISTENCY_DIVERGED);
+    assert_int_equal(evaluate("1a 2b 3a", 3, false), SR_CONSISTENCY_DIVERGED);
     assert_int_equal(odd_count, 1);
     assert_int_equal(odd[0], 2);
-    assert_int_equal(judge("1b 2a 3a 4a 5c", 5, false), SR_CONSISTENCY_DIVERGED);
+    assert_int_equal(evaluate("1b 2a 3a 4a 5c", 5, false), SR_CONSISTENCY_DIVERGED);
     assert_int_equal(odd_count, 2);
     assert_int_equal(odd[0], 1);
     assert_int_equal(odd[1], 5);
     /* Three of five are enough to know. */
-    assert_int_equal(judge("1b 2a 3a 4a", 5, false), SR_CONSISTENCY_DIVERGED);
+    assert_int_equal(evaluate("1b 2a 3a 4a", 5, false), SR_CONSISTENCY_DIVERGED);
 }
 
-static void a_minority_accuses_nobody(void **state)
+static void a_minority_quarantines_no_member(void **state)
 {
     (void)state;
-    assert_int_equal(judge("1a 2b", 2, false), SR_CONSISTENCY_INCONCLUSIVE);
-    assert_int_equal(judge("1a 2b", 3, true), SR_CONSISTENCY_INCONCLUSIVE);
-    assert_int_equal(judge("1a 2a 3b 4b", 4, false), SR_CONSISTENCY_INCONCLUSIVE);
-    assert_int_equal(judge("1a 2b 3c", 3, false), SR_CONSISTENCY_INCONCLUSIVE);
-    assert_int_equal(judge("1a 2a 3b", 5, true), SR_CONSISTENCY_INCONCLUSIVE);
+    assert_int_equal(evaluate("1a 2b", 2, false), SR_CONSISTENCY_INCONCLUSIVE);
+    assert_int_equal(evaluate("1a 2b", 3, true), SR_CONSISTENCY_INCONCLUSIVE);
+    assert_int_equal(evaluate("1a 2a 3b 4b", 4, false), SR_CONSISTENCY_INCONCLUSIVE);
+    assert_int_equal(evaluate("1a 2b 3c", 3, false), SR_CONSISTENCY_INCONCLUSIVE);
+    assert_int_equal(evaluate("1a 2a 3b", 5, true), SR_CONSISTENCY_INCONCLUSIVE);
     assert_int_equal(odd_count, 0);
 }
 
 static void other_reports_do_not_count(void **state)
 {
     (void)state;
-    assert_int_equal(judge("1a 2a 3a 9b", 3, false), SR_CONSISTENCY_EQUAL); /* no member */
+    assert_int_equal(evaluate("1a 2a 3a 9b", 3, false), SR_CONSISTENCY_EQUAL); /* no member */
     uint64_t members[] = {1, 2, 3};
-    (void)judge("1a 2a 3b", 3, false);
+    (void)evaluate("1a 2a 3b", 3, false);
     reports[2].index = INDEX - 1; /* of an earlier check */
     assert_int_equal(sr_consistency_compare(reports, 3, INDEX, members, 3, false, odd, &odd_count),
                      SR_CONSISTENCY_PENDING);
@@ -90,7 +92,7 @@ static void the_revision_counts_too(void **state)
 {
     (void)state;
     uint64_t members[] = {1, 2, 3};
-    (void)judge("1a 2a 3a", 3, false);
+    (void)evaluate("1a 2a 3a", 3, false);
     reports[0].revision = 6;
     assert_int_equal(sr_consistency_compare(reports, 3, INDEX, members, 3, false, odd, &odd_count),
                      SR_CONSISTENCY_DIVERGED);
@@ -101,9 +103,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_equal),
-        cmocka_unit_test(more_may_come),
-        cmocka_unit_test(the_odd_one_is_named),
-        cmocka_unit_test(a_minority_accuses_nobody),
+        cmocka_unit_test(waits_for_more_reports),
+        cmocka_unit_test(the_diverged_member_is_identified),
+        cmocka_unit_test(a_minority_quarantines_no_member),
         cmocka_unit_test(other_reports_do_not_count),
         cmocka_unit_test(the_revision_counts_too),
     };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A controller over a real store, with time, consensus and the other members played by the test.
- * The initial members are member 5 in zone b, 6 in c and this node (FIXTURE_MEMBER, "self") in a.
+ * Tests the controller with a real store, and with fake time, consensus, and peers. The initial
+ * members are 5 in zone b, 6 in zone c, and this node (FIXTURE_MEMBER, "self") in zone a.
  */
 #include "tests/unit/storage/cluster_commands.h"
 
@@ -24,11 +24,11 @@ static struct world {
     size_t report_count;
     struct sr_store_check reported;
     size_t changes;
-    size_t offsite_changes;
+    size_t backup_changes;
     uint64_t keep_history_revisions;
-    int64_t compacted; /* what it asked for */
-    bool offsite;
-    enum sr_api_error refuse; /* every change; NONE: apply it */
+    int64_t compacted; /* the revision that it requested */
+    bool backup;
+    enum sr_api_error reject; /* the error for every change; NONE: apply it */
     uint64_t moved_to;
     bool lacks_space;
 } world;
@@ -67,7 +67,7 @@ static size_t progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
     return world.progress_count;
 }
 
-static enum sr_api_error change_it(void *arg, const Strongroom__ClusterChange *change)
+static enum sr_api_error change_membership(void *arg, const Strongroom__ClusterChange *change)
 {
     (void)arg;
     union {
@@ -76,15 +76,15 @@ static enum sr_api_error change_it(void *arg, const Strongroom__ClusterChange *c
     } cast = {.in = change};
     Strongroom__Command *command = command_new();
     world.changes++;
-    if (world.refuse != SR_API_NONE) {
-        return world.refuse;
+    if (world.reject != SR_API_NONE) {
+        return world.reject;
     }
     command->operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
     command->cluster = cast.out;
     return apply(world.fixture, command)->error;
 }
 
-static enum sr_api_error offsite_it(void *arg, const Strongroom__BackupChange *change)
+static enum sr_api_error change_backup(void *arg, const Strongroom__BackupChange *change)
 {
     (void)arg;
     union {
@@ -92,23 +92,23 @@ static enum sr_api_error offsite_it(void *arg, const Strongroom__BackupChange *c
         Strongroom__BackupChange *out;
     } cast = {.in = change};
     Strongroom__Command *command = command_new();
-    world.offsite_changes++;
-    if (world.refuse != SR_API_NONE) {
-        return world.refuse;
+    world.backup_changes++;
+    if (world.reject != SR_API_NONE) {
+        return world.reject;
     }
     command->operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
     command->backup = cast.out;
     return apply(world.fixture, command)->error;
 }
 
-static enum sr_api_error compact_it(void *arg, int64_t revision)
+static enum sr_api_error compact_history(void *arg, int64_t revision)
 {
     (void)arg;
     world.compacted = revision;
     return SR_API_NONE;
 }
 
-static enum sr_api_error sample_it(void *arg, int64_t revision, uint64_t time_ms)
+static enum sr_api_error sample_revision(void *arg, int64_t revision, uint64_t time_ms)
 {
     (void)arg;
     assert_true(world.leads && revision > 0 && time_ms > 0);
@@ -150,7 +150,7 @@ static void new_controller(unsigned feature_level)
         .store = world.fixture->store,
         .feature_level = feature_level,
         .incarnation = 99,
-        .backup = world.offsite,
+        .backup = world.backup,
         .history_retention_revisions = world.keep_history_revisions,
         .check_interval_ms = 60000,
         .preferred_zones = preferred,
@@ -160,10 +160,10 @@ static void new_controller(unsigned feature_level)
                 .feature_level_of = level_of,
                 .incarnation_of = incarnation_of,
                 .progress = progress,
-                .change = change_it,
-                .backup = offsite_it,
-                .compact = compact_it,
-                .sample = sample_it,
+                .change = change_membership,
+                .backup = change_backup,
+                .compact = compact_history,
+                .sample = sample_revision,
                 .report = report,
                 .reports = reports,
                 .move_leader = move_leader,
@@ -217,12 +217,12 @@ static struct sr_controller_counts counts(void)
     return found;
 }
 
-/* ---- Founding and publishing ---- */
+/* ---- Initializing and publishing the membership ---- */
 
-static void the_leader_founds_the_record(void **state)
+static void the_leader_initializes_the_membership(void **state)
 {
     rounds(20);
-    assert_int_equal(world.changes, 0); /* somebody else leads */
+    assert_int_equal(world.changes, 0); /* another member leads */
     world.leads = true;
     rounds(1);
     assert_int_equal(world.changes, 1);
@@ -232,7 +232,7 @@ static void the_leader_founds_the_record(void **state)
     assert_int_equal(sr_controller_feature_level(world.controller), 2);
 }
 
-static void nobody_is_taken_by_surprise(void **state)
+static void the_feature_level_waits_for_every_member(void **state)
 {
     world.leads = true;
     world.levels[1] = 0; /* not seen yet */
@@ -246,7 +246,7 @@ static void nobody_is_taken_by_surprise(void **state)
     assert_true(sr_store_membership_epoch(((struct fixture *)*state)->store) == 1);
 }
 
-static void the_lowest_in_the_record_counts(void **state)
+static void the_lowest_level_in_the_membership_applies(void **state)
 {
     Strongroom__MemberInfo *old = member(4, "d", true, 0);
     world.leads = true;
@@ -258,7 +258,7 @@ static void the_lowest_in_the_record_counts(void **state)
     assert_int_equal(sr_controller_feature_level(world.controller), 2);
     applied(*state, publish_member(member(5, "b", true, 3)));
     applied(*state, publish_member(member(6, "c", true, 3)));
-    applied(*state, add_member(old)); /* a place that nobody has taken */
+    applied(*state, add_member(old)); /* a vacant member slot */
     rounds(1);
     assert_int_equal(sr_controller_feature_level(world.controller), 3);
 }
@@ -273,7 +273,7 @@ static void assert_incarnations(uint64_t of_5, uint64_t of_6, uint64_t own)
     strongroom__membership__free_unpacked(record, NULL);
 }
 
-static void the_record_knows_each_data_directory_from_the_start(void **state)
+static void the_membership_has_each_incarnation_from_the_start(void **state)
 {
     (void)state;
     world.levels[0] = world.levels[1] = 4;
@@ -293,26 +293,26 @@ static void a_member_publishes_its_incarnation_if_the_membership_lacks_it(void *
     assert_incarnations(0, 0, 99);
 }
 
-/* Only where it is wanted. */
-static void the_leader_founds_the_offsite_record(void **state)
+/* Only if backups are configured. */
+static void the_leader_initializes_the_backup_catalog(void **state)
 {
     const struct sr_store *store = ((struct fixture *)*state)->store;
     world.levels[0] = world.levels[1] = 3;
     new_controller(3);
     world.leads = true;
     rounds(20);
-    assert_int_equal(world.offsite_changes, 0); /* nothing is to be shipped */
-    world.offsite = true;
+    assert_int_equal(world.backup_changes, 0); /* no backups are configured */
+    world.backup = true;
     new_controller(3);
     world.leads = false;
     rounds(2);
-    assert_int_equal(world.offsite_changes, 0); /* the leader goes first */
+    assert_int_equal(world.backup_changes, 0); /* the leader goes first */
     world.leads = true;
     rounds(1);
-    assert_int_equal(world.offsite_changes, 1);
+    assert_int_equal(world.backup_changes, 1);
     assert_true(sr_store_catalog_epoch(store) == 1);
     rounds(20);
-    assert_int_equal(world.offsite_changes, 1);
+    assert_int_equal(world.backup_changes, 1);
 }
 
 static void the_leader_compacts_history(void **state)
@@ -322,37 +322,37 @@ static void the_leader_compacts_history(void **state)
     }
     world.leads = true;
     rounds(400);
-    assert_int_equal(world.compacted, 0); /* nobody wants that */
+    assert_int_equal(world.compacted, 0); /* automatic compaction is off */
     world.keep_history_revisions = 5;
     new_controller(2);
     rounds(400);
     assert_int_equal(world.compacted, 21 - 5);
 }
 
-/* Once it gets no more entries of the log; and once for each removal. */
-static void a_removal_gives_archives_other_keys(void **state)
+/* The rotation happens once per removal, after the member has stopped receiving log entries. */
+static void a_removal_rotates_the_backup_secret(void **state)
 {
     struct sr_store *store = ((struct fixture *)*state)->store;
     struct sr_backup_secret *before = NULL;
     struct sr_backup_secret *after = NULL;
     world.levels[0] = world.levels[1] = 4;
-    world.offsite = true;
+    world.backup = true;
     new_controller(4);
     world.leads = true;
     rounds(20);
-    assert_int_equal(world.offsite_changes, 1);
+    assert_int_equal(world.backup_changes, 1);
     assert_int_equal(sr_store_backup_secret(store, &before, NULL), SR_OK);
-    world.offsite = false; /* also under a leader that makes no backups itself */
+    world.backup = false; /* also under a leader that makes no backups itself */
     new_controller(4);
     applied(*state, remove_member(6));
     world.progress_count = 2;
     world.progress[0] = (struct sr_member_progress){.id = 5, .role = SR_ROLE_VOTER};
     world.progress[1] = (struct sr_member_progress){.id = 6, .role = SR_ROLE_VOTER};
     rounds(20);
-    assert_int_equal(world.offsite_changes, 1);
+    assert_int_equal(world.backup_changes, 1);
     world.progress_count = 1;
     rounds(20);
-    assert_int_equal(world.offsite_changes, 2);
+    assert_int_equal(world.backup_changes, 2);
     assert_int_equal(sr_store_backup_secret(store, &after, NULL), SR_OK);
     assert_memory_not_equal(before->wrapping_key, after->wrapping_key, sizeof(after->wrapping_key));
     assert_memory_not_equal(before->public_key, after->public_key, sizeof(after->public_key));
@@ -367,15 +367,15 @@ static void a_failed_bootstrap_is_tried_again_later(void **state)
     world.leads = true;
     new_controller(3);
     rounds(1);
-    world.offsite = true;
+    world.backup = true;
     new_controller(3);
-    world.refuse = SR_API_NO_LEADER;
+    world.reject = SR_API_NO_LEADER;
     rounds(5);
-    assert_int_equal(world.offsite_changes, 1);
+    assert_int_equal(world.backup_changes, 1);
     assert_true(sr_store_catalog_epoch(store) == 0);
-    world.refuse = SR_API_NONE;
+    world.reject = SR_API_NONE;
     rounds(5);
-    assert_int_equal(world.offsite_changes, 2);
+    assert_int_equal(world.backup_changes, 2);
     assert_true(sr_store_catalog_epoch(store) == 1);
 }
 
@@ -383,18 +383,18 @@ static void a_failed_change_is_tried_again_later(void **state)
 {
     (void)state;
     world.leads = true;
-    world.refuse = SR_API_NO_LEADER;
+    world.reject = SR_API_NO_LEADER;
     rounds(5);
     assert_int_equal(world.changes, 1);
     rounds(1);
     assert_int_equal(world.changes, 2);
-    world.refuse = SR_API_NONE;
+    world.reject = SR_API_NONE;
     rounds(6);
     assert_int_equal(world.changes, 3);
     assert_true(sr_store_membership_epoch(world.fixture->store) == 1);
 }
 
-static void what_a_node_is_gets_published(void **state)
+static void a_node_publishes_its_attributes(void **state)
 {
     world.leads = true;
     rounds(1);
@@ -405,17 +405,18 @@ static void what_a_node_is_gets_published(void **state)
     world.members[2]->client_urls[0] = text_of("https://other.example:1");
     rounds(6);
     assert_true(sr_store_membership_epoch(world.fixture->store) == 3);
-    world.members[2]->peer_address = text_of("elsewhere:1"); /* an operator says where it is */
+    world.members[2]->peer_address =
+        text_of("elsewhere:1"); /* an operator has updated its address */
     rounds(6);
     assert_true(sr_store_membership_epoch(world.fixture->store) == 3);
     applied(*state, remove_member(FIXTURE_MEMBER));
-    rounds(20); /* who is no member publishes nothing */
+    rounds(20); /* a nonmember publishes nothing */
     assert_true(sr_store_membership_epoch(world.fixture->store) == 4);
 }
 
-/* ---- Replica check ---- */
+/* ---- Consistency check ---- */
 
-static void tell(uint64_t member_id, const struct sr_store_check *check, uint8_t flip)
+static void deliver_report(uint64_t member_id, const struct sr_store_check *check, uint8_t flip)
 {
     struct sr_hash_report *one = &world.reports[world.report_count++];
     *one = (struct sr_hash_report){
@@ -424,7 +425,7 @@ static void tell(uint64_t member_id, const struct sr_store_check *check, uint8_t
     one->hash[0] ^= flip;
 }
 
-/* Found the record, and let time pass until a check was asked for. */
+/* Initializes the membership, and advances time until a check is requested. */
 static void begin_check(void)
 {
     world.leads = true;
@@ -435,14 +436,14 @@ static void begin_check(void)
         rounds(1);
         assert_true(world.now_ms < 100000);
     }
-    tell(FIXTURE_MEMBER, &world.reported, 0);
+    deliver_report(FIXTURE_MEMBER, &world.reported, 0);
 }
 
 static void equal_replicas_are_counted(void **state)
 {
     begin_check();
-    tell(5, &world.reported, 0);
-    tell(6, &world.reported, 0);
+    deliver_report(5, &world.reported, 0);
+    deliver_report(6, &world.reported, 0);
     size_t changes = world.changes;
     rounds(1);
     assert_int_equal(counts().checks, 1);
@@ -457,20 +458,20 @@ static void a_member_that_is_down_does_not_stop_it(void **state)
 {
     (void)state;
     begin_check();
-    tell(5, &world.reported, 0);
+    deliver_report(5, &world.reported, 0);
     rounds(15);
     assert_int_equal(counts().checks, 0);
     rounds(10);
     assert_int_equal(counts().checks, 1);
 }
 
-static void the_odd_one_is_quarantined(void **state)
+static void the_diverged_member_is_quarantined(void **state)
 {
     begin_check();
-    tell(5, &world.reported, 1);
+    deliver_report(5, &world.reported, 1);
     rounds(1);
-    assert_int_equal(counts().diverged, 0); /* who is it? */
-    tell(6, &world.reported, 0);
+    assert_int_equal(counts().diverged, 0); /* not yet known which one */
+    deliver_report(6, &world.reported, 0);
     rounds(1);
     assert_int_equal(counts().diverged, 1);
     char expected[128];
@@ -481,17 +482,17 @@ static void the_odd_one_is_quarantined(void **state)
     assert_int_equal(sr_store_alarms(world.fixture->store), SR_ALARM_CORRUPT);
 }
 
-static void without_a_majority_nobody_is(void **state)
+static void without_a_majority_no_member_is_quarantined(void **state)
 {
     begin_check();
-    tell(5, &world.reported, 1);
+    deliver_report(5, &world.reported, 1);
     rounds(30);
     assert_int_equal(counts().inconclusive, 1);
     assert_int_equal(counts().diverged, 0);
     assert_membership(*state, "epoch 1: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2");
 }
 
-static void followers_report_and_judge_nothing(void **state)
+static void followers_report_but_do_not_compare(void **state)
 {
     world.leads = true;
     rounds(1);
@@ -505,9 +506,9 @@ static void followers_report_and_judge_nothing(void **state)
     sr_store_last_check(world.fixture->store, &check);
     assert_int_equal(world.reported.index, check.index);
     assert_memory_equal(world.reported.hash, check.hash, 32);
-    tell(FIXTURE_MEMBER, &check, 0);
-    tell(5, &check, 1);
-    tell(6, &check, 0);
+    deliver_report(FIXTURE_MEMBER, &check, 0);
+    deliver_report(5, &check, 1);
+    deliver_report(6, &check, 0);
     rounds(30);
     assert_int_equal(counts().diverged, 0);
 }
@@ -527,7 +528,7 @@ static void leadership_goes_to_the_preferred_zone(void **state)
     assert_int_equal(counts().transfers, 1);
 }
 
-static void the_quarantined_is_not_preferred(void **state)
+static void a_quarantined_member_is_not_preferred(void **state)
 {
     world.leads = true;
     rounds(1);
@@ -539,7 +540,7 @@ static void the_quarantined_is_not_preferred(void **state)
     assert_int_equal(world.moved_to, 6);
 }
 
-static void the_quarantined_does_not_lead(void **state)
+static void a_quarantined_member_does_not_lead(void **state)
 {
     world.leads = true;
     rounds(1);
@@ -574,7 +575,7 @@ static void all_learn_that_the_disk_is_full(void **state)
     world.leads = false; /* each does it for itself */
     world.lacks_space = true;
     rounds(1);
-    world.lacks_space = false; /* came and went */
+    world.lacks_space = false; /* a transient shortage */
     rounds(5);
     assert_int_equal(world.changes, 1);
     world.lacks_space = true;
@@ -589,16 +590,16 @@ static void all_learn_that_the_disk_is_full(void **state)
     assert_int_equal(world.changes, 3);
 }
 
-static void an_alarm_that_is_not_heard_is_raised_again(void **state)
+static void a_lost_alarm_is_raised_again(void **state)
 {
     (void)state;
     world.leads = true;
     rounds(2);
-    world.refuse = SR_API_TIMED_OUT;
+    world.reject = SR_API_TIMED_OUT;
     world.lacks_space = true;
     rounds(12);
     assert_in_range(world.changes, 3, 4); /* not each second */
-    world.refuse = SR_API_NONE;
+    world.reject = SR_API_NONE;
     rounds(6);
     assert_int_equal(alarms_now(), 1);
 }
@@ -606,27 +607,27 @@ static void an_alarm_that_is_not_heard_is_raised_again(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(the_leader_founds_the_record),
+        TEST(the_leader_initializes_the_membership),
         TEST(all_learn_that_the_disk_is_full),
-        TEST(an_alarm_that_is_not_heard_is_raised_again),
-        TEST(nobody_is_taken_by_surprise),
-        TEST(the_lowest_in_the_record_counts),
-        TEST(the_record_knows_each_data_directory_from_the_start),
+        TEST(a_lost_alarm_is_raised_again),
+        TEST(the_feature_level_waits_for_every_member),
+        TEST(the_lowest_level_in_the_membership_applies),
+        TEST(the_membership_has_each_incarnation_from_the_start),
         TEST(a_member_publishes_its_incarnation_if_the_membership_lacks_it),
-        TEST(the_leader_founds_the_offsite_record),
+        TEST(the_leader_initializes_the_backup_catalog),
         TEST(the_leader_compacts_history),
-        TEST(a_removal_gives_archives_other_keys),
+        TEST(a_removal_rotates_the_backup_secret),
         TEST(a_failed_bootstrap_is_tried_again_later),
         TEST(a_failed_change_is_tried_again_later),
-        TEST(what_a_node_is_gets_published),
+        TEST(a_node_publishes_its_attributes),
         TEST(equal_replicas_are_counted),
         TEST(a_member_that_is_down_does_not_stop_it),
-        TEST(the_odd_one_is_quarantined),
-        TEST(without_a_majority_nobody_is),
-        TEST(followers_report_and_judge_nothing),
+        TEST(the_diverged_member_is_quarantined),
+        TEST(without_a_majority_no_member_is_quarantined),
+        TEST(followers_report_but_do_not_compare),
         TEST(leadership_goes_to_the_preferred_zone),
-        TEST(the_quarantined_is_not_preferred),
-        TEST(the_quarantined_does_not_lead),
+        TEST(a_quarantined_member_is_not_preferred),
+        TEST(a_quarantined_member_does_not_lead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Whose a place is, and what a node remembers of having taken it.
+ * Tests how a joining node is matched to a member slot, and how it records the join.
  */
 #include "tests/unit/cmocka.h"
 
@@ -17,7 +17,7 @@
 #include "node/cluster/join_token.h"
 #include "node/datadir/joined.h"
 
-/* Two initial members; a place for n3 in zone c with a token; one that etcdctl made, by its
+/* Two initial members, a slot for n3 in zone c with a token, and a slot that etcdctl added by
  * address. */
 struct record {
     Strongroom__MemberInfo members[4];
@@ -63,15 +63,15 @@ static Strongroom__JoinRequest request_of(const char *name, const char *zone, co
     return request;
 }
 
-/* Asked by the node whose key begins with @key. */
+/* The request comes from the node whose key starts with @key. */
 static void expect_in(const struct record *made, const Strongroom__JoinRequest *request,
                       bool has_name, uint8_t key, size_t at, const char *words)
 {
     const uint8_t keys[SR_TOKEN_KEY_BYTES] = {key};
-    struct sr_join_client asker = {.has_name = has_name};
+    struct sr_join_client requester = {.has_name = has_name};
     struct sr_err err = {0};
-    sr_token_claim(keys, (const char *)request->token.data, request->token.len, asker.claim);
-    size_t found = sr_join_match(&made->record, request, &asker, &err);
+    sr_token_claim(keys, (const char *)request->token.data, request->token.len, requester.claim);
+    size_t found = sr_join_match(&made->record, request, &requester, &err);
     if (found != at || strstr(err.text, words) == NULL) {
         fail_msg("expected %zu \"%s\", got %zu \"%s\"", at, words, found, err.text);
     }
@@ -85,7 +85,7 @@ static void expect(const Strongroom__JoinRequest *request, bool has_name, size_t
     expect_in(&made, request, has_name, 1, at, words);
 }
 
-static void a_place_is_found_by_token_or_address(void **state)
+static void a_slot_is_found_by_token_or_address(void **state)
 {
     (void)state;
     Strongroom__JoinRequest request = request_of("n3", "c", "n3:1", token);
@@ -94,7 +94,7 @@ static void a_place_is_found_by_token_or_address(void **state)
     expect(&request, true, 3, "");
 }
 
-static void what_does_not_fit_is_refused_with_the_reason(void **state)
+static void a_mismatch_is_rejected_with_the_reason(void **state)
 {
     (void)state;
     const struct {
@@ -121,7 +121,7 @@ static void what_does_not_fit_is_refused_with_the_reason(void **state)
     expect(&request, true, 4, "feature level 1 is lower than");
 }
 
-/* Place @at as the node with key 1 has taken it. */
+/* Marks slot @at as taken by the node with key 1. */
 static void take(struct record *made, size_t at, const char *name, const char *zone,
                  const char *with)
 {
@@ -134,7 +134,7 @@ static void take(struct record *made, size_t at, const char *name, const char *z
     place->token_hash = (ProtobufCBinaryData){sizeof(made->hash), made->hash};
 }
 
-static void who_has_taken_a_place_may_ask_again(void **state)
+static void a_joined_node_may_repeat_its_request(void **state)
 {
     (void)state;
     struct record made;
@@ -197,7 +197,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* As the schema would have made it: all of its memory is its own. */
+/* Allocates every field separately, as the configuration parser does. */
 static struct sr_config *make_config(const struct fixture *fixture, const char *name)
 {
     struct sr_config *config = sr_zalloc(sizeof(*config));
@@ -221,9 +221,10 @@ static void a_node_that_has_joined_is_that_member(void **state)
     assert_int_equal(sr_join(config, &err), SR_OK);
     assert_true(config->cluster.joined);
     assert_int_equal(config->cluster.id, 99);
-    assert_int_equal(config->cluster.members_count, 3); /* nobody has come to the fourth place */
+    assert_int_equal(config->cluster.members_count, 3); /* the fourth slot is vacant */
     assert_int_equal(sr_config_self(config)->id, 12);
-    assert_string_equal(sr_config_self(config)->peer_address, "n3:9"); /* its own word */
+    assert_string_equal(sr_config_self(config)->peer_address,
+                        "n3:9"); /* from its own configuration */
     for (unsigned i = 0; i < 3; i++) {
         const struct sr_config_member *member = &config->cluster.members[i];
         assert_true(member->id >= 10 && member->id < 13);
@@ -246,7 +247,7 @@ static void an_initial_member_is_left_as_it_is(void **state)
     sr_config_free(config);
 }
 
-static void an_identity_that_is_malformed_is_none(void **state)
+static void a_malformed_identity_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_err err = {0};
@@ -260,8 +261,8 @@ static void an_identity_that_is_malformed_is_none(void **state)
     assert_int_equal(sr_joined_check(&fixture->joined, &err), SR_INVALID);
 }
 
-/* Whoever names a file means what is in it: an empty one is not the same as none. */
-static void an_empty_token_is_refused(void **state)
+/* A configured token file that is empty is an error, not the same as no token. */
+static void an_empty_token_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_err err = {0};
@@ -311,13 +312,13 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_place_is_found_by_token_or_address),
-        cmocka_unit_test(what_does_not_fit_is_refused_with_the_reason),
-        cmocka_unit_test(who_has_taken_a_place_may_ask_again),
+        cmocka_unit_test(a_slot_is_found_by_token_or_address),
+        cmocka_unit_test(a_mismatch_is_rejected_with_the_reason),
+        cmocka_unit_test(a_joined_node_may_repeat_its_request),
         TEST(a_node_that_has_joined_is_that_member),
         TEST(an_initial_member_is_left_as_it_is),
-        TEST(an_identity_that_is_malformed_is_none),
-        TEST(an_empty_token_is_refused),
+        TEST(a_malformed_identity_is_rejected),
+        TEST(an_empty_token_is_rejected),
         TEST(every_flipped_byte_is_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tokens to join with.
+ * Tests the derivation and hashing of join tokens.
  */
 #include "tests/unit/cmocka.h"
 
@@ -8,7 +8,7 @@
 
 #include "node/cluster/join_token.h"
 
-static void token_is_of_secret_and_member(void **state)
+static void token_depends_on_secret_and_member(void **state)
 {
     uint8_t secret[SR_TOKEN_SECRET_BYTES] = {1};
     uint8_t other[SR_TOKEN_SECRET_BYTES] = {2};
@@ -38,8 +38,8 @@ static void hash_is_sha256_of_the_text(void **state)
     assert_memory_equal(hash, expected, sizeof(hash));
 }
 
-/* What a claim leaves is of the key and of the token, and opens no place as a token would. */
-static void claim_is_of_key_and_token(void **state)
+/* A claim depends on the key and the token, and cannot itself be used as a token. */
+static void claim_depends_on_key_and_token(void **state)
 {
     uint8_t key[SR_TOKEN_KEY_BYTES] = {1};
     uint8_t other[SR_TOKEN_KEY_BYTES] = {2};
@@ -62,9 +62,9 @@ static void claim_is_of_key_and_token(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(token_is_of_secret_and_member),
+        cmocka_unit_test(token_depends_on_secret_and_member),
         cmocka_unit_test(hash_is_sha256_of_the_text),
-        cmocka_unit_test(claim_is_of_key_and_token),
+        cmocka_unit_test(claim_depends_on_key_and_token),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The proposer with consensus played by the test, on a thread of its own.
+ * Tests the proposer against a fake consensus thread.
  */
 #include "tests/unit/cmocka.h"
 
@@ -16,7 +16,7 @@ static struct sr_origins origins;
 static bool is_full;
 static bool is_silent;
 static size_t proposed;
-static enum sr_api_error answer_with;
+static enum sr_api_error next_result;
 static char last_actor[32];
 
 bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *proposal)
@@ -37,10 +37,10 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
     }
     strncpy(last_actor, command->actor, sizeof(last_actor) - 1);
     strongroom__command__free_unpacked(command, NULL);
-    /* An answer to an earlier one is not taken for this one's. */
+    /* The result of an earlier proposal must not be mistaken for this one's. */
     sr_origins_post_result(&origins, proposal->origin, proposal->sequence - 1, SR_API_CORRUPT, 0);
     if (!is_silent) {
-        sr_origins_post_result(&origins, proposal->origin, proposal->sequence, answer_with, 0);
+        sr_origins_post_result(&origins, proposal->origin, proposal->sequence, next_result, 0);
     }
     sr_proposal_free(proposal);
     return true;
@@ -57,7 +57,7 @@ static enum sr_api_error remove_seven(struct sr_proposer *proposer, unsigned tim
 static struct sr_consensus *some_consensus(void)
 {
     static int place;
-    return (struct sr_consensus *)(void *)&place; /* never looked into */
+    return (struct sr_consensus *)(void *)&place; /* never dereferenced */
 }
 
 static int setup(void **state)
@@ -66,7 +66,7 @@ static int setup(void **state)
     is_full = false;
     is_silent = false;
     proposed = 0;
-    answer_with = SR_API_NONE;
+    next_result = SR_API_NONE;
     *state = sr_proposer_new(&origins);
     return 0;
 }
@@ -77,12 +77,12 @@ static int teardown(void **state)
     return 0;
 }
 
-static void outcomes_are_told(void **state)
+static void outcomes_are_reported(void **state)
 {
     sr_proposer_start(*state, some_consensus());
     assert_int_equal(remove_seven(*state, 10000), SR_API_NONE);
     assert_string_equal(last_actor, "n1");
-    answer_with = SR_API_MEMBER_NOT_FOUND;
+    next_result = SR_API_MEMBER_NOT_FOUND;
     assert_int_equal(remove_seven(*state, 10000), SR_API_MEMBER_NOT_FOUND);
     is_full = true;
     assert_int_equal(remove_seven(*state, 10000), SR_API_TOO_MANY_REQUESTS);
@@ -107,12 +107,12 @@ static void backup_changes_are_proposed(void **state)
     sr_proposer_start(*state, some_consensus());
     assert_int_equal(sr_proposer_backup(*state, &change, "n2", 10000), SR_API_NONE);
     assert_string_equal(last_actor, "n2");
-    answer_with = SR_API_BACKUP_CLAIM_LOST;
+    next_result = SR_API_BACKUP_CLAIM_LOST;
     assert_int_equal(sr_proposer_backup(*state, &change, "n2", 10000), SR_API_BACKUP_CLAIM_LOST);
     assert_int_equal(proposed, 2);
 }
 
-static void patience_has_an_end(void **state)
+static void a_proposal_times_out(void **state)
 {
     sr_proposer_start(*state, some_consensus());
     is_silent = true;
@@ -128,14 +128,14 @@ static void *wait_long(void *arg)
     return error;
 }
 
-static void a_stop_wakes_who_waits(void **state)
+static void a_stop_wakes_waiting_callers(void **state)
 {
     pthread_t thread;
     void *result = NULL;
     is_silent = true;
     sr_proposer_start(*state, some_consensus());
     assert_int_equal(pthread_create(&thread, NULL, wait_long, *state), 0);
-    usleep(20000); /* inside by now, or not yet: both must end */
+    usleep(20000); /* whether or not it is waiting yet, it must return */
     sr_proposer_stop(*state);
     assert_int_equal(pthread_join(thread, &result), 0);
     assert_int_equal(*(enum sr_api_error *)result, SR_API_STOPPED);
@@ -145,12 +145,12 @@ static void a_stop_wakes_who_waits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(outcomes_are_told, setup, teardown),
+        cmocka_unit_test_setup_teardown(outcomes_are_reported, setup, teardown),
         cmocka_unit_test_setup_teardown(nothing_happens_before_the_start_and_after_the_stop, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(backup_changes_are_proposed, setup, teardown),
-        cmocka_unit_test_setup_teardown(patience_has_an_end, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_stop_wakes_who_waits, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_proposal_times_out, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_stop_wakes_waiting_callers, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -75,7 +75,7 @@ static void peers_and_token_are_taken(void **state)
     assert_int_equal(access(config.cluster.join->token_file, R_OK), -1);
 }
 
-static void anything_else_is_refused(void **state)
+static void anything_else_is_rejected(void **state)
 {
     static const char *const texts[] = {"", "no address\n", "a.example:2380\n\n"};
     (void)state;
@@ -93,7 +93,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(nothing_was_left),
         TEST(peers_and_token_are_taken),
-        TEST(anything_else_is_refused),
+        TEST(anything_else_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Leadership by zone, second by second: member 1 is in zone a, 2 in b, 3 in c; "a" is preferred,
- * then "b".
+ * Tests leader zone preference in steps of one second. Members 1, 2, and 3 are in zones a, b, and
+ * c; zone a is preferred, then b.
  */
 #include "tests/unit/cmocka.h"
 
@@ -30,27 +30,28 @@ static int setup(void **state)
     return 0;
 }
 
-/* Let @seconds pass with @leader leading, seen by @self; the first wish, or 0. */
+/* Advances @seconds with @leader leading, as seen by @self. Returns the first transfer target, or
+ * 0. */
 static uint64_t pass(uint64_t self, uint64_t leader, unsigned seconds)
 {
     for (unsigned i = 0; i < seconds; i++) {
         now_ms += 1000;
-        uint64_t wish = sr_preference_tick(&preference, now_ms, self, self == leader, members, 3);
-        if (wish != 0) {
-            return wish;
+        uint64_t target = sr_preference_tick(&preference, now_ms, self, self == leader, members, 3);
+        if (target != 0) {
+            return target;
         }
     }
     return 0;
 }
 
-static void the_best_zone_gets_it(void **state)
+static void the_best_zone_gets_the_leadership(void **state)
 {
     (void)state;
     assert_int_equal(pass(3, 3, 9), 0); /* not at once */
     assert_int_equal(pass(3, 3, 10), 1);
 }
 
-static void the_next_best_if_need_be(void **state)
+static void the_next_best_zone_is_the_fallback(void **state)
 {
     (void)state;
     members[0].healthy = false;
@@ -65,20 +66,20 @@ static void only_voters_lead(void **state)
     assert_int_equal(pass(3, 3, 100), 0);
 }
 
-static void the_best_stays(void **state)
+static void a_leader_in_the_best_zone_stays(void **state)
 {
     (void)state;
     assert_int_equal(pass(1, 1, 1000), 0);
 }
 
-static void a_worse_zone_is_no_reason(void **state)
+static void no_transfer_to_a_worse_zone(void **state)
 {
     (void)state;
     members[0].healthy = false;
     assert_int_equal(pass(2, 2, 1000), 0);
 }
 
-static void who_does_not_lead_wishes_nothing(void **state)
+static void only_the_leader_transfers(void **state)
 {
     (void)state;
     assert_int_equal(pass(3, 2, 1000), 0);
@@ -99,7 +100,7 @@ static void equal_zones_are_equal(void **state)
     members[1].zone = "b";
 }
 
-static void health_counts_from_its_last_beginning(void **state)
+static void health_counts_from_the_last_recovery(void **state)
 {
     (void)state;
     members[1].healthy = false;
@@ -111,7 +112,7 @@ static void health_counts_from_its_last_beginning(void **state)
     assert_int_equal(pass(3, 3, 12), 1);
 }
 
-/* A member that takes leadership and loses it again and again gets it less and less often. */
+/* Transfers to a member that repeatedly loses the leadership back off. */
 static void it_does_not_flap(void **state)
 {
     (void)state;
@@ -131,7 +132,7 @@ static void it_does_not_flap(void **state)
         members[0].healthy = true;
     }
     assert_true(longest > 3000); /* about an hour by now */
-    (void)pass(3, 1, 2 * 86400); /* it led for two days: forgiven */
+    (void)pass(3, 1, 2 * 86400); /* it led for two days, which resets the backoff */
     unsigned waited = 0;
     while (pass(3, 3, 1) == 0) {
         waited++;
@@ -139,9 +140,8 @@ static void it_does_not_flap(void **state)
     assert_true(waited < 15);
 }
 
-/* For a while nobody knows how the members are: what counts against one is not forgotten by that.
- */
-static void to_lose_sight_is_not_to_forgive(void **state)
+/* The backoff persists while the health of the members is unknown. */
+static void unknown_health_does_not_reset_the_backoff(void **state)
 {
     (void)state;
     members[1].healthy = false;
@@ -172,17 +172,17 @@ static void members_come_and_go(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(the_best_zone_gets_it, setup),
-        cmocka_unit_test_setup(the_next_best_if_need_be, setup),
+        cmocka_unit_test_setup(the_best_zone_gets_the_leadership, setup),
+        cmocka_unit_test_setup(the_next_best_zone_is_the_fallback, setup),
         cmocka_unit_test_setup(only_voters_lead, setup),
-        cmocka_unit_test_setup(the_best_stays, setup),
-        cmocka_unit_test_setup(a_worse_zone_is_no_reason, setup),
-        cmocka_unit_test_setup(who_does_not_lead_wishes_nothing, setup),
+        cmocka_unit_test_setup(a_leader_in_the_best_zone_stays, setup),
+        cmocka_unit_test_setup(no_transfer_to_a_worse_zone, setup),
+        cmocka_unit_test_setup(only_the_leader_transfers, setup),
         cmocka_unit_test_setup(without_preferred_zones_nothing_happens, setup),
         cmocka_unit_test_setup(equal_zones_are_equal, setup),
-        cmocka_unit_test_setup(health_counts_from_its_last_beginning, setup),
+        cmocka_unit_test_setup(health_counts_from_the_last_recovery, setup),
         cmocka_unit_test_setup(it_does_not_flap, setup),
-        cmocka_unit_test_setup(to_lose_sight_is_not_to_forgive, setup),
+        cmocka_unit_test_setup(unknown_health_does_not_reset_the_backoff, setup),
         cmocka_unit_test_setup(members_come_and_go, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The configuration: a good file gives the struct, and every way to get it wrong gives one
- * sentence that names file, line, field and reason.
+ * Tests the configuration parser. A valid file yields the expected struct, and each invalid one
+ * yields an error with the file, line, field, and reason.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -80,7 +80,7 @@ static struct sr_config *load_text(const char *text)
     struct sr_config *config = NULL;
     int status = sr_config_load(path, &config, &err);
     if (status != SR_OK) {
-        fail_msg("refused: %s", err.text);
+        fail_msg("rejected: %s", err.text);
     }
     remove_file(path);
     return config;
@@ -94,7 +94,7 @@ static struct sr_config *load_edited(const char *find, const char *replace)
     return config;
 }
 
-/* ---- What is right ---- */
+/* ---- Valid files ---- */
 
 static void test_reads_fields(void **state)
 {
@@ -139,7 +139,7 @@ static void test_defaults(void **state)
     sr_config_free(config);
 }
 
-static void test_reads_what_defaults_cover(void **state)
+static void test_reads_overrides_of_defaults(void **state)
 {
     (void)state;
     struct sr_config *config =
@@ -173,7 +173,7 @@ static void test_loopback_admin_needs_no_tls(void **state)
     }
 }
 
-/* Ids are what nodes and disks know each other by: these are written in stone. */
+/* Nodes and disks identify each other by these IDs, so they must never change. */
 static void test_ids(void **state)
 {
     (void)state;
@@ -210,7 +210,7 @@ static void test_id_ignores_order(void **state)
     sr_config_free(config);
 }
 
-/* ---- What is wrong ---- */
+/* ---- Invalid files ---- */
 
 struct wrong {
     const char *find; /* NULL: append */
@@ -223,7 +223,7 @@ struct wrong {
 #define TICK_RULE    "must be a duration from 5ms to 1s, with a unit (ms, s, m, h, d)"
 #define ENTRIES_RULE "must be an integer from 16 to 1000000"
 
-/* Lines 26 to 30 of a file; a target may go on behind it, or the section. */
+/* Lines 26 to 30 of a file. More target keys or section keys may follow. */
 #define BACKUP                                                                                     \
     "backup:\n"                                                                                    \
     "  recovery_keys: [/r/key.pub]\n"                                                              \
@@ -232,7 +232,7 @@ struct wrong {
     "      url: s3://bucket/prefix\n"
 
 static const struct wrong wrongs[] = {
-    /* Fields that are not there, or should not be. */
+    /* Missing and unknown fields. */
     {"name: n2\n", "", "1: name: missing"},
     {"data_dir: /var/lib/strongroom\n", "", "1: data_dir: missing"},
     {"encryption: {master_key: {file: /etc/strongroom/master.key}}\n", "",
@@ -364,7 +364,7 @@ static const struct wrong wrongs[] = {
     {NULL, "admin:\n  tls: {certificate: /a, private_key: /b, ca: c}\n",
      "27: admin.tls.ca: must be an absolute path"},
 
-    /* Off-site. */
+    /* Backups. */
     {NULL, "backup:\n  full_interval: 1s\n", "26: backup.targets: missing"},
     {NULL, BACKUP "  full_interval: 999ms\n",
      "31: backup.full_interval: must be a duration from 1s to 7d, with a unit (ms, s, m, h, d)"},
@@ -411,9 +411,11 @@ static const struct wrong wrongs[] = {
     {NULL, BACKUP "    - {name: near, url: \"https://b\"}\n",
      "31: backup.targets[1].url: must be s3://BUCKET/PREFIX or file:///DIRECTORY"},
     {NULL, BACKUP "      endpoint: s3.example\n",
-     "29: backup.targets[0]: s3://bucket/prefix: endpoint must be https://HOST or https://HOST:PORT"},
+     "29: backup.targets[0]: s3://bucket/prefix: endpoint must be https://HOST or "
+     "https://HOST:PORT"},
     {NULL, BACKUP "      credentials_file: /c\n      credentials_command: cat /c\n",
-     "29: backup.targets[0]: s3://bucket/prefix: credentials must come from a file or from a command, not both"},
+     "29: backup.targets[0]: s3://bucket/prefix: credentials must come from a file or from a "
+     "command, not both"},
     {NULL, BACKUP "      storage_class: very cold\n",
      "29: backup.targets[0]: s3://bucket/prefix: storage_class: invalid name"},
     {NULL, BACKUP "    - {name: near, url: \"file:///tmp\", endpoint: \"https://h\"}\n",
@@ -425,12 +427,11 @@ static const struct wrong wrongs[] = {
 
     /* YAML itself. */
     {"name: n2\n", "name: &n n2\n", NULL},
-    {"encryption: {master_key: {file: /etc/strongroom/master.key}}\n",
-     "encryption: *n\n", "3: aliases are not supported"},
+    {"encryption: {master_key: {file: /etc/strongroom/master.key}}\n", "encryption: *n\n",
+     "3: aliases are not supported"},
     {NULL, "---\nname: x\n", "26: a second document; one is expected"},
     {NULL, "log: [\n", "27: did not find expected node content"},
-    {NULL, "log: {a: {b: {c: {d: {e: {f: {g: {h: 1}}}}}}}}\n",
-     "26: nested too deeply"},
+    {NULL, "log: {a: {b: {c: {d: {e: {f: {g: {h: 1}}}}}}}}\n", "26: nested too deeply"},
     {NULL, "? [a]\n: b\n", "26: the name of a field must be text"},
 };
 
@@ -456,7 +457,7 @@ static void check_wrong(const struct wrong *wrong)
     free(text);
 }
 
-static void test_wrong(void **state)
+static void test_invalid_files(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(wrongs) / sizeof(wrongs[0]); i++) {
@@ -530,7 +531,7 @@ static void test_missing_file(void **state)
     assert_string_equal(err.text, "/: not a regular file of at most 1 MiB");
 }
 
-static void test_offsite(void **state)
+static void test_backup(void **state)
 {
     (void)state;
     char *text = edited(NULL, BACKUP "      region: eu-west-3\n"
@@ -541,22 +542,22 @@ static void test_offsite(void **state)
                                      "  restore_test: {enabled: off}\n"
                                      "  retention: {daily: 3}\n");
     struct sr_config *config = load_text(text);
-    const struct sr_config_backup *offsite = config->backup;
-    assert_int_equal(offsite->targets_count, 1);
-    assert_string_equal(offsite->targets[0].name, "far");
-    assert_string_equal(offsite->targets[0].region, "eu-west-3");
-    assert_int_equal(offsite->targets[0].object_lock_mode, SR_TARGET_LOCK_GOVERNANCE);
-    assert_int_equal(offsite->targets[0].object_lock_days, 30);
-    assert_int_equal(offsite->targets[0].upload_concurrency, 2);
-    assert_null(offsite->targets[0].endpoint);
-    assert_int_equal(offsite->full_interval_ms, 0);
-    assert_int_equal(sr_config_time_of_day(offsite->full_times[1]), 12 * 3600);
-    assert_int_equal(offsite->incremental_interval_ms, 10000);
-    assert_int_equal(offsite->claim_timeout_ms, 30000);
-    assert_false(offsite->restore_test_enabled);
-    assert_int_equal(offsite->restore_test_min_interval_ms, 0);
-    assert_int_equal(offsite->retention.last, 10);
-    assert_int_equal(offsite->retention.daily, 3);
+    const struct sr_config_backup *backup = config->backup;
+    assert_int_equal(backup->targets_count, 1);
+    assert_string_equal(backup->targets[0].name, "far");
+    assert_string_equal(backup->targets[0].region, "eu-west-3");
+    assert_int_equal(backup->targets[0].object_lock_mode, SR_TARGET_LOCK_GOVERNANCE);
+    assert_int_equal(backup->targets[0].object_lock_days, 30);
+    assert_int_equal(backup->targets[0].upload_concurrency, 2);
+    assert_null(backup->targets[0].endpoint);
+    assert_int_equal(backup->full_interval_ms, 0);
+    assert_int_equal(sr_config_time_of_day(backup->full_times[1]), 12 * 3600);
+    assert_int_equal(backup->incremental_interval_ms, 10000);
+    assert_int_equal(backup->claim_timeout_ms, 30000);
+    assert_false(backup->restore_test_enabled);
+    assert_int_equal(backup->restore_test_min_interval_ms, 0);
+    assert_int_equal(backup->retention.last, 10);
+    assert_int_equal(backup->retention.daily, 3);
     sr_config_free(config);
     free(text);
     text = edited(NULL, BACKUP);
@@ -599,8 +600,8 @@ static void test_documented_file(void **state)
     sr_config_free(config);
 }
 
-/* So is its section about off-site, which is a comment there: it needs a place to ship to. */
-static void test_documented_offsite(void **state)
+/* So is its backup section, which is commented out there because it needs a target. */
+static void test_documented_backup(void **state)
 {
     (void)state;
     char line[256];
@@ -631,13 +632,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_reads_fields),
         cmocka_unit_test(test_defaults),
-        cmocka_unit_test(test_reads_what_defaults_cover),
+        cmocka_unit_test(test_reads_overrides_of_defaults),
         cmocka_unit_test(test_loopback_admin_needs_no_tls),
-        cmocka_unit_test(test_offsite),
-        cmocka_unit_test(test_documented_offsite),
+        cmocka_unit_test(test_backup),
+        cmocka_unit_test(test_documented_backup),
         cmocka_unit_test(test_ids),
         cmocka_unit_test(test_id_ignores_order),
-        cmocka_unit_test(test_wrong),
+        cmocka_unit_test(test_invalid_files),
         cmocka_unit_test(test_not_a_mapping),
         cmocka_unit_test(test_too_many),
         cmocka_unit_test(test_missing_file),

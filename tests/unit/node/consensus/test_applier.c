@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The two storage threads over a store of the test's own, which counts, blocks and fails as told.
+ * Tests the apply and flush threads with a fake store that counts calls, and can block or fail.
  */
 #include "tests/unit/cmocka.h"
 
@@ -12,7 +12,7 @@
 
 #define TERM 3
 
-/* ---- A store that does as it is told ---- */
+/* ---- Fake store ---- */
 
 struct sr_store {
     pthread_mutex_t mutex;
@@ -20,11 +20,11 @@ struct sr_store {
     uint64_t applied;
     uint64_t frozen; /* what the next flush makes durable; 0: nothing is frozen */
     uint64_t durable;
-    uint64_t rung;    /* what watchers were woken for */
-    uint64_t room;    /* entries that fit before it is full */
-    int flush_status; /* what flushes return */
+    uint64_t notified_index; /* the index that watchers were last notified of */
+    uint64_t space;          /* entries that fit before it is full */
+    int flush_status;        /* what flushes return */
     uint64_t fail_apply_at;
-    uint64_t looked_at; /* the last entry that was seen ahead */
+    uint64_t looked_at; /* the last prefetched entry */
     uint64_t origin;    /* whose command each entry carries */
     struct sr_store_metrics metrics;
 };
@@ -43,7 +43,7 @@ static int apply_command(struct sr_store *store, uint64_t index, const uint8_t *
     pthread_cond_broadcast(&store->changed);
     pthread_mutex_unlock(&store->mutex);
     if (fails) {
-        return sr_err_set(err, SR_CORRUPT, "told to fail");
+        return sr_err_set(err, SR_CORRUPT, "injected error");
     }
     if (sink->wanted(sink->arg, store->origin)) {
         struct sr_outcome outcome = {
@@ -88,7 +88,7 @@ bool sr_store_is_full(const struct sr_store *constant)
 {
     struct sr_store *store = (struct sr_store *)(uintptr_t)constant;
     pthread_mutex_lock(&store->mutex);
-    bool full = store->applied - store->durable >= store->room && store->frozen != 0;
+    bool full = store->applied - store->durable >= store->space && store->frozen != 0;
     pthread_mutex_unlock(&store->mutex);
     return full;
 }
@@ -115,14 +115,14 @@ uint64_t sr_store_durable_index(const struct sr_store *store)
 void sr_store_notify(struct sr_store *store)
 {
     pthread_mutex_lock(&store->mutex);
-    store->rung = store->applied;
+    store->notified_index = store->applied;
     pthread_mutex_unlock(&store->mutex);
 }
 
 bool sr_store_freeze(struct sr_store *store, bool force)
 {
     pthread_mutex_lock(&store->mutex);
-    bool due = force || store->applied - store->durable >= store->room;
+    bool due = force || store->applied - store->durable >= store->space;
     bool freezes = due && store->frozen == 0 && store->applied > store->durable;
     if (freezes) {
         store->frozen = store->applied;
@@ -142,7 +142,7 @@ int sr_store_flush(struct sr_store *store, struct sr_err *err)
     }
     pthread_cond_broadcast(&store->changed);
     pthread_mutex_unlock(&store->mutex);
-    return status == SR_OK ? SR_OK : sr_err_set(err, status, "told to fail");
+    return status == SR_OK ? SR_OK : sr_err_set(err, status, "injected error");
 }
 
 bool sr_store_has_work(const struct sr_store *store)
@@ -171,7 +171,7 @@ void sr_store_prefetch(struct sr_store *store, const uint8_t *data, size_t size)
 struct fixture {
     struct sr_store store;
     struct sr_origins origins;
-    struct sr_mailbox answers;
+    struct sr_mailbox results;
     struct sr_applier *applier;
     atomic_uint applied_calls;
     atomic_uint failures;
@@ -190,7 +190,7 @@ static void on_durable(void *arg)
 static void on_failure(void *arg, const struct sr_err *err)
 {
     struct fixture *fixture = arg;
-    assert_non_null(strstr(err->text, "told to fail"));
+    assert_non_null(strstr(err->text, "injected error"));
     pthread_mutex_lock(&fixture->store.mutex);
     atomic_fetch_add(&fixture->failures, 1);
     pthread_cond_broadcast(&fixture->store.changed);
@@ -202,9 +202,9 @@ static int set_up(void **state)
     struct fixture *fixture = sr_zalloc(sizeof(*fixture));
     pthread_mutex_init(&fixture->store.mutex, NULL);
     pthread_cond_init(&fixture->store.changed, NULL);
-    fixture->store.room = 10;
-    sr_mailbox_init(&fixture->answers, 100000, NULL, NULL);
-    fixture->store.origin = sr_origins_add(&fixture->origins, &fixture->answers);
+    fixture->store.space = 10;
+    sr_mailbox_init(&fixture->results, 100000, NULL, NULL);
+    fixture->store.origin = sr_origins_add(&fixture->origins, &fixture->results);
     struct sr_applier_options options = {.store = &fixture->store,
                                          .origins = &fixture->origins,
                                          .on_applied = on_applied,
@@ -219,13 +219,13 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct fixture *fixture = *state;
-    struct sr_msg *mail = sr_mailbox_take(&fixture->answers);
-    while (mail != NULL) {
-        struct sr_result *answer = sr_container(mail, struct sr_result, msg);
-        mail = mail->next;
-        sr_result_free(answer);
+    struct sr_msg *msg = sr_mailbox_take(&fixture->results);
+    while (msg != NULL) {
+        struct sr_result *result = sr_container(msg, struct sr_result, msg);
+        msg = msg->next;
+        sr_result_free(result);
     }
-    sr_mailbox_close(&fixture->answers);
+    sr_mailbox_close(&fixture->results);
     pthread_cond_destroy(&fixture->store.changed);
     pthread_mutex_destroy(&fixture->store.mutex);
     sr_free(fixture);
@@ -251,7 +251,7 @@ static void wait_for_applied(struct fixture *fixture, uint64_t index)
 
 /* ---- Tests ---- */
 
-static void entries_are_applied_in_order_and_answered(void **state)
+static void entries_are_applied_in_order_and_results_delivered(void **state)
 {
     struct fixture *fixture = *state;
     post(fixture, 1, 500);
@@ -262,26 +262,26 @@ static void entries_are_applied_in_order_and_answered(void **state)
     sr_applier_stop(fixture->applier);
 
     assert_int_equal(fixture->store.applied, 1000);
-    assert_int_equal(fixture->store.rung, 1000);
+    assert_int_equal(fixture->store.notified_index, 1000);
     assert_int_equal(fixture->store.durable, 1000); /* a clean stop leaves nothing to replay */
     assert_true(atomic_load(&fixture->applied_calls) > 0);
     uint64_t sequence = 0;
-    struct sr_msg *mail = sr_mailbox_take(&fixture->answers);
-    while (mail != NULL) {
-        struct sr_result *answer = sr_container(mail, struct sr_result, msg);
-        mail = mail->next;
+    struct sr_msg *msg = sr_mailbox_take(&fixture->results);
+    while (msg != NULL) {
+        struct sr_result *result = sr_container(msg, struct sr_result, msg);
+        msg = msg->next;
         /* Entries 501 and 601 carry no command. */
         sequence += sequence == 500 || sequence == 600 ? 2 : 1;
-        assert_int_equal(answer->sequence, sequence);
-        assert_int_equal(answer->revision, sequence + 1);
-        assert_int_equal(answer->body.size, 4);
-        sr_result_free(answer);
+        assert_int_equal(result->sequence, sequence);
+        assert_int_equal(result->revision, sequence + 1);
+        assert_int_equal(result->body.size, 4);
+        sr_result_free(result);
     }
     assert_int_equal(sequence, 1000);
 }
 
-/* By the clock alone, so many flushes would take ten minutes. */
-static void a_flush_that_is_asked_for_comes_at_once(void **state)
+/* With timed flushes alone, this would take ten minutes. */
+static void a_requested_flush_runs_at_once(void **state)
 {
     struct fixture *fixture = *state;
     time_t began = time(NULL);
@@ -306,7 +306,7 @@ static void outcomes_of_other_nodes_are_not_delivered(void **state)
     post(fixture, 1, 10);
     sr_applier_stop(fixture->applier);
     assert_int_equal(fixture->store.applied, 10);
-    assert_null(sr_mailbox_take(&fixture->answers));
+    assert_null(sr_mailbox_take(&fixture->results));
 }
 
 static void a_full_disk_holds_entries_back_and_loses_none(void **state)
@@ -325,7 +325,7 @@ static void a_full_disk_holds_entries_back_and_loses_none(void **state)
 
     pthread_mutex_lock(&fixture->store.mutex);
     assert_true(fixture->store.applied < 100);
-    fixture->store.flush_status = SR_OK; /* somebody made room */
+    fixture->store.flush_status = SR_OK; /* space was freed */
     pthread_mutex_unlock(&fixture->store.mutex);
     wait_for_applied(fixture, 100);
     sr_applier_stop(fixture->applier);
@@ -333,7 +333,7 @@ static void a_full_disk_holds_entries_back_and_loses_none(void **state)
     assert_int_equal(fixture->store.durable, 100);
 }
 
-static void a_failed_apply_is_told_once_and_nothing_follows_it(void **state)
+static void a_failed_apply_is_reported_once_and_stops_the_applier(void **state)
 {
     struct fixture *fixture = *state;
     fixture->store.fail_apply_at = 5;
@@ -343,7 +343,7 @@ static void a_failed_apply_is_told_once_and_nothing_follows_it(void **state)
     assert_int_equal(fixture->store.applied, 4);
 }
 
-static void a_failed_flush_is_told_once(void **state)
+static void a_failed_flush_is_reported_once(void **state)
 {
     struct fixture *fixture = *state;
     pthread_mutex_lock(&fixture->store.mutex);
@@ -365,7 +365,7 @@ static void expect(struct fixture *fixture, uint64_t index)
     sr_applier_prefetch(fixture->applier, index, (const uint8_t *)&index, sizeof(index));
 }
 
-static void an_entry_is_looked_at_only_before_it_is_applied(void **state)
+static void an_entry_is_prefetched_only_before_it_is_applied(void **state)
 {
     struct fixture *fixture = *state;
     expect(fixture, 1);
@@ -386,18 +386,18 @@ static void an_entry_is_looked_at_only_before_it_is_applied(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_flush_that_is_asked_for_comes_at_once, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(entries_are_applied_in_order_and_answered, set_up,
+        cmocka_unit_test_setup_teardown(a_requested_flush_runs_at_once, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(entries_are_applied_in_order_and_results_delivered, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(outcomes_of_other_nodes_are_not_delivered, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_full_disk_holds_entries_back_and_loses_none, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(a_failed_apply_is_told_once_and_nothing_follows_it, set_up,
+        cmocka_unit_test_setup_teardown(a_failed_apply_is_reported_once_and_stops_the_applier,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_entry_is_prefetched_only_before_it_is_applied, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(an_entry_is_looked_at_only_before_it_is_applied, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_failed_flush_is_told_once, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_failed_flush_is_reported_once, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Followers that lag behind the leader's memory: fed from its disk, or told that it cannot be.
+ * Tests followers that lag behind the leader's in-memory log. They catch up from its disk, or are
+ * notified that they need a snapshot.
  */
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
@@ -44,7 +45,7 @@ static void finish(void)
     sim_close(&sim);
 }
 
-/* Until the leader's memory begins after what @follower has. */
+/* Writes until the leader's in-memory log starts after the end of @follower's log. */
 static void outrun(size_t leader, size_t follower, int entries)
 {
     write_some(leader, entries);
@@ -54,7 +55,7 @@ static void outrun(size_t leader, size_t follower, int entries)
     assert_true(first_in_memory(leader) > last_on_disk(follower) + 1);
 }
 
-static void test_laggard_is_fed_from_disk(void **state)
+static void test_laggard_catches_up_from_disk(void **state)
 {
     (void)state;
     begin(UINT64_MAX / 2);
@@ -71,8 +72,8 @@ static void test_laggard_is_fed_from_disk(void **state)
     finish();
 }
 
-/* Nothing is wrong with a disk whose files cannot be opened for a while. */
-static void test_laggard_is_fed_when_the_leader_has_descriptors_again(void **state)
+/* A temporary failure to open files is not a disk error. */
+static void test_laggard_catches_up_when_the_leader_has_descriptors_again(void **state)
 {
     (void)state;
     begin(UINT64_MAX / 2);
@@ -89,7 +90,7 @@ static void test_laggard_is_fed_when_the_leader_has_descriptors_again(void **sta
     finish();
 }
 
-/* More than a slice, more than libraft's window, while writes go on. */
+/* The backlog exceeds one batch and libraft's window, while writes continue. */
 static void test_laggard_catches_up_under_load(void **state)
 {
     (void)state;
@@ -98,7 +99,7 @@ static void test_laggard_catches_up_under_load(void **state)
     size_t follower = (leader + 1) % 3;
     sim_crash(&sim, follower);
     sim.command_bytes = 20000;
-    outrun(leader, follower, 400); /* 8 MB: four slices */
+    outrun(leader, follower, 400); /* 8 MB: four batches */
     struct sr_err err;
     assert_int_equal(sim_restart(&sim, follower, &err), SR_OK);
     for (int i = 0; i < 200; i++) {
@@ -110,8 +111,9 @@ static void test_laggard_catches_up_under_load(void **state)
     finish();
 }
 
-/* Its uncommitted tail is of another term: it says so, and is fed from before it. */
-static void test_laggard_with_a_tail_of_its_own(void **state)
+/* The follower's uncommitted tail is from another term. It rejects the append, and catches up from
+ * before that tail. */
+static void test_laggard_with_a_conflicting_tail(void **state)
 {
     (void)state;
     begin(UINT64_MAX / 2);
@@ -136,8 +138,8 @@ static void test_laggard_with_a_tail_of_its_own(void **state)
     finish();
 }
 
-/* Links break and leaders change while it is fed. */
-static void test_feeding_survives_trouble(void **state)
+/* Links break and leaders change during the catch-up. */
+static void test_catch_up_survives_faults(void **state)
 {
     (void)state;
     begin(UINT64_MAX / 2);
@@ -162,8 +164,8 @@ static void test_feeding_survives_trouble(void **state)
     finish();
 }
 
-/* The log was released: said once, and the others go on. */
-static void test_laggard_beyond_the_log_is_told_once(void **state)
+/* The log was released. The follower is notified once, and the others continue. */
+static void test_laggard_beyond_the_log_is_notified_once(void **state)
 {
     (void)state;
     begin(0);
@@ -200,14 +202,15 @@ static bool is_fetching(struct sim *of)
     return feeds(SR_CATCH_UP_FETCHING);
 }
 
-static bool says_snapshot(struct sim *of)
+static bool offers_snapshot(struct sim *of)
 {
     (void)of;
     return feeds(SR_CATCH_UP_SNAPSHOT);
 }
 
-/* Entries that were on their way arrive while the log is read for it, and are not there any more:
- * it is told an entry that it lacks, or it would think that it lacks nothing. */
+/* Entries in flight arrive while the leader reads its log, and have since been released. The
+ * notification must name an entry that the follower lacks, or it would consider itself up to
+ * date. */
 static void test_laggard_moves_on_while_the_log_is_read(void **state)
 {
     (void)state;
@@ -223,22 +226,22 @@ static void test_laggard_moves_on_while_the_log_is_read(void **state)
     struct sr_core *core = sim.nodes[leader].core;
     struct sr_core_peer *peer = sr_core_peer(core, follower + 1);
     sr_core_catch_up_result(core, peer, 0, peer->hint + 3);
-    assert_true(sim_run(&sim, 5000, says_snapshot));
+    assert_true(sim_run(&sim, 5000, offers_snapshot));
     assert_true(peer->retention.needs > peer->hint);
     sim_close(&sim);
 }
 
-static bool is_told_or_well(struct sim *of)
+static bool is_notified_or_caught_up(struct sim *of)
 {
     return of->nodes[of->watched].snapshot_from != 0 || sim_converged(of);
 }
 
-/* However far behind it is: also when it ends right before what the leader has in memory. */
-static void test_laggard_whose_snapshot_failed_is_told_again(void **state)
+/* This holds for any lag, including a log that ends just before the leader's in-memory entries. */
+static void test_laggard_whose_snapshot_failed_is_notified_again(void **state)
 {
     (void)state;
     struct sr_err err;
-    unsigned told = 0;
+    unsigned notified = 0;
     for (int behind = 1; behind <= 40; behind++) {
         sim_init(&sim, 3, 3);
         sim.snapshot_bytes = 400;
@@ -252,20 +255,20 @@ static void test_laggard_whose_snapshot_failed_is_told_again(void **state)
         write_some(leader, behind);
         sim_run(&sim, 3000, NULL);
         assert_int_equal(sim_restart(&sim, sim.watched, &err), SR_OK);
-        assert_true(sim_run(&sim, 60000, is_told_or_well));
+        assert_true(sim_run(&sim, 60000, is_notified_or_caught_up));
         struct sim_node *laggard = &sim.nodes[sim.watched];
-        told += laggard->snapshot_from != 0;
+        notified += laggard->snapshot_from != 0;
         laggard->snapshot_from = 0;
         laggard->snapshot_at_ns = UINT64_MAX;
         assert_true(sim_run(&sim, 60000, sim_converged));
         finish();
     }
-    assert_true(told > 10);
+    assert_true(notified > 10);
 }
 
-/* It has a tail of its own, which reaches beyond where the log begins. That it refuses something
- * later tells how long its log is: what it needs stays the same. */
-static void test_laggard_with_a_long_tail_of_its_own_needs_a_snapshot(void **state)
+/* The follower's conflicting tail extends past the start of the leader's log. Its rejection reveals
+ * the length of its log, but it still needs a snapshot. */
+static void test_laggard_with_a_long_conflicting_tail_needs_a_snapshot(void **state)
 {
     (void)state;
     begin(0);
@@ -281,12 +284,12 @@ static void test_laggard_with_a_long_tail_of_its_own_needs_a_snapshot(void **sta
     struct sr_core_peer *peer = sr_core_peer(core, follower + 1);
     uint64_t needs = peer->catch_up.next;
     sr_core_catch_up_result(core, peer, needs + 5, needs + 3);
-    assert_true(sim_run(&sim, 5000, says_snapshot));
+    assert_true(sim_run(&sim, 5000, offers_snapshot));
     assert_int_equal(peer->retention.needs, needs);
     sim_close(&sim);
 }
 
-/* What is kept, counted in bytes. */
+/* Log retention by size. */
 static void test_log_is_kept_by_bytes(void **state)
 {
     (void)state;
@@ -305,7 +308,7 @@ static void test_log_is_kept_by_bytes(void **state)
     finish();
 }
 
-/* Without space for a manifest the node goes on, and writes it when there is some. */
+/* Without space for the snapshot metadata, the node continues and writes it later. */
 static void test_metadata_waits_for_space(void **state)
 {
     (void)state;
@@ -324,7 +327,7 @@ static void test_metadata_waits_for_space(void **state)
     finish();
 }
 
-/* The steps have pauses between them, and come to an end whether clients write or not. */
+/* The steps are paced, and finish whether or not clients write. */
 static void test_log_is_released_in_steps(void **state)
 {
     (void)state;
@@ -381,16 +384,16 @@ static void test_log_is_bounded_by_entries(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_laggard_is_fed_from_disk),
-        cmocka_unit_test(test_laggard_is_fed_when_the_leader_has_descriptors_again),
+        cmocka_unit_test(test_laggard_catches_up_from_disk),
+        cmocka_unit_test(test_laggard_catches_up_when_the_leader_has_descriptors_again),
         cmocka_unit_test(test_log_is_bounded_by_entries),
         cmocka_unit_test(test_laggard_catches_up_under_load),
-        cmocka_unit_test(test_laggard_with_a_tail_of_its_own),
-        cmocka_unit_test(test_feeding_survives_trouble),
-        cmocka_unit_test(test_laggard_beyond_the_log_is_told_once),
+        cmocka_unit_test(test_laggard_with_a_conflicting_tail),
+        cmocka_unit_test(test_catch_up_survives_faults),
+        cmocka_unit_test(test_laggard_beyond_the_log_is_notified_once),
         cmocka_unit_test(test_laggard_moves_on_while_the_log_is_read),
-        cmocka_unit_test(test_laggard_with_a_long_tail_of_its_own_needs_a_snapshot),
-        cmocka_unit_test(test_laggard_whose_snapshot_failed_is_told_again),
+        cmocka_unit_test(test_laggard_with_a_long_conflicting_tail_needs_a_snapshot),
+        cmocka_unit_test(test_laggard_whose_snapshot_failed_is_notified_again),
         cmocka_unit_test(test_log_is_kept_by_bytes),
         cmocka_unit_test(test_log_is_released_in_steps),
         cmocka_unit_test(test_metadata_waits_for_space),

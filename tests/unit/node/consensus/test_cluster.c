@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * One thing at a time: elections, replication, forwarding, reads, hand-over, restart.
+ * Tests basic consensus scenarios: elections, replication, forwarding, reads, leadership transfer,
+ * and restarts.
  */
 #include "base/log.h"
 #include "proto/limits.h"
@@ -122,7 +123,7 @@ static void test_forwarded_commands_share_entries(void **state)
     finish();
 }
 
-/* A write issued when nobody leads waits for the next leader. */
+/* A write issued while there is no leader waits for the next one. */
 static void test_write_without_leader_waits_for_one(void **state)
 {
     (void)state;
@@ -137,7 +138,7 @@ static void test_write_without_leader_waits_for_one(void **state)
     finish();
 }
 
-static void test_without_majority_writes_end_in_time(void **state)
+static void test_writes_time_out_without_a_quorum(void **state)
 {
     (void)state;
     begin(3);
@@ -156,7 +157,7 @@ static void test_without_majority_writes_end_in_time(void **state)
     finish();
 }
 
-/* What was handed to a leader and not answered waits until the log tells what became of it. */
+/* A forwarded write without a reply waits until the log shows its outcome. */
 static bool drop_forwards(struct sim *s, size_t from, size_t to, const struct sr_frame *frame)
 {
     (void)s;
@@ -196,7 +197,7 @@ static void test_write_lost_with_its_leader_goes_to_the_next(void **state)
     finish();
 }
 
-static void test_write_that_the_dead_leader_had_spread_counts_once(void **state)
+static void test_write_that_the_dead_leader_had_replicated_is_applied_once(void **state)
 {
     (void)state;
     begin(3);
@@ -209,7 +210,7 @@ static void test_write_that_the_dead_leader_had_spread_counts_once(void **state)
     finish(); /* checks that no command was applied twice */
 }
 
-static void test_write_with_a_lost_reply_is_answered_by_its_entry(void **state)
+static void test_write_with_a_lost_reply_completes_from_its_entry(void **state)
 {
     (void)state;
     begin(3);
@@ -221,7 +222,7 @@ static void test_write_with_a_lost_reply_is_answered_by_its_entry(void **state)
     finish();
 }
 
-static void test_write_lost_while_the_leader_stays_ends_in_time(void **state)
+static void test_write_lost_while_the_leader_stays_times_out(void **state)
 {
     (void)state;
     begin(3);
@@ -236,13 +237,13 @@ static void test_write_lost_while_the_leader_stays_ends_in_time(void **state)
     finish();
 }
 
-static bool nobody_else_leads(struct sim *s)
+static bool another_leads(struct sim *s)
 {
     size_t leader = sim_leader(s);
     return leader != SIM_NODES_MAX && leader != s->watched;
 }
 
-static void test_step_down_hands_over(void **state)
+static void test_step_down_transfers_leadership(void **state)
 {
     (void)state;
     begin(3);
@@ -252,18 +253,18 @@ static void test_step_down_hands_over(void **state)
     uint64_t before_ns = sim.now_ns;
     sr_core_step_down(sim.nodes[leader].core);
     sr_core_step(sim.nodes[leader].core);
-    assert_true(sim_run(&sim, 5000, nobody_else_leads));
-    /* By transfer, not because somebody noticed a silence. */
+    assert_true(sim_run(&sim, 5000, another_leads));
+    /* By transfer, not by an election timeout. */
     assert_true(sim.now_ns - before_ns < 250 * 1000000u);
-    size_t refused = sim_propose(&sim, leader);
-    assert_int_equal(sim.commands[refused].error, SR_API_STOPPED);
+    size_t rejected = sim_propose(&sim, leader);
+    assert_int_equal(sim.commands[rejected].error, SR_API_STOPPED);
     expect_acked(sim_propose(&sim, follower_of(leader)));
     sim_crash(&sim, leader);
     finish();
 }
 
-/* Leadership goes, the node stays: what it is given still gets done. */
-static void test_yield_goes_on(void **state)
+/* The node gives up leadership but keeps running, and still serves requests. */
+static void test_node_keeps_serving_after_it_yields(void **state)
 {
     (void)state;
     begin(3);
@@ -276,7 +277,7 @@ static void test_yield_goes_on(void **state)
         sim_propose(&sim, leader);
     }
     sr_core_step(sim.nodes[leader].core);
-    assert_true(sim_run(&sim, 5000, nobody_else_leads));
+    assert_true(sim_run(&sim, 5000, another_leads));
     assert_true(sim.now_ns - before_ns < 250 * 1000000u);
     assert_true(sim_run(&sim, 5000, sim_all_completed));
     assert_int_equal(sim.acked, 21);
@@ -286,7 +287,7 @@ static void test_yield_goes_on(void **state)
 }
 
 /* A graceful stop loses no write that is under way. */
-static void test_writes_survive_hand_over(void **state)
+static void test_writes_survive_a_leadership_transfer(void **state)
 {
     (void)state;
     begin(3);
@@ -331,7 +332,7 @@ static void test_move_leader(void **state)
     finish();
 }
 
-/* A leader that has just been elected, and has not yet heard how far the other is. */
+/* A new leader does not know the target's progress yet. */
 static void test_move_leader_right_after_an_election(void **state)
 {
     (void)state;
@@ -349,8 +350,9 @@ static void test_move_leader_right_after_an_election(void **state)
     }
 }
 
-/* Not to one that is down, itself or nobody: the leader stays and goes on. */
-static void test_move_leader_elsewhere(void **state)
+/* A transfer to a member that is down, to itself, or to an unknown ID leaves the leader in
+ * place. */
+static void test_move_leader_to_an_invalid_target(void **state)
 {
     (void)state;
     begin(3);
@@ -384,7 +386,7 @@ static void test_restart_of_all_keeps_everything(void **state)
     finish();
 }
 
-/* The cut-off leader's uncommitted commands either survive or are asked of the next leader. */
+/* The isolated leader's uncommitted commands either survive or are proposed to the next leader. */
 static void test_replaced_entries_are_proposed_again(void **state)
 {
     (void)state;
@@ -394,7 +396,7 @@ static void test_replaced_entries_are_proposed_again(void **state)
     sim_isolate(&sim, leader, true);
     size_t write = sim_propose(&sim, leader); /* in its log only */
     sim.watched = leader;
-    assert_true(sim_run(&sim, 2000, nobody_else_leads));
+    assert_true(sim_run(&sim, 2000, another_leads));
     size_t other = sim_leader(&sim);
     sim_propose(&sim, other); /* takes that index */
     sim_run(&sim, 100, NULL);
@@ -404,8 +406,8 @@ static void test_replaced_entries_are_proposed_again(void **state)
     finish();
 }
 
-/* Also those whose place in the log nobody takes for a while. */
-static void test_entries_behind_a_new_reign_are_proposed_again(void **state)
+/* This includes entries whose index is not overwritten for a while. */
+static void test_entries_beyond_the_new_leaders_log_are_proposed_again(void **state)
 {
     (void)state;
     begin(3);
@@ -416,7 +418,7 @@ static void test_entries_behind_a_new_reign_are_proposed_again(void **state)
     sim_run(&sim, 10, NULL);
     size_t second = sim_propose(&sim, leader); /* one entry further */
     sim.watched = leader;
-    assert_true(sim_run(&sim, 2000, nobody_else_leads)); /* with one entry, of its own */
+    assert_true(sim_run(&sim, 2000, another_leads)); /* with one entry, of its own */
     sim_run(&sim, 100, NULL);
     sim_heal(&sim);
     assert_true(sim_run(&sim, 1000, sim_all_completed));
@@ -456,7 +458,7 @@ static void test_full_disk_holds_proposals_back(void **state)
     finish();
 }
 
-static void test_a_leader_whose_disk_does_not_answer_makes_way(void **state)
+static void test_a_leader_with_a_stuck_disk_steps_down(void **state)
 {
     (void)state;
     begin(3);
@@ -466,7 +468,7 @@ static void test_a_leader_whose_disk_does_not_answer_makes_way(void **state)
     sim_run(&sim, 4000, NULL);
     assert_int_not_equal(sim_leader(&sim), leader);
     sim_run(&sim, 60000, NULL);
-    sim.nodes[leader].disk_stuck = false; /* it is no reason to end, however long that was */
+    sim.nodes[leader].disk_stuck = false; /* a stall is not fatal, however long it lasts */
     assert_false(sim.nodes[leader].failed);
     assert_true(sim_run(&sim, 6000, sim_all_completed));
     assert_int_not_equal(sim.commands[write].state, SIM_WAITS);
@@ -491,7 +493,7 @@ static void test_disks_that_all_hang_are_waited_for(void **state)
     finish();
 }
 
-static void test_too_large_command_is_refused(void **state)
+static void test_too_large_command_is_rejected(void **state)
 {
     (void)state;
     begin(1);
@@ -514,25 +516,25 @@ int main(void)
         cmocka_unit_test(test_commands_share_entries),
         cmocka_unit_test(test_forwarded_commands_share_entries),
         cmocka_unit_test(test_write_without_leader_waits_for_one),
-        cmocka_unit_test(test_without_majority_writes_end_in_time),
+        cmocka_unit_test(test_writes_time_out_without_a_quorum),
         cmocka_unit_test(test_write_lost_with_its_leader_goes_to_the_next),
-        cmocka_unit_test(test_write_that_the_dead_leader_had_spread_counts_once),
-        cmocka_unit_test(test_write_with_a_lost_reply_is_answered_by_its_entry),
-        cmocka_unit_test(test_write_lost_while_the_leader_stays_ends_in_time),
-        cmocka_unit_test(test_step_down_hands_over),
-        cmocka_unit_test(test_yield_goes_on),
-        cmocka_unit_test(test_writes_survive_hand_over),
+        cmocka_unit_test(test_write_that_the_dead_leader_had_replicated_is_applied_once),
+        cmocka_unit_test(test_write_with_a_lost_reply_completes_from_its_entry),
+        cmocka_unit_test(test_write_lost_while_the_leader_stays_times_out),
+        cmocka_unit_test(test_step_down_transfers_leadership),
+        cmocka_unit_test(test_node_keeps_serving_after_it_yields),
+        cmocka_unit_test(test_writes_survive_a_leadership_transfer),
         cmocka_unit_test(test_move_leader),
         cmocka_unit_test(test_move_leader_right_after_an_election),
-        cmocka_unit_test(test_move_leader_elsewhere),
+        cmocka_unit_test(test_move_leader_to_an_invalid_target),
         cmocka_unit_test(test_restart_of_all_keeps_everything),
         cmocka_unit_test(test_replaced_entries_are_proposed_again),
-        cmocka_unit_test(test_entries_behind_a_new_reign_are_proposed_again),
+        cmocka_unit_test(test_entries_beyond_the_new_leaders_log_are_proposed_again),
         cmocka_unit_test(test_backlog_holds_proposals_back),
         cmocka_unit_test(test_full_disk_holds_proposals_back),
-        cmocka_unit_test(test_a_leader_whose_disk_does_not_answer_makes_way),
+        cmocka_unit_test(test_a_leader_with_a_stuck_disk_steps_down),
         cmocka_unit_test(test_disks_that_all_hang_are_waited_for),
-        cmocka_unit_test(test_too_large_command_is_refused),
+        cmocka_unit_test(test_too_large_command_is_rejected),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

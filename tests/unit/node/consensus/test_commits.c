@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A client that is alone on a follower: it does not wait for the leader's next tick.
+ * Tests that a lone client on a follower does not wait for the leader's next tick.
  */
 #include "base/log.h"
 #include "sim.h"
@@ -27,7 +27,7 @@ static void finish(void)
     sim_close(&sim);
 }
 
-/* Until all is answered, in microseconds. */
+/* Returns the microseconds until all requests have completed. */
 static uint64_t wait_us(void)
 {
     uint64_t before_ns = sim.now_ns;
@@ -36,7 +36,7 @@ static uint64_t wait_us(void)
 }
 
 /* Forwarded, written, applied: some round trips of 4 ms at most, and two writes of 3. */
-static void test_a_write_on_a_follower_is_answered_at_once(void **state)
+static void test_a_write_on_a_follower_completes_without_a_tick(void **state)
 {
     (void)state;
     size_t follower = (begin() + 1) % 3;
@@ -52,7 +52,7 @@ static void test_a_write_on_a_follower_is_answered_at_once(void **state)
     finish();
 }
 
-/* Likewise a read there of what was just written elsewhere. */
+/* The same holds for a read of a value that was just written through another node. */
 static void test_a_read_on_a_follower_does_not_wait_for_a_tick(void **state)
 {
     (void)state;
@@ -87,7 +87,7 @@ static void test_a_busy_leader_sends_no_extra_message(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_write_on_a_follower_is_answered_at_once),
+        cmocka_unit_test(test_a_write_on_a_follower_completes_without_a_tick),
         cmocka_unit_test(test_a_read_on_a_follower_does_not_wait_for_a_tick),
         cmocka_unit_test(test_a_busy_leader_sends_no_extra_message),
     };

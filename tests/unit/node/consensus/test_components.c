@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Marks and manifests, and what a start refuses.
+ * Tests log size samples, snapshot metadata, and the consistency checks at startup.
  */
 #include <string.h>
 
@@ -12,8 +12,8 @@
 
 static struct sim sim;
 
-/* Against a plain list of sizes; the marks may be off by a stretch. */
-static void test_marks_follow_the_log(void **state)
+/* Compares with a plain list of sizes. The estimate may be off by one sampling interval. */
+static void test_size_samples_follow_the_log(void **state)
 {
     (void)state;
     enum { COUNT = 3000, SLACK = 300 * 1024 };
@@ -29,8 +29,8 @@ static void test_marks_follow_the_log(void **state)
     uint64_t after = total;
     for (size_t i = 0; i <= COUNT; i++) {
         after -= sizes[i];
-        uint64_t said = sr_log_samples_bytes_after(&marks, i);
-        assert_in_range(said, after > SLACK ? after - SLACK : 0, after + SLACK);
+        uint64_t reported = sr_log_samples_bytes_after(&marks, i);
+        assert_in_range(reported, after > SLACK ? after - SLACK : 0, after + SLACK);
     }
     assert_int_equal(sr_log_samples_bytes_after(&marks, COUNT), 0);
     uint64_t before = sr_log_samples_index_before(&marks, COUNT, 2000000);
@@ -51,8 +51,8 @@ static void test_marks_follow_the_log(void **state)
     sr_log_samples_close(&marks);
 }
 
-/* A log found at the start is one stretch: what lies in it is shared out evenly. */
-static void test_marks_of_a_log_that_was_found(void **state)
+/* A log found at startup is one interval, with its bytes spread evenly over its entries. */
+static void test_size_samples_of_an_existing_log(void **state)
 {
     (void)state;
     struct sr_log_samples marks;
@@ -63,7 +63,7 @@ static void test_marks_of_a_log_that_was_found(void **state)
     sr_log_samples_close(&marks);
 }
 
-static void test_metadata_round_trip_and_cuts(void **state)
+static void test_metadata_round_trip_and_truncation(void **state)
 {
     (void)state;
     struct raft_configuration conf;
@@ -97,7 +97,7 @@ static void test_metadata_round_trip_and_cuts(void **state)
     raft_free(encoded.base);
 }
 
-/* ---- what a start refuses ---- */
+/* ---- Startup checks ---- */
 
 static void begin(void)
 {
@@ -124,14 +124,14 @@ static void expect_start(int status, const char *text)
     sim_close(&sim);
 }
 
-static void test_start_after_all_is_well(void **state)
+static void test_start_with_consistent_storage(void **state)
 {
     (void)state;
     begin();
     expect_start(SR_OK, "");
 }
 
-static void test_start_refuses_a_log_that_lost_entries(void **state)
+static void test_start_rejects_a_log_that_lost_entries(void **state)
 {
     (void)state;
     begin();
@@ -141,7 +141,7 @@ static void test_start_refuses_a_log_that_lost_entries(void **state)
     expect_start(SR_CORRUPT, "acknowledged writes are missing");
 }
 
-static void test_start_refuses_a_state_that_lost_entries(void **state)
+static void test_start_rejects_a_state_that_lost_entries(void **state)
 {
     (void)state;
     begin();
@@ -149,7 +149,7 @@ static void test_start_refuses_a_state_that_lost_entries(void **state)
     expect_start(SR_CORRUPT, "but the Raft log was compacted up to");
 }
 
-static void test_start_refuses_an_empty_log_under_a_state(void **state)
+static void test_start_rejects_an_empty_log_under_a_state(void **state)
 {
     (void)state;
     begin();
@@ -162,7 +162,7 @@ static void test_start_refuses_an_empty_log_under_a_state(void **state)
     expect_start(SR_CORRUPT, "acknowledged writes are missing");
 }
 
-static void test_start_refuses_a_vote_without_a_log(void **state)
+static void test_start_rejects_a_vote_without_a_log(void **state)
 {
     (void)state;
     sim_init(&sim, 1, 1);
@@ -170,7 +170,7 @@ static void test_start_refuses_a_vote_without_a_log(void **state)
     expect_start(SR_CORRUPT, "has voted in term 5");
 }
 
-static void test_start_refuses_entries_of_later_terms_than_the_vote(void **state)
+static void test_start_rejects_entries_of_later_terms_than_the_vote(void **state)
 {
     (void)state;
     begin();
@@ -178,7 +178,7 @@ static void test_start_refuses_entries_of_later_terms_than_the_vote(void **state
     expect_start(SR_CORRUPT, "with current term");
 }
 
-static void test_start_refuses_damaged_metadata(void **state)
+static void test_start_rejects_corrupt_metadata(void **state)
 {
     (void)state;
     begin();
@@ -186,7 +186,7 @@ static void test_start_refuses_damaged_metadata(void **state)
     expect_start(SR_CORRUPT, "snapshot metadata");
 }
 
-/* Birth: the term is recorded first; a crash before the entry repeats it. */
+/* Bootstrap records the term first. After a crash before the first entry, it is repeated. */
 static void test_bootstrap_that_was_interrupted(void **state)
 {
     (void)state;
@@ -198,16 +198,16 @@ static void test_bootstrap_that_was_interrupted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_marks_follow_the_log),
-        cmocka_unit_test(test_marks_of_a_log_that_was_found),
-        cmocka_unit_test(test_metadata_round_trip_and_cuts),
-        cmocka_unit_test(test_start_after_all_is_well),
-        cmocka_unit_test(test_start_refuses_a_log_that_lost_entries),
-        cmocka_unit_test(test_start_refuses_a_state_that_lost_entries),
-        cmocka_unit_test(test_start_refuses_an_empty_log_under_a_state),
-        cmocka_unit_test(test_start_refuses_a_vote_without_a_log),
-        cmocka_unit_test(test_start_refuses_entries_of_later_terms_than_the_vote),
-        cmocka_unit_test(test_start_refuses_damaged_metadata),
+        cmocka_unit_test(test_size_samples_follow_the_log),
+        cmocka_unit_test(test_size_samples_of_an_existing_log),
+        cmocka_unit_test(test_metadata_round_trip_and_truncation),
+        cmocka_unit_test(test_start_with_consistent_storage),
+        cmocka_unit_test(test_start_rejects_a_log_that_lost_entries),
+        cmocka_unit_test(test_start_rejects_a_state_that_lost_entries),
+        cmocka_unit_test(test_start_rejects_an_empty_log_under_a_state),
+        cmocka_unit_test(test_start_rejects_a_vote_without_a_log),
+        cmocka_unit_test(test_start_rejects_entries_of_later_terms_than_the_vote),
+        cmocka_unit_test(test_start_rejects_corrupt_metadata),
         cmocka_unit_test(test_bootstrap_that_was_interrupted),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);

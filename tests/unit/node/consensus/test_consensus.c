@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The whole of it, with threads: three nodes in one process, each with a log, a store and links
- * over TLS.
+ * Tests the complete consensus module with its threads: three nodes in one process, each with a
+ * log, a store, and TLS links.
  */
 #include <ftw.h>
 #include <limits.h>
@@ -20,13 +20,13 @@
 #include "test_pki.h"
 #include "tests/unit/cmocka.h"
 
-#define CLUSTER     UINT64_C(0xc1)
-#define NODES       3
-#define PATIENCE_MS 60000
+#define CLUSTER    UINT64_C(0xc1)
+#define NODES      3
+#define TIMEOUT_MS 60000
 
 #ifdef __SANITIZE_THREAD__
-/* libuv closes files by a system call that ThreadSanitizer does not see, and then takes the next
- * owner of the number for the former one. */
+/* libuv closes files with a system call that ThreadSanitizer does not intercept, so it reports a
+ * race when the descriptor is reused. */
 const char *__tsan_default_suppressions(void);
 const char *__tsan_default_suppressions(void)
 {
@@ -34,7 +34,7 @@ const char *__tsan_default_suppressions(void)
 }
 #endif
 
-static const uint8_t kek[SR_KEY_BYTES + 1] = "the master key of these tests 32";
+static const uint8_t master_key[SR_KEY_BYTES + 1] = "the master key of these tests 32";
 
 struct node {
     uint64_t id;
@@ -46,7 +46,7 @@ struct node {
     struct sr_raftlog *log;
     struct sr_raftlog_state log_state;
     struct sr_consensus *consensus;
-    struct sr_mailbox answers;
+    struct sr_mailbox results;
     struct sr_origins origins;
     uint64_t origin;
     uint64_t sequence;
@@ -57,7 +57,7 @@ static char root[64];
 static char addresses[NODES][32];
 static struct node nodes[NODES];
 
-/* ---- a node's life ---- */
+/* ---- Node lifecycle ---- */
 
 static void must(int status, const struct sr_err *err)
 {
@@ -90,8 +90,8 @@ static void make_node(size_t at)
     assert_int_equal(mkdir(node->paths[0], 0700), 0);
     assert_int_equal(mkdir(node->paths[1], 0700), 0);
     snprintf(path, sizeof(path), "%s/keyring", node->dir);
-    must(sr_keyring_create(path, kek, CLUSTER, node->id, &err), &err);
-    must(sr_keyring_open(path, kek, CLUSTER, node->id, &node->keyring, &err), &err);
+    must(sr_keyring_create(path, master_key, CLUSTER, node->id, &err), &err);
+    must(sr_keyring_open(path, master_key, CLUSTER, node->id, &node->keyring, &err), &err);
 }
 
 static void open_storage(struct node *node)
@@ -146,21 +146,21 @@ static void start(size_t at, size_t count)
     struct node *node = &nodes[at];
     struct sr_err err;
     open_storage(node);
-    sr_mailbox_init(&node->answers, SIZE_MAX, NULL, NULL);
+    sr_mailbox_init(&node->results, SIZE_MAX, NULL, NULL);
     node->origins = (struct sr_origins){0};
-    node->origin = sr_origins_add(&node->origins, &node->answers);
+    node->origin = sr_origins_add(&node->origins, &node->results);
     must(start_consensus(node, count, addresses[at], &err), &err);
 }
 
 static void close_storage(struct node *node)
 {
-    struct sr_msg *list = sr_mailbox_take(&node->answers);
+    struct sr_msg *list = sr_mailbox_take(&node->results);
     while (list != NULL) {
-        struct sr_result *answer = sr_container(list, struct sr_result, msg);
+        struct sr_result *result = sr_container(list, struct sr_result, msg);
         list = list->next;
-        sr_result_free(answer);
+        sr_result_free(result);
     }
-    sr_mailbox_close(&node->answers);
+    sr_mailbox_close(&node->results);
     sr_raftlog_close(node->log);
     sr_store_close(node->store);
     node->log = NULL;
@@ -176,7 +176,7 @@ static void stop(size_t at)
     assert_false(atomic_load(&node->failed));
 }
 
-/* ---- what clients do ---- */
+/* ---- Client requests ---- */
 
 static void propose(struct node *node, uint64_t number)
 {
@@ -200,7 +200,7 @@ static void propose(struct node *node, uint64_t number)
     assert_true(sr_consensus_propose(node->consensus, proposal));
 }
 
-static void ask(struct node *node)
+static void request_read(struct node *node)
 {
     struct sr_read *read = sr_zalloc(sizeof(*read));
     read->origin = node->origin;
@@ -208,23 +208,23 @@ static void ask(struct node *node)
     assert_true(sr_consensus_read(node->consensus, read));
 }
 
-/* Answers, of any order; how many of them were good. */
-static size_t wait_answers(struct node *node, size_t count, uint64_t *ret_index)
+/* Waits for results in any order, and returns how many succeeded. */
+static size_t wait_results(struct node *node, size_t count, uint64_t *ret_index)
 {
     size_t good = 0;
     for (size_t i = 0; i < count;) {
-        struct sr_msg *list = sr_mailbox_take(&node->answers);
+        struct sr_msg *list = sr_mailbox_take(&node->results);
         if (list == NULL) {
-            sr_mailbox_wait(&node->answers, PATIENCE_MS);
+            sr_mailbox_wait(&node->results, TIMEOUT_MS);
         }
         while (list != NULL) {
-            struct sr_result *answer = sr_container(list, struct sr_result, msg);
+            struct sr_result *result = sr_container(list, struct sr_result, msg);
             list = list->next;
-            good += answer->error == SR_API_NONE;
+            good += result->error == SR_API_NONE;
             if (ret_index != NULL) {
-                *ret_index = answer->index;
+                *ret_index = result->index;
             }
-            sr_result_free(answer);
+            sr_result_free(result);
             i++;
         }
     }
@@ -233,7 +233,7 @@ static size_t wait_answers(struct node *node, size_t count, uint64_t *ret_index)
 
 static size_t wait_leader(size_t not_this)
 {
-    for (unsigned waited_ms = 0; waited_ms < PATIENCE_MS; waited_ms += 10) {
+    for (unsigned waited_ms = 0; waited_ms < TIMEOUT_MS; waited_ms += 10) {
         for (size_t i = 0; i < NODES; i++) {
             struct sr_consensus_info info = {0};
             if (i != not_this && nodes[i].consensus != NULL) {
@@ -251,7 +251,7 @@ static size_t wait_leader(size_t not_this)
 
 static void wait_applied(struct node *node, uint64_t index)
 {
-    for (unsigned waited_ms = 0; waited_ms < PATIENCE_MS; waited_ms += 10) {
+    for (unsigned waited_ms = 0; waited_ms < TIMEOUT_MS; waited_ms += 10) {
         if (sr_store_applied_index(node->store) >= index) {
             return;
         }
@@ -304,15 +304,15 @@ static void test_single_node_restarts(void **state)
     for (uint64_t i = 0; i < 500; i++) {
         propose(&nodes[0], i);
     }
-    assert_int_equal(wait_answers(&nodes[0], 500, NULL), 500);
+    assert_int_equal(wait_results(&nodes[0], 500, NULL), 500);
     int64_t revision = sr_store_revision(nodes[0].store);
     stop(0);
     start(0, 1);
-    ask(&nodes[0]);
-    assert_int_equal(wait_answers(&nodes[0], 1, &index), 1);
+    request_read(&nodes[0]);
+    assert_int_equal(wait_results(&nodes[0], 1, &index), 1);
     assert_true(index > 0);
     assert_int_equal(sr_store_revision(nodes[0].store), revision);
-    /* The only voter keeps leading: there is nobody to hand over to, nor to wait for. */
+    /* The only voter keeps leading: it has no successor to transfer to or wait for. */
     assert_false(sr_consensus_step_down(nodes[0].consensus, UINT_MAX));
     stop(0);
 }
@@ -341,18 +341,18 @@ static void write_everywhere(size_t except, uint64_t count)
         for (size_t at = 0; at < NODES; at++) {
             if (at != except) {
                 propose(&nodes[at], i);
-                ask(&nodes[at]);
+                request_read(&nodes[at]);
             }
         }
     }
     for (size_t at = 0; at < NODES; at++) {
         if (at != except) {
-            assert_int_equal(wait_answers(&nodes[at], 2 * count, NULL), 2 * count);
+            assert_int_equal(wait_results(&nodes[at], 2 * count, NULL), 2 * count);
         }
     }
 }
 
-/* Nobody writes meanwhile. */
+/* There must be no concurrent writes. */
 static void forget(struct node *node)
 {
     struct sr_buf scratch = {0};
@@ -362,7 +362,7 @@ static void forget(struct node *node)
     must(sr_raftlog_read(node->log, index, &scratch, &entry, &err), &err);
     for (unsigned waited_ms = 0; !sr_consensus_truncate_log(node->consensus, index);
          waited_ms += 10) {
-        assert_true(waited_ms < PATIENCE_MS);
+        assert_true(waited_ms < TIMEOUT_MS);
         sr_consensus_flush(node->consensus, sr_store_applied_index(node->store));
         usleep(10000);
     }
@@ -383,7 +383,7 @@ static void test_three_nodes(void **state)
     size_t leader = wait_leader(NODES);
     forget(&nodes[(leader + 1) % NODES]);
     forget(&nodes[leader]);
-    assert_true(sr_consensus_step_down(nodes[leader].consensus, PATIENCE_MS));
+    assert_true(sr_consensus_step_down(nodes[leader].consensus, TIMEOUT_MS));
     stop(leader);
     wait_leader(leader);
     write_everywhere(leader, 200);
@@ -396,18 +396,18 @@ static void test_three_nodes(void **state)
     }
 }
 
-/* Stopping answers everybody, whatever they wait for. */
-static void test_stop_without_majority(void **state)
+/* Stopping completes every pending request. */
+static void test_stop_without_quorum(void **state)
 {
     (void)state;
     start(0, NODES);
     for (uint64_t i = 0; i < 100; i++) {
         propose(&nodes[0], i);
-        ask(&nodes[0]);
+        request_read(&nodes[0]);
     }
     sr_consensus_stop(nodes[0].consensus);
     nodes[0].consensus = NULL;
-    assert_int_equal(wait_answers(&nodes[0], 200, NULL), 0);
+    assert_int_equal(wait_results(&nodes[0], 200, NULL), 0);
     close_storage(&nodes[0]);
 }
 
@@ -417,7 +417,7 @@ static void test_failed_start_leaves_nothing_behind(void **state)
     struct node *node = &nodes[0];
     struct sr_err err;
     open_storage(node);
-    sr_mailbox_init(&node->answers, SIZE_MAX, NULL, NULL);
+    sr_mailbox_init(&node->results, SIZE_MAX, NULL, NULL);
     assert_int_not_equal(start_consensus(node, NODES, "203.0.113.7:1", &err), SR_OK);
     close_storage(node);
 }
@@ -427,7 +427,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_single_node_restarts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_three_nodes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_stop_without_majority, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_stop_without_quorum, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_failed_start_leaves_nothing_behind, set_up, tear_down),
     };
     sr_log_init(SR_LOG_ERROR, SR_LOG_LOGFMT, NULL);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Messages that break a rule never reach libraft: counted, without effect, and the node goes on.
+ * Tests that invalid peer messages never reach libraft. They are counted and ignored, and the node
+ * continues.
  */
 #include <string.h>
 
@@ -26,8 +27,8 @@ static void begin(void)
     assert_int_equal(raft_last_index(sr_core_raft(sim.nodes[0].core)), 3);
 }
 
-/* Nothing changed but the count of what was refused; then the node takes the next entry. */
-static void expect_refused(uint64_t count)
+/* Asserts that only the rejection count changed, and that the node accepts the next entry. */
+static void expect_rejected(uint64_t count)
 {
     static const struct inject_entry next = {2, RAFT_COMMAND};
     struct inject_append append = {2, 3, 2, 4, &next, 1};
@@ -64,7 +65,7 @@ static void test_append_entries(void **state)
     for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++) {
         inject_append(&sim, 1, 0, &bad[i]);
     }
-    expect_refused(sizeof(bad) / sizeof(*bad));
+    expect_rejected(sizeof(bad) / sizeof(*bad));
 }
 
 static void send_entry(uint32_t type, uint32_t length, const void *payload, size_t payload_size)
@@ -94,10 +95,10 @@ static void test_payloads(void **state)
     send_entry(RAFT_COMMAND, 8, "123456789", 9);
     send_entry(RAFT_COMMAND, UINT32_MAX, "12345678", 8);
     send_entry(RAFT_CHANGE, 8, "12345678", 8);
-    expect_refused(4);
+    expect_rejected(4);
 }
 
-/* What the walk lets through, libraft's decoder must survive. */
+/* libraft's decoder must be safe on any input that our validation accepts. */
 static void try_configuration(const void *data, size_t size, size_t at, uint8_t value)
 {
     struct raft_configuration conf;
@@ -111,8 +112,8 @@ static void try_configuration(const void *data, size_t size, size_t at, uint8_t 
     sr_free(copy);
 }
 
-/* Every cut of a configuration, and every byte of it changed to every extreme: the walk stays in
- * its bounds (AddressSanitizer looks). */
+/* Tries every truncation of a configuration, and extreme values for every byte. AddressSanitizer
+ * checks that the validation stays in bounds. */
 static void test_configurations(void **state)
 {
     (void)state;
@@ -179,7 +180,7 @@ static void test_votes_and_results(void **state)
     now.term = 9;
     now.last_log_index = 3;
     give(STRONGROOM__ENVELOPE__MESSAGE_TIMEOUT_NOW, &now);
-    expect_refused(7);
+    expect_rejected(7);
 }
 
 static void test_forwards(void **state)
@@ -189,26 +190,27 @@ static void test_forwards(void **state)
     uint32_t lengths[] = {4, 4};
     Strongroom__Forward forward = STRONGROOM__FORWARD__INIT;
     forward.lengths = lengths;
-    give(STRONGROOM__ENVELOPE__MESSAGE_FORWARD, &forward); /* of nothing */
+    give(STRONGROOM__ENVELOPE__MESSAGE_FORWARD, &forward); /* with no commands */
     forward.n_lengths = 2;
-    give(STRONGROOM__ENVELOPE__MESSAGE_FORWARD, &forward); /* of bytes that do not follow */
+    give(STRONGROOM__ENVELOPE__MESSAGE_FORWARD, &forward); /* with a missing payload */
     Strongroom__Hello hello = STRONGROOM__HELLO__INIT;
     give(STRONGROOM__ENVELOPE__MESSAGE_HELLO, &hello); /* after the hello */
-    expect_refused(3);
+    expect_rejected(3);
 }
 
-/* From somebody who is not of the cluster: as if nothing had come. */
-static void test_strangers(void **state)
+/* Messages from a nonmember are ignored. */
+static void test_nonmembers_are_ignored(void **state)
 {
     (void)state;
     static const struct inject_entry command = {9, RAFT_COMMAND};
     struct inject_append append = {9, 3, 2, 3, &command, 1};
     begin();
     inject_append(&sim, 7, 0, &append);
-    expect_refused(0);
+    expect_rejected(0);
 }
 
-/* More than the state can take: the message is a heartbeat, the entries come again. */
+/* If the apply backlog is full, the message is treated as a heartbeat and the entries are resent
+ * later. */
 static void test_backlog_of_a_follower(void **state)
 {
     (void)state;
@@ -219,7 +221,7 @@ static void test_backlog_of_a_follower(void **state)
     inject_append(&sim, 1, 0, &append);
     assert_int_equal(raft_last_index(sr_core_raft(sim.nodes[0].core)), 3);
     sim.nodes[0].backlog_entries = 0;
-    expect_refused(0);
+    expect_rejected(0);
 }
 
 int main(void)
@@ -230,7 +232,7 @@ int main(void)
         cmocka_unit_test(test_configurations),
         cmocka_unit_test(test_votes_and_results),
         cmocka_unit_test(test_forwards),
-        cmocka_unit_test(test_strangers),
+        cmocka_unit_test(test_nonmembers_are_ignored),
         cmocka_unit_test(test_backlog_of_a_follower),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);

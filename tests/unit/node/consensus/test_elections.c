@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Nodes that stand for election while the others have a healthy leader; and the fences that this
- * needs, each with it and without.
+ * Tests nodes that start an election while the others have a healthy leader. Each guard involved is
+ * tested both enabled and disabled.
  */
 #include "base/log.h"
 #include "inject.h"
@@ -23,7 +23,7 @@ static bool stands(struct sim *s)
     return raft_of(candidate)->state == RAFT_CANDIDATE;
 }
 
-/* A node is told to take over, and stands for election without asking first. */
+/* A node receives TimeoutNow, and starts an election without a pre-vote. */
 static void begin(uint32_t guards_off)
 {
     sim_init(&sim, 11, 3);
@@ -45,7 +45,7 @@ static void finish(void)
     sim_close(&sim);
 }
 
-/* The terms that it takes in a minute, while nobody can hear it. */
+/* Returns how many terms the node advances in a minute of isolation. */
 static uint64_t terms_while_away(uint32_t guards_off)
 {
     begin(guards_off);
@@ -58,15 +58,15 @@ static uint64_t terms_while_away(uint32_t guards_off)
     return terms;
 }
 
-static void test_a_candidate_that_is_cut_off_takes_no_more_terms(void **state)
+static void test_an_isolated_candidate_does_not_advance_its_term(void **state)
 {
     (void)state;
     assert_int_equal(terms_while_away(0), 0);
     assert_true(terms_while_away(SR_GUARD_PRE_VOTE) > 50);
 }
 
-/* Of 600 writes, a tenth of a second apart, those that took longer than that: while one node is
- * heard, but hears nobody. */
+/* Counts the writes, of 600 sent 100 ms apart, that took longer than that, while one node can send
+ * but not receive. */
 static unsigned slow_writes_beside_a_deaf_node(uint32_t guards_off)
 {
     begin(guards_off);
@@ -86,11 +86,11 @@ static unsigned slow_writes_beside_a_deaf_node(uint32_t guards_off)
 static void test_a_deaf_node_does_not_depose_the_leader_again_and_again(void **state)
 {
     (void)state;
-    assert_true(slow_writes_beside_a_deaf_node(0) <= 5); /* the hand-over that was asked for */
+    assert_true(slow_writes_beside_a_deaf_node(0) <= 5); /* the requested leadership transfer */
     assert_true(slow_writes_beside_a_deaf_node(SR_GUARD_PRE_VOTE) > 100);
 }
 
-/* How long the slowest write takes while the node comes back that was cut off as a candidate. */
+/* Returns the latency of the slowest write while an isolated candidate rejoins. */
 static uint64_t slowest_write_at_return(uint32_t guards_off)
 {
     uint64_t slowest_ms = 0;
@@ -116,14 +116,14 @@ static uint64_t slowest_write_at_return(uint32_t guards_off)
     return slowest_ms;
 }
 
-static void test_its_return_holds_no_write_up(void **state)
+static void test_a_returning_candidate_delays_no_write(void **state)
 {
     (void)state;
     assert_in_range(slowest_write_at_return(0), 0, 50);
     assert_in_range(slowest_write_at_return(SR_GUARD_CAMPAIGN_AGAIN), 100, 2000);
 }
 
-/* A sole voter elects itself: it must not lead the term that somebody else has taken. */
+/* A sole voter elects itself, but must not lead a term that another node has used. */
 static void test_a_sole_voter_goes_beyond_the_term_of_a_learner(void **state)
 {
     (void)state;
@@ -148,8 +148,8 @@ static void test_a_sole_voter_goes_beyond_the_term_of_a_learner(void **state)
     finish();
 }
 
-/* Of two that are left, one has the longer log, and the other a higher term: the first has to learn
- * that term though it only asks, and though the other only refuses. */
+/* Of two remaining nodes, one has the longer log and the other the higher term. The first must
+ * learn that term from a rejected pre-vote. */
 static void test_the_longer_log_leads_whatever_the_terms(void **state)
 {
     (void)state;
@@ -181,9 +181,9 @@ static void test_the_longer_log_leads_whatever_the_terms(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_candidate_that_is_cut_off_takes_no_more_terms),
+        cmocka_unit_test(test_an_isolated_candidate_does_not_advance_its_term),
         cmocka_unit_test(test_a_deaf_node_does_not_depose_the_leader_again_and_again),
-        cmocka_unit_test(test_its_return_holds_no_write_up),
+        cmocka_unit_test(test_a_returning_candidate_delays_no_write),
         cmocka_unit_test(test_the_longer_log_leads_whatever_the_terms),
         cmocka_unit_test(test_a_sole_voter_goes_beyond_the_term_of_a_learner),
     };

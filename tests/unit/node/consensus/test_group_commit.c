@@ -1,11 +1,14 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests when group commit delays an entry to wait for more commands.
+ */
 #include "tests/unit/cmocka.h"
 
 #include "node/consensus/core/group_commit.h"
 
 #define DELAY_NS 1000
 
-/* @count clients have written together, and were answered. */
+/* @count clients have written together, and have their responses. */
 static struct sr_group_commit after_a_group_of(size_t count)
 {
     struct sr_group_commit gather = {.delay_ns = DELAY_NS};
@@ -36,7 +39,7 @@ static void the_first_waits_until_all_are_back(void **state)
     }
 }
 
-static void those_who_stay_away_are_waited_for_once(void **state)
+static void absent_clients_are_awaited_only_once(void **state)
 {
     (void)state;
     struct sr_group_commit gather = after_a_group_of(20);
@@ -49,7 +52,7 @@ static void those_who_stay_away_are_waited_for_once(void **state)
     assert_int_equal(sr_group_commit_missing(&gather, DELAY_NS), 0);
 }
 
-static void a_group_of_long_ago_is_not_waited_for(void **state)
+static void an_old_group_is_not_awaited(void **state)
 {
     (void)state;
     struct sr_group_commit gather = after_a_group_of(20);
@@ -72,8 +75,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(few_clients_never_wait),
         cmocka_unit_test(the_first_waits_until_all_are_back),
-        cmocka_unit_test(those_who_stay_away_are_waited_for_once),
-        cmocka_unit_test(a_group_of_long_ago_is_not_waited_for),
+        cmocka_unit_test(absent_clients_are_awaited_only_once),
+        cmocka_unit_test(an_old_group_is_not_awaited),
         cmocka_unit_test(a_large_entry_does_not_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

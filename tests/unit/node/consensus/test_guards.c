@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each fence of enum sr_core_guard, with it and without: a test that passes both ways proves
- * nothing. Where libraft corrupts its memory without the fence, a child process goes that way.
+ * Tests each guard of enum sr_core_guard both enabled and disabled, since a test that passes both
+ * ways proves nothing. Cases in which libraft would corrupt memory run in a child process.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +17,7 @@
 
 static struct sim sim;
 
-/* Node 0 of three, alone: what it hears, the test says. */
+/* Starts only node 0 of three. The test injects all of its messages. */
 static struct raft *begin_alone(uint32_t guards_off)
 {
     sim_init(&sim, 1, 3);
@@ -58,7 +58,7 @@ static bool child_fails(void (*child)(void))
     return !WIFEXITED(status) || WEXITSTATUS(status) != 0;
 }
 
-/* The first seed in whose life the rule @what is broken, and no other; 0: none. */
+/* Returns the first seed that violates the invariant @what and no other; 0: none. */
 static uint64_t seeds_until_violation(uint32_t guards_off, const char *what, uint64_t seeds)
 {
     for (uint64_t seed = 1; seed <= seeds; seed++) {
@@ -76,7 +76,7 @@ static uint64_t seeds_until_violation(uint32_t guards_off, const char *what, uin
     return 0;
 }
 
-/* ---- what libraft gets ---- */
+/* ---- Input to libraft ---- */
 
 static uint64_t configuration_index(uint32_t guards_off)
 {
@@ -130,12 +130,13 @@ static void contradict(uint32_t guards_off)
 static void contradict_unguarded(void)
 {
     contradict(SR_GUARD_COMMITTED);
-    /* Not every allocator notices the double free; that nobody was in doubt is as bad. */
+    /* Not every allocator detects the double free, so an undetected log conflict also counts as a
+     * failure. */
     _exit(sr_counter_read(&sim.nodes[0].metrics.log_conflicts) > 0 ? 0 : 1);
 }
 
-/* The third node is asked, and has entry 3 in @term. */
-static void tell_entry(uint64_t term)
+/* The third node reports that it has entry 3 in @term. */
+static void report_entry(uint64_t term)
 {
     Strongroom__TermProbeReply reply = STRONGROOM__TERM_PROBE_REPLY__INIT;
     reply.entry = 3;
@@ -151,20 +152,21 @@ static void test_committed(void **state)
     (void)state;
     contradict(0);
     assert_int_equal(sr_counter_read(&sim.nodes[0].metrics.log_conflicts), 1);
-    assert_false(sim.nodes[0].failed); /* one member alone does not end it */
-    tell_entry(3);
+    assert_false(sim.nodes[0].failed); /* one member's claim is not fatal */
+    report_entry(3);
     assert_true(sim.nodes[0].failed);
     assert_int_equal(sim.nodes[0].failure.status, SR_DIVERGED);
     sim_close(&sim);
     contradict(0);
-    tell_entry(2);
-    tell_entry(3); /* too late to matter */
+    report_entry(2);
+    report_entry(3); /* too late to matter */
     assert_false(sim.nodes[0].failed);
     sim_close(&sim);
     assert_true(child_fails(contradict_unguarded));
 }
 
-/* Entries 2 .. 21 applied and durable, a manifest at 21, next to nothing behind it in memory. */
+/* Entries 2 .. 21 are applied and durable, the snapshot metadata is at 21, and few earlier entries
+ * are in memory. */
 static struct raft *begin_compacted(uint32_t guards_off)
 {
     static struct inject_entry entries[20];
@@ -210,7 +212,7 @@ static void test_forgotten(void **state)
     assert_true(child_fails(send_forgotten_unguarded));
 }
 
-/* The part that is not forgotten is taken. */
+/* The entries that are not compacted are accepted. */
 static void test_forgotten_in_part(void **state)
 {
     (void)state;
@@ -226,12 +228,12 @@ static void test_forgotten_in_part(void **state)
     sim_close(&sim);
 }
 
-/* ---- manifests ---- */
+/* ---- Snapshot metadata ---- */
 
 static uint64_t metadata_after_step_back(uint32_t guards_off)
 {
     struct raft *raft = begin_compacted(guards_off);
-    /* A probe of the leader below our manifest: libraft lowers its commit index. */
+    /* The leader probes below our snapshot index, and libraft lowers its commit index. */
     append(2, 20, 2, 30, NULL, 0);
     assert_int_equal(raft->commit_index, 20);
     sim_run(&sim, 2000, NULL);
@@ -330,7 +332,8 @@ static void test_repeats(void **state)
     assert_in_range(bytes_sent(SR_GUARD_RESEND), 200000, UINT32_MAX);
 }
 
-/* Why a batch is one buffer: libraft takes an array of them, and loses all but the first. */
+/* Shows why a batch is one buffer: libraft accepts an array of them, but drops all except the
+ * first. */
 static void test_one_buffer(void **state)
 {
     (void)state;
@@ -360,7 +363,7 @@ static bool another_leads(struct sim *s)
     return leader != SIM_NODES_MAX && !s->nodes[leader].paused;
 }
 
-/* A leader sleeps through its own deposition and is asked at once when it wakes up. */
+/* A paused leader is deposed, and receives a read as soon as it resumes. */
 static void read_from_sleeper(uint32_t guards_off)
 {
     sim_init(&sim, 1, 3);
@@ -406,12 +409,12 @@ static bool hold_confirmations(struct sim *s, size_t from, size_t to, const stru
            to != starved || envelope->append_entries->n_entries == 0;
 }
 
-/* A follower asks, restarts, and asks again while the leader is still busy with its question of
- * before. What was written in between, the answer to the old question does not show. */
+/* A follower requests a read index, restarts, and requests another while the leader is still
+ * handling the first. The reply to the old request does not cover the writes in between. */
 static void read_across_restart(uint32_t guards_off)
 {
     struct sr_err err;
-    sim_init(&sim, 1, 5); /* of three, the leader answers at once */
+    sim_init(&sim, 1, 5); /* with three nodes, the leader replies immediately */
     sim.guards_off = guards_off;
     sim.election_timeout_ms = 2000;
     sim_start(&sim);
@@ -449,7 +452,7 @@ static void test_numbers(void **state)
     sim_close(&sim);
 }
 
-/* ---- in random lives ---- */
+/* ---- Random runs ---- */
 
 static void test_read_floor(void **state)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Members that go, or lose their vote, while the entry that says so comes and goes with a crash:
- * whoever is needed is heard, and somebody leads.
+ * Tests removals and demotions whose log entry is lost in a crash. Every member that is still
+ * needed must be reachable, and a leader must be elected.
  */
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
@@ -42,7 +42,8 @@ static bool changes(struct sim *s)
     return raft_of(leader)->configuration_uncommitted_index != 0;
 }
 
-/* The leader proposes what @record wants, and loses it with its power: only others have it. */
+/* The leader proposes the change to @record and loses it in a power failure, so only the others
+ * have it. */
 static void lose_the_change(struct sim_record record)
 {
     struct sr_err err;
@@ -63,9 +64,9 @@ static bool leaving_leads(struct sim *s)
     return sim_leader(s) == leaving;
 }
 
-/* The third has the entry that removes one; the other two do not, and that one comes to lead. Then
- * the two that are left need each other. */
-static void test_a_leader_that_is_being_removed_is_heard(void **state)
+/* Only the third node has the entry that removes one member, and that member becomes leader. The
+ * two remaining nodes then need each other. */
+static void test_a_leader_that_is_being_removed_is_still_accepted(void **state)
 {
     (void)state;
     begin(3, 0);
@@ -101,8 +102,8 @@ static bool has_leader_again(uint32_t guards_off)
     return led;
 }
 
-/* The only one to have the entry that takes its vote would neither lead nor let another lead. */
-static void test_to_take_a_vote_leaves_a_leader(void **state)
+/* The only node that has its own demotion entry could neither lead nor let another node lead. */
+static void test_a_demotion_leaves_a_leader(void **state)
 {
     (void)state;
     assert_true(has_leader_again(0));
@@ -114,9 +115,9 @@ static bool third_leads(struct sim *s)
     return sim_leader(s) == 3 - leader - leaving;
 }
 
-/* All but the third are to go, or to lose their vote, and the only one that keeps it cannot be
- * reached: the third, whom everybody knows, leads until it can. */
-static void test_a_removed_leader_finds_an_heir(void **state)
+/* All but the third node are being removed or demoted, and the only remaining voter is unreachable.
+ * The third node, which all others know, leads until it is reachable. */
+static void test_a_removed_leader_finds_a_successor(void **state)
 {
     (void)state;
     begin(3, 0);
@@ -132,9 +133,9 @@ static void test_a_removed_leader_finds_an_heir(void **state)
     finish();
 }
 
-/* Of the two voters that are there, one is being removed, and the other starts anew: it never knew
- * that one but by the record. */
-static void test_who_starts_anew_finds_who_is_leaving(void **state)
+/* Of the two running voters, one is being removed. The other restarts, and knows it only from the
+ * membership. */
+static void test_a_restarted_node_finds_a_leaving_member(void **state)
 {
     (void)state;
     struct sr_err err;
@@ -157,8 +158,8 @@ static void test_who_starts_anew_finds_who_is_leaving(void **state)
     finish();
 }
 
-/* Likewise one that has joined: the record that says so was applied, but not on disk yet. */
-static void test_who_starts_anew_finds_who_has_just_come(void **state)
+/* The same for a new member, whose membership change was applied but not yet flushed. */
+static void test_a_restarted_node_finds_a_new_member(void **state)
 {
     (void)state;
     struct sr_err err;
@@ -185,11 +186,11 @@ static void test_who_starts_anew_finds_who_has_just_come(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_leader_that_is_being_removed_is_heard),
-        cmocka_unit_test(test_to_take_a_vote_leaves_a_leader),
-        cmocka_unit_test(test_a_removed_leader_finds_an_heir),
-        cmocka_unit_test(test_who_starts_anew_finds_who_is_leaving),
-        cmocka_unit_test(test_who_starts_anew_finds_who_has_just_come),
+        cmocka_unit_test(test_a_leader_that_is_being_removed_is_still_accepted),
+        cmocka_unit_test(test_a_demotion_leaves_a_leader),
+        cmocka_unit_test(test_a_removed_leader_finds_a_successor),
+        cmocka_unit_test(test_a_restarted_node_finds_a_leaving_member),
+        cmocka_unit_test(test_a_restarted_node_finds_a_new_member),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Members that come and go, one thing at a time; and the fences that this needs, each with it and
- * without.
+ * Tests membership changes, one scenario at a time. Each guard involved is tested both enabled and
+ * disabled.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -59,7 +59,7 @@ static int role_of(size_t at, size_t node)
     return server == NULL ? -1 : server->role;
 }
 
-/* ---- what happens ---- */
+/* ---- Scenarios ---- */
 
 static void test_a_node_joins_and_gets_its_vote(void **state)
 {
@@ -71,7 +71,7 @@ static void test_a_node_joins_and_gets_its_vote(void **state)
     assert_true(sim_run(&sim, 5000, sim_all_completed));
     become(0xf, 0, 0);
     sim_run(&sim, 1000, NULL);
-    assert_int_equal(role_of(sim_leader(&sim), 3), RAFT_STANDBY); /* not before it has come */
+    assert_int_equal(role_of(sim_leader(&sim), 3), RAFT_STANDBY); /* not before it has joined */
     join(3);
     assert_true(sim_run(&sim, 5000, settled));
     sim_propose(&sim, 3);
@@ -79,7 +79,7 @@ static void test_a_node_joins_and_gets_its_vote(void **state)
     begin(3, 4, 0);
     become(0x7, 0x8, 0);
     join(3);
-    assert_true(sim_run(&sim, 5000, settled)); /* as a learner, for as long as is wanted */
+    assert_true(sim_run(&sim, 5000, settled)); /* it can stay a learner indefinitely */
     sim_run(&sim, 2000, NULL);
     assert_int_equal(role_of(0, 3), RAFT_STANDBY);
     finish();
@@ -100,7 +100,7 @@ static void test_a_node_that_joins_does_not_stand_for_election(void **state)
     finish();
 }
 
-static void test_a_learner_knows_that_nobody_leads(void **state)
+static void test_a_learner_detects_a_missing_leader(void **state)
 {
     (void)state;
     struct sr_consensus_info info;
@@ -118,8 +118,8 @@ static void test_a_learner_knows_that_nobody_leads(void **state)
     finish();
 }
 
-/* Or it would not know after a crash who the other one is. */
-static void test_a_sole_voter_has_its_record_on_disk_before_it_needs_another(void **state)
+/* Otherwise it would not know the other voter after a crash. */
+static void test_a_sole_voter_flushes_the_membership_before_adding_a_voter(void **state)
 {
     (void)state;
     begin(1, 2, 0);
@@ -155,7 +155,7 @@ static void test_one_becomes_three_and_three_become_one(void **state)
     finish(); /* alone, it leads again after a start */
 }
 
-static void test_a_leader_that_is_removed_hands_over(void **state)
+static void test_a_removed_leader_transfers_leadership(void **state)
 {
     (void)state;
     begin(3, 3, 0);
@@ -180,8 +180,8 @@ static void test_a_dead_member_is_replaced(void **state)
     finish();
 }
 
-/* To remove one of two that answer, of three, would leave a majority that cannot be reached. */
-static void test_a_removal_waits_for_a_majority_that_answers(void **state)
+/* Removing one of the two responsive members of three would lose the quorum. */
+static void test_a_removal_waits_for_a_responsive_quorum(void **state)
 {
     (void)state;
     begin(3, 3, 0);
@@ -351,8 +351,9 @@ static void test_a_node_joins_with_a_snapshot(void **state)
     finish();
 }
 
-/* What is written meanwhile exceeds the bound: over again, until it is fast enough. */
-static void test_a_hold_is_given_up(void **state)
+/* If concurrent writes exceed the limit of the log hold, the transfer restarts until it is fast
+ * enough. */
+static void test_a_log_hold_is_aborted(void **state)
 {
     (void)state;
     short_log(3, 3, 2000);
@@ -364,7 +365,7 @@ static void test_a_hold_is_given_up(void **state)
     assert_true(sim_run(&sim, 5000, sim_has_leader));
     for (int i = 0; i < 2000 && sr_counter_read(&sim.nodes[leader].metrics.log_holds_aborted) == 0;
          i++) {
-        sim.nodes[away].snapshot_from = 0; /* it never gets anywhere */
+        sim.nodes[away].snapshot_from = 0; /* the transfer never progresses */
         sim.nodes[away].snapshot_at_ns = UINT64_MAX;
         write_some(leader, 1);
     }
@@ -374,7 +375,7 @@ static void test_a_hold_is_given_up(void **state)
     finish();
 }
 
-/* ---- fences ---- */
+/* ---- Guards ---- */
 
 static bool cut[SIM_NODES_MAX][SIM_NODES_MAX];     /* everything */
 static bool starved[SIM_NODES_MAX][SIM_NODES_MAX]; /* entries only */
@@ -411,9 +412,10 @@ static void desired(size_t at, unsigned voters, unsigned learners)
     sr_core_set_members(sim.nodes[at].core, members, count);
 }
 
-/* Four voters a, b, c, d and a learner, e. The leader a gives e its vote, which only e hears.
- * Then b is elected by b, c and d, and takes a's vote: c has that, d not. Is it committed? And
- * then a stands for election, with d and e. @d counts from a; false: it became b. */
+/* There are four voters a, b, c, d and a learner e. Leader a promotes e, and only e receives the
+ * entry. Then b is elected by b, c, and d, and demotes a; c receives that entry, but d does not. It
+ * must not count as committed, because a can then win an election with d and e. @d is an offset
+ * from a. Returns false if that node became b. */
 static bool change_twice(uint32_t guards_off, size_t d)
 {
     memset(cut, 0, sizeof(cut));
@@ -529,7 +531,7 @@ static bool hide_changes(struct sim *s, size_t from, size_t to, const struct sr_
     return true;
 }
 
-/* Three voters give a fourth its vote, but it does not hear of it; then the leader dies. */
+/* Three voters promote a fourth node, which does not receive the entry. Then the leader crashes. */
 static bool elect_with_a_vote_that_does_not_know_of_itself(uint32_t guards_off)
 {
     begin(3, 4, guards_off);
@@ -573,8 +575,8 @@ static void append(uint64_t prev_index, uint64_t prev_term, uint64_t commit,
     sim_run(&sim, 100, NULL);
 }
 
-/* Where a follower would go back to, if its leader dies with a configuration that nobody else has.
- */
+/* Returns the configuration that a follower would revert to if its leader crashed with an
+ * unreplicated one. */
 static uint64_t committed_configuration(uint32_t guards_off)
 {
     static const struct inject_entry change[] = {{2, RAFT_CHANGE}};
@@ -598,8 +600,8 @@ static void test_commit_first(void **state)
     assert_int_equal(committed_configuration(SR_GUARD_COMMIT_FIRST), 1);
 }
 
-/* A node starts with two configurations in its log that it does not know to be committed, and is
- * told so for both at once. */
+/* A node starts with two configurations in its log that it does not know to be committed, and
+ * learns of both commits at once. */
 static void commit_two_configurations(uint32_t guards_off)
 {
     static const struct inject_entry entries[] = {
@@ -640,18 +642,18 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_node_joins_and_gets_its_vote),
         cmocka_unit_test(test_a_node_that_joins_does_not_stand_for_election),
-        cmocka_unit_test(test_a_learner_knows_that_nobody_leads),
-        cmocka_unit_test(test_a_sole_voter_has_its_record_on_disk_before_it_needs_another),
+        cmocka_unit_test(test_a_learner_detects_a_missing_leader),
+        cmocka_unit_test(test_a_sole_voter_flushes_the_membership_before_adding_a_voter),
         cmocka_unit_test(test_one_becomes_three_and_three_become_one),
-        cmocka_unit_test(test_a_leader_that_is_removed_hands_over),
+        cmocka_unit_test(test_a_removed_leader_transfers_leadership),
         cmocka_unit_test(test_a_dead_member_is_replaced),
-        cmocka_unit_test(test_a_removal_waits_for_a_majority_that_answers),
+        cmocka_unit_test(test_a_removal_waits_for_a_responsive_quorum),
         cmocka_unit_test(test_progress_is_known_everywhere),
         cmocka_unit_test(test_a_follower_beyond_the_log_starts_from_a_snapshot),
         cmocka_unit_test(test_a_follower_that_needs_a_snapshot_is_not_caught_up),
         cmocka_unit_test(test_an_impaired_follower_is_not_caught_up),
         cmocka_unit_test(test_a_node_joins_with_a_snapshot),
-        cmocka_unit_test(test_a_hold_is_given_up),
+        cmocka_unit_test(test_a_log_hold_is_aborted),
         cmocka_unit_test(test_change_term),
         cmocka_unit_test(test_sole_term),
         cmocka_unit_test(test_learner_votes),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads whose index comes to nothing: it lay on entries that a later leader replaced. And whom a
- * read needs.
+ * Tests reads whose read index points at entries that a later leader replaced, and which members a
+ * read depends on.
  */
 #include "base/log.h"
 #include "sim.h"
@@ -14,7 +14,7 @@ static bool watched_leads(struct sim *s)
     return sim_leader(s) == s->watched;
 }
 
-static bool nobody_leads(struct sim *s)
+static bool has_no_leader(struct sim *s)
 {
     return !sim_has_leader(s);
 }
@@ -24,8 +24,8 @@ static bool another_leads(struct sim *s)
     return sim_has_leader(s) && !watched_leads(s);
 }
 
-/* A leader with entries that nobody else has, elected once more: what it tells a read to wait for
- * are those. Returns the number of such a read. */
+/* Re-elects a leader that has unreplicated entries, so that a read index points at them. Returns
+ * the number of such a read. */
 static size_t read_what_will_be_lost(void)
 {
     sim_init(&sim, 5, 3);
@@ -42,7 +42,7 @@ static size_t read_what_will_be_lost(void)
         sim_run(&sim, 20, NULL);
     }
     sim_isolate(&sim, leader, true);
-    assert_true(sim_run(&sim, 3000, nobody_leads));
+    assert_true(sim_run(&sim, 3000, has_no_leader));
     sim_run(&sim, 100, NULL);
     sim_heal(&sim);
     assert_true(sim_run(&sim, 10000, watched_leads));
@@ -53,7 +53,7 @@ static size_t read_what_will_be_lost(void)
     return read;
 }
 
-/* The other two go on without it. */
+/* The other two nodes continue without it. */
 static void lose_it(void)
 {
     struct sr_err err;
@@ -71,27 +71,27 @@ static void finish(void)
     sim_close(&sim);
 }
 
-static void expect_answered(size_t read)
+static void expect_completed(size_t read)
 {
     assert_true(sim_run(&sim, 1000, sim_all_completed));
     assert_int_equal(sim.reads[read].error, SR_API_NONE);
 }
 
-/* Nobody writes any more: the index that was lost does not come again. */
-static void test_reads_go_on_after_their_index_was_replaced(void **state)
+/* There are no more writes, so the log never reaches the lost index again. */
+static void test_reads_complete_after_their_index_was_replaced(void **state)
 {
     (void)state;
     size_t read = read_what_will_be_lost();
     lose_it();
-    expect_answered(read);
+    expect_completed(read);
     for (size_t i = 0; i < 3; i++) {
-        expect_answered(sim_read(&sim, i));
+        expect_completed(sim_read(&sim, i));
     }
     finish();
 }
 
-/* Nor do those that wait hand their index on to those that come. */
-static void test_a_stream_of_reads_goes_on_likewise(void **state)
+/* Waiting reads must not pass their lost index on to new reads. */
+static void test_a_stream_of_reads_completes_after_its_index_was_replaced(void **state)
 {
     (void)state;
     read_what_will_be_lost();
@@ -100,7 +100,7 @@ static void test_a_stream_of_reads_goes_on_likewise(void **state)
         sim_read(&sim, sim.watched);
         sim_run(&sim, 100, NULL);
     }
-    expect_answered(sim_read(&sim, sim.watched));
+    expect_completed(sim_read(&sim, sim.watched));
     finish();
 }
 
@@ -119,7 +119,7 @@ static void test_a_follower_of_three_needs_no_round(void **state)
 {
     (void)state;
     size_t leader = start_with_a_write(3);
-    expect_answered(sim_read(&sim, (leader + 1) % 3));
+    expect_completed(sim_read(&sim, (leader + 1) % 3));
     assert_int_equal(sr_counter_read(&sim.nodes[leader].metrics.read_rounds), 0);
     finish();
 }
@@ -137,7 +137,7 @@ static void test_two_of_five_read_nothing(void **state)
     finish();
 }
 
-static void test_a_spared_voter_is_asked_when_the_other_stops(void **state)
+static void test_a_skipped_voter_is_probed_when_the_other_stops(void **state)
 {
     (void)state;
     size_t leader = start_with_a_write(3);
@@ -167,7 +167,7 @@ static void test_a_renewal_waits_for_what_the_leader_had_applied(void **state)
     size_t leader = start_with_a_write(5);
     size_t follower = (leader + 1) % 5;
     size_t number = sim_read(&sim, follower);
-    expect_answered(number);
+    expect_completed(number);
     sim.filter = drops_probe_replies;
     sim.nodes[follower].disk_stuck = true; /* it applies nothing */
     struct sr_read *renewal = sr_zalloc(sizeof(*renewal));
@@ -187,19 +187,19 @@ static void test_a_renewal_waits_for_what_the_leader_had_applied(void **state)
     sim_run(&sim, 200, NULL);
     assert_true(sim.reads[number].waits);
     sim.nodes[follower].disk_stuck = false;
-    expect_answered(number);
+    expect_completed(number);
     finish();
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_reads_go_on_after_their_index_was_replaced),
-        cmocka_unit_test(test_a_stream_of_reads_goes_on_likewise),
+        cmocka_unit_test(test_reads_complete_after_their_index_was_replaced),
+        cmocka_unit_test(test_a_stream_of_reads_completes_after_its_index_was_replaced),
         cmocka_unit_test(test_a_follower_of_three_needs_no_round),
         cmocka_unit_test(test_a_renewal_waits_for_what_the_leader_had_applied),
         cmocka_unit_test(test_two_of_five_read_nothing),
-        cmocka_unit_test(test_a_spared_voter_is_asked_when_the_other_stops),
+        cmocka_unit_test(test_a_skipped_voter_is_probed_when_the_other_stops),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The rollback check (decision 0025) with the timeouts of a real node: scenarios in which one disk
- * is rolled back, and what the check costs when none is. Each runs with several seeds.
+ * Tests rollback detection (decision 0025) with the timeouts of a real node: scenarios in which one
+ * disk is rolled back, and the cost of the check when none is. Each runs with several seeds.
  */
 #include <stdio.h>
 
@@ -328,7 +328,7 @@ static void the_voters_of_the_copy_are_learners_now(uint64_t seed)
     finish();
 }
 
-/* ---- the cluster goes on ---- */
+/* ---- The cluster stays available ---- */
 
 static bool drop_entries(struct sim *s, size_t from, size_t to, const struct sr_frame *frame)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Many short random lives; the simulation checks its rules as they run. SEEDS and FIRST_SEED
- * change how many, and which; ONLY is a pattern for the tests to run; LOGS shows the logs.
+ * Runs many short random simulations, which check their own invariants. SEEDS and FIRST_SEED select
+ * the seeds, ONLY is a pattern for the tests to run, and LOGS shows the logs.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,10 +18,10 @@ struct totals {
     unsigned commands;
     uint64_t leaders;
     uint64_t changes;   /* of members */
-    uint64_t snapshots; /* adopted */
+    uint64_t snapshots; /* installed */
     uint64_t rollbacks;
     uint64_t timeouts; /* of the rollback check */
-    uint64_t excused;  /* lives that ended early */
+    uint64_t excused;  /* runs that stopped early after a rollback timeout */
 };
 
 static uint64_t number_of(const char *name, uint64_t otherwise)
@@ -69,7 +69,7 @@ static void run_seeds(size_t nodes, uint64_t seeds, void (*prepare)(struct sim *
            (unsigned long long)totals.leaders, (unsigned long long)totals.changes,
            (unsigned long long)totals.snapshots, (unsigned long long)totals.rollbacks,
            (unsigned long long)totals.timeouts, (unsigned long long)totals.excused);
-    assert_true(totals.acked > 20 * seeds); /* a cluster that does nothing breaks no rule */
+    assert_true(totals.acked > 20 * seeds); /* an idle cluster would satisfy every invariant */
     assert_true(totals.reads > 10 * seeds);
     assert_true(sim.retention_bytes == 0 || sim.node_faults || totals.snapshots > seeds / 4);
     assert_true(!sim.rolls_back ||
@@ -89,7 +89,7 @@ static void test_five_nodes(void **state)
     run_seeds(5, 30, NULL);
 }
 
-/* Manifests all the time, next to nothing in memory: laggards are fed from disk. */
+/* Frequent snapshots and few entries in memory, so lagging followers catch up from disk. */
 static void small_memory(struct sim *s)
 {
     s->snapshot_bytes = 400;
@@ -139,7 +139,7 @@ static void test_members_come_and_go_with_small_memory(void **state)
     run_seeds(9, 40, churn_small_memory);
 }
 
-/* Little log is kept: who was away for a while, and who joins, needs a snapshot. */
+/* A short log, so that new and returning members need a snapshot. */
 static void churn_short_log(struct sim *s)
 {
     churn_small_memory(s);
@@ -153,7 +153,8 @@ static void test_members_come_and_go_with_a_short_log(void **state)
     run_seeds(9, 40, churn_short_log);
 }
 
-/* Disks, pauses, queues that are full, power cuts; and an idle cluster reads afterwards. */
+/* Disk faults, pauses, full queues, and power failures. Afterward the idle cluster must serve
+ * reads. */
 static void node_faults(struct sim *s)
 {
     s->node_faults = true;
@@ -168,44 +169,44 @@ static void node_faults(struct sim *s)
     }
 }
 
-static void test_five_nodes_in_trouble(void **state)
+static void test_five_nodes_with_node_faults(void **state)
 {
     (void)state;
     run_seeds(5, 40, node_faults);
 }
 
-static void troubled_churn(struct sim *s)
+static void node_faults_and_churn(struct sim *s)
 {
     node_faults(s);
     churn(s);
 }
 
-static void test_members_come_and_go_in_trouble(void **state)
+static void test_members_come_and_go_with_node_faults(void **state)
 {
     (void)state;
-    run_seeds(7, 40, troubled_churn);
+    run_seeds(7, 40, node_faults_and_churn);
 }
 
-/* The others may stand still while it lies; they go on without it, and nothing is lost. */
-static void one_lies(struct sim *s)
+/* A Byzantine node may stall the others, but they recover without it and lose nothing. */
+static void one_byzantine(struct sim *s)
 {
     s->byzantine = 1 + s->seed % s->count;
     s->node_faults = s->seed % 4 == 0;
 }
 
-static void test_one_of_three_lies(void **state)
+static void test_one_of_three_is_byzantine(void **state)
 {
     (void)state;
-    run_seeds(3, 80, one_lies);
+    run_seeds(3, 80, one_byzantine);
 }
 
-static void test_one_of_five_lies(void **state)
+static void test_one_of_five_is_byzantine(void **state)
 {
     (void)state;
-    run_seeds(5, 30, one_lies);
+    run_seeds(5, 30, one_byzantine);
 }
 
-/* The timeouts are those of a real node; in every third life the check never times out. */
+/* Uses the timeouts of a real node. In every third run, the check never times out. */
 static void with_rollbacks(struct sim *s)
 {
     s->rolls_back = true;
@@ -255,10 +256,10 @@ int main(void)
         cmocka_unit_test(test_members_come_and_go),
         cmocka_unit_test(test_members_come_and_go_with_small_memory),
         cmocka_unit_test(test_members_come_and_go_with_a_short_log),
-        cmocka_unit_test(test_five_nodes_in_trouble),
-        cmocka_unit_test(test_members_come_and_go_in_trouble),
-        cmocka_unit_test(test_one_of_three_lies),
-        cmocka_unit_test(test_one_of_five_lies),
+        cmocka_unit_test(test_five_nodes_with_node_faults),
+        cmocka_unit_test(test_members_come_and_go_with_node_faults),
+        cmocka_unit_test(test_one_of_three_is_byzantine),
+        cmocka_unit_test(test_one_of_five_is_byzantine),
     };
     sr_log_init(getenv("LOGS") != NULL ? SR_LOG_INFO : SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     cmocka_set_test_filter(getenv("ONLY"));

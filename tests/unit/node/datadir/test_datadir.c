@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A data directory is born once, belongs to one member, and never begins anew.
+ * Tests that a data directory is initialized once, belongs to one member, and is never silently
+ * reinitialized.
  */
 #include "tests/unit/cmocka.h"
 
@@ -18,7 +19,7 @@
 struct fixture {
     char dir[64];
     char data_dir[96];
-    char kek_file[96];
+    char master_key_file[96];
     struct sr_config_member member;
     struct sr_config config;
 };
@@ -63,12 +64,13 @@ static int set_up(void **state)
     snprintf(fixture->dir, sizeof(fixture->dir), "/tmp/datadir-XXXXXX");
     assert_non_null(mkdtemp(fixture->dir));
     snprintf(fixture->data_dir, sizeof(fixture->data_dir), "%s/data", fixture->dir);
-    snprintf(fixture->kek_file, sizeof(fixture->kek_file), "%s/kek", fixture->dir);
-    write_file(fixture->kek_file,
+    snprintf(fixture->master_key_file, sizeof(fixture->master_key_file), "%s/key", fixture->dir);
+    write_file(fixture->master_key_file,
                "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n", 0400);
     fixture->member = (struct sr_config_member){.name = (char *)"n1", .id = 11};
-    fixture->config = (struct sr_config){
-        .name = (char *)"n1", .data_dir = fixture->data_dir, .master_key_file = fixture->kek_file};
+    fixture->config = (struct sr_config){.name = (char *)"n1",
+                                         .data_dir = fixture->data_dir,
+                                         .master_key_file = fixture->master_key_file};
     fixture->config.cluster.id = 77;
     fixture->config.cluster.members = &fixture->member;
     fixture->config.cluster.members_count = 1;
@@ -103,7 +105,7 @@ static void open_and_close(struct fixture *fixture, bool mark)
     sr_datadir_close(&dir);
 }
 
-static void refused(struct fixture *fixture, int status, const char *words)
+static void rejected(struct fixture *fixture, int status, const char *words)
 {
     struct sr_datadir dir;
     struct sr_err err = {0};
@@ -113,7 +115,7 @@ static void refused(struct fixture *fixture, int status, const char *words)
     }
 }
 
-static void one_of_a_removed_member_stays_closed(void **state)
+static void a_removed_members_directory_does_not_open(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_datadir dir;
@@ -122,11 +124,11 @@ static void one_of_a_removed_member_stays_closed(void **state)
     assert_int_equal(sr_datadir_open(&fixture->config, &dir, &err), SR_OK);
     assert_int_equal(sr_datadir_mark_removed(&dir, &err), SR_OK);
     sr_datadir_close(&dir);
-    refused(fixture, SR_REMOVED, "was removed from the cluster");
-    refused(fixture, SR_REMOVED, "empty data_dir");
+    rejected(fixture, SR_REMOVED, "was removed from the cluster");
+    rejected(fixture, SR_REMOVED, "empty data_dir");
 }
 
-static void it_is_born_and_opens_again(void **state)
+static void it_is_created_and_opens_again(void **state)
 {
     struct fixture *fixture = *state;
     open_and_close(fixture, false);
@@ -148,7 +150,7 @@ static void it_is_used_by_one_node_at_a_time(void **state)
     struct sr_datadir dir;
     struct sr_err err = {0};
     assert_int_equal(sr_datadir_open(&fixture->config, &dir, &err), SR_OK);
-    refused(fixture, SR_REJECTED, "in use by another strongroomd");
+    rejected(fixture, SR_REJECTED, "in use by another strongroomd");
     sr_datadir_close(&dir);
     open_and_close(fixture, false);
 }
@@ -158,10 +160,10 @@ static void it_belongs_to_one_cluster_and_member(void **state)
     struct fixture *fixture = *state;
     open_and_close(fixture, false);
     fixture->config.cluster.id = 78;
-    refused(fixture, SR_REJECTED, "belongs to another cluster");
+    rejected(fixture, SR_REJECTED, "belongs to another cluster");
     fixture->config.cluster.id = 77;
     fixture->member.id = 12;
-    refused(fixture, SR_REJECTED, "belongs to another member");
+    rejected(fixture, SR_REJECTED, "belongs to another member");
 }
 
 /* @lines with their checksum. */
@@ -172,20 +174,20 @@ static void write_format(const struct fixture *fixture, const char *lines)
     write_in(fixture, "format", text);
 }
 
-static void a_newer_format_is_refused(void **state)
+static void a_newer_format_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     open_and_close(fixture, false);
     write_in(fixture, "format", "strongroom data directory\nformat=3\nnew things\n");
-    refused(fixture, SR_FORMAT, "written by a newer version");
+    rejected(fixture, SR_FORMAT, "written by a newer version");
     write_format(fixture, "strongroom data directory\nformat=2\ncompatible=9\nincompatible=4\n"
                           "cluster=4d\nmember=b\nincarnation=7\nremoved=0\nstarted=1\n");
-    refused(fixture, SR_FORMAT, "features 0x4");
+    rejected(fixture, SR_FORMAT, "features 0x4");
     write_in(fixture, "format", "something else\n");
-    refused(fixture, SR_FORMAT, "is not a Strongroom format file");
+    rejected(fixture, SR_FORMAT, "is not a Strongroom format file");
 }
 
-/* A newer version may write what this one may pass over; it is not lost by going back and forth. */
+/* Compatible feature bits from a newer version are ignored, but preserved across a downgrade. */
 static void compatible_features_are_kept(void **state)
 {
     struct fixture *fixture = *state;
@@ -201,8 +203,8 @@ static void compatible_features_are_kept(void **state)
     assert_non_null(strstr(text, "\nstarted=1\n"));
 }
 
-/* One bit of any byte: never taken for what it was, nor for a new beginning. */
-static void a_flipped_format_file_is_refused(void **state)
+/* Any flipped bit is an error, and is never mistaken for a new directory. */
+static void a_flipped_format_file_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     char text[512];
@@ -223,8 +225,8 @@ static void a_flipped_format_file_is_refused(void **state)
     open_and_close(fixture, true);
 }
 
-/* Cut anywhere, the format file is an error and never a new beginning. */
-static void a_cut_format_file_is_refused(void **state)
+/* Any truncation is an error, and is never mistaken for a new directory. */
+static void a_truncated_format_file_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     char text[512];
@@ -243,7 +245,7 @@ static void a_cut_format_file_is_refused(void **state)
     }
 }
 
-static void a_lost_part_is_a_loss(void **state)
+static void a_missing_component_is_reported_as_data_loss(void **state)
 {
     static const char *const parts[] = {"keyring", "log/vote", "state/data.mdb", "format"};
     struct fixture *fixture = *state;
@@ -254,13 +256,13 @@ static void a_lost_part_is_a_loss(void **state)
         snprintf(path, sizeof(path), "%s/%s", fixture->data_dir, parts[i]);
         snprintf(aside, sizeof(aside), "%s/aside", fixture->dir);
         assert_int_equal(rename(path, aside), 0);
-        refused(fixture, SR_CORRUPT, i < 3 ? parts[i] : "no format file");
+        rejected(fixture, SR_CORRUPT, i < 3 ? parts[i] : "no format file");
         assert_int_equal(rename(aside, path), 0);
     }
     open_and_close(fixture, true);
 }
 
-static void a_creation_that_was_cut_short_is_begun_again(void **state)
+static void an_interrupted_creation_is_restarted(void **state)
 {
     struct fixture *fixture = *state;
     char path[256];
@@ -279,9 +281,9 @@ static void an_emptied_directory_is_not_initialized_again(void **state)
     open_and_close(fixture, false);
     snprintf(path, sizeof(path), "%s/format", fixture->data_dir);
     assert_int_equal(unlink(path), 0);
-    refused(fixture, SR_CORRUPT, "its data was removed");
+    rejected(fixture, SR_CORRUPT, "its data was removed");
     fixture->config.cluster.joined = true;
-    refused(fixture, SR_CORRUPT, "its data was removed");
+    rejected(fixture, SR_CORRUPT, "its data was removed");
 }
 
 static void a_bootstrap_keeps_its_incarnation_and_detects_corruption(void **state)
@@ -310,36 +312,36 @@ static void a_bootstrap_keeps_its_incarnation_and_detects_corruption(void **stat
     }
 }
 
-static void the_kek_must_fit_and_be_private(void **state)
+static void the_master_key_must_be_valid_and_private(void **state)
 {
     struct fixture *fixture = *state;
     open_and_close(fixture, true);
-    assert_int_equal(chmod(fixture->kek_file, 0444), 0);
-    refused(fixture, SR_KEY, "encryption.master_key.file");
-    write_file(fixture->kek_file,
+    assert_int_equal(chmod(fixture->master_key_file, 0444), 0);
+    rejected(fixture, SR_KEY, "encryption.master_key.file");
+    write_file(fixture->master_key_file,
                "ff0102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n", 0400);
-    refused(fixture, SR_KEY, "wrong master key");
-    unlink(fixture->kek_file);
-    refused(fixture, SR_NOT_FOUND, "encryption.master_key.file");
+    rejected(fixture, SR_KEY, "wrong master key");
+    unlink(fixture->master_key_file);
+    rejected(fixture, SR_NOT_FOUND, "encryption.master_key.file");
 }
 
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(it_is_born_and_opens_again),
+        TEST(it_is_created_and_opens_again),
         TEST(it_is_used_by_one_node_at_a_time),
         TEST(it_belongs_to_one_cluster_and_member),
-        TEST(one_of_a_removed_member_stays_closed),
-        TEST(a_newer_format_is_refused),
+        TEST(a_removed_members_directory_does_not_open),
+        TEST(a_newer_format_is_rejected),
         TEST(compatible_features_are_kept),
-        TEST(a_flipped_format_file_is_refused),
-        TEST(a_cut_format_file_is_refused),
-        TEST(a_lost_part_is_a_loss),
-        TEST(a_creation_that_was_cut_short_is_begun_again),
+        TEST(a_flipped_format_file_is_rejected),
+        TEST(a_truncated_format_file_is_rejected),
+        TEST(a_missing_component_is_reported_as_data_loss),
+        TEST(an_interrupted_creation_is_restarted),
         TEST(an_emptied_directory_is_not_initialized_again),
         TEST(a_bootstrap_keeps_its_incarnation_and_detects_corruption),
-        TEST(the_kek_must_fit_and_be_private),
+        TEST(the_master_key_must_be_valid_and_private),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

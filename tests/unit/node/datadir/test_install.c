@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A state that came takes the place of the old one, or does not: never half, whenever the node is
- * killed. Each case kills a process after one more step, until it comes through.
+ * Tests that installing a snapshot is atomic, whenever the node is killed. Each round kills the
+ * process one step later, until the installation completes.
  */
 #include "node/datadir/install.h"
 
@@ -70,7 +70,7 @@ static void open_log(struct node *node, struct sr_raftlog **ret, struct sr_raftl
     fixture_ok(sr_raftlog_open(&node->options.log, ret, ret_state, &err), &err);
 }
 
-/* A log of @count entries, all of term @term. */
+/* Creates a log of @count entries, all of term @term. */
 static void make_log(struct node *node, uint64_t count, uint64_t term)
 {
     struct sr_raftlog *log = NULL;
@@ -274,7 +274,7 @@ static void nothing_is_installed_that_is_not_complete(void **state)
     stage(node);
     install(node);
     check_old(node, 5);
-    assert_int_equal(access(node->incoming, F_OK), 0); /* to be gone on with */
+    assert_int_equal(access(node->incoming, F_OK), 0); /* kept so that the transfer can resume */
     struct sr_err err = {0};
     fixture_ok(sr_incoming_discard(&node->dir, &err), &err);
     check_nothing_left(node);
@@ -282,7 +282,7 @@ static void nothing_is_installed_that_is_not_complete(void **state)
     check_old(node, 5);
 }
 
-static void a_complete_snapshot_takes_the_place(void **state)
+static void a_complete_snapshot_replaces_the_state(void **state)
 {
     struct node *node = *state;
     begin(node, "a");
@@ -298,7 +298,7 @@ static void a_complete_snapshot_takes_the_place(void **state)
     check_new(node, NEW_INDEX, NEW_TERM);
 }
 
-static void a_new_member_adopts_too(void **state)
+static void a_new_member_installs_a_snapshot_too(void **state)
 {
     struct node *node = *state;
     begin(node, "a"); /* neither state nor log */
@@ -308,8 +308,8 @@ static void a_new_member_adopts_too(void **state)
     check_new(node, NEW_INDEX, NEW_TERM);
 }
 
-/* Whatever was acknowledged after the point stays; what contradicts it goes. */
-static void entries_after_the_point_stay_if_they_agree(void **state)
+/* Acknowledged entries after the snapshot index are kept; conflicting ones are discarded. */
+static void matching_entries_after_the_snapshot_are_kept(void **state)
 {
     struct node *node = *state;
     begin(node, "agrees");
@@ -337,7 +337,7 @@ static void entries_after_the_point_stay_if_they_agree(void **state)
     check_new(node, NEW_INDEX, NEW_TERM);
 }
 
-static void a_snapshot_behind_the_log_is_thrown_away(void **state)
+static void a_snapshot_behind_the_log_is_discarded(void **state)
 {
     struct node *node = *state;
     struct sr_raftlog *log = NULL;
@@ -359,7 +359,7 @@ static void a_snapshot_behind_the_log_is_thrown_away(void **state)
     check_nothing_left(node);
 }
 
-static void a_snapshot_that_rotted_is_thrown_away(void **state)
+static void a_corrupt_snapshot_is_discarded(void **state)
 {
     struct node *node = *state;
     begin(node, "a");
@@ -385,7 +385,7 @@ static void count_down(void *arg)
     }
 }
 
-/* Adopt in a process that is killed after @steps; whether it was. */
+/* Installs the snapshot in a process that is killed after @steps. Returns whether it was killed. */
 static bool install_killed(struct node *node, int steps)
 {
     pid_t child = fork();
@@ -403,7 +403,7 @@ static bool install_killed(struct node *node, int steps)
     return WEXITSTATUS(status) == 42;
 }
 
-static void killed_at_any_step_it_comes_to_the_same_end(void **state)
+static void a_kill_at_any_step_gives_the_same_result(void **state)
 {
     struct node *node = *state;
     int kills = 0;
@@ -440,14 +440,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(nothing_is_installed_that_is_not_complete, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(a_complete_snapshot_takes_the_place, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_new_member_adopts_too, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(entries_after_the_point_stay_if_they_agree, set_up,
+        cmocka_unit_test_setup_teardown(a_complete_snapshot_replaces_the_state, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_new_member_installs_a_snapshot_too, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(matching_entries_after_the_snapshot_are_kept, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(a_snapshot_behind_the_log_is_thrown_away, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_snapshot_that_rotted_is_thrown_away, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(killed_at_any_step_it_comes_to_the_same_end, set_up,
+        cmocka_unit_test_setup_teardown(a_snapshot_behind_the_log_is_discarded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_corrupt_snapshot_is_discarded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_kill_at_any_step_gives_the_same_result, set_up,
                                         tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the stream test fixture.
+ */
 #include "stream_pair.h"
 
 #include <arpa/inet.h>
@@ -10,7 +13,7 @@
 
 #include "test_pki.h"
 
-#define PATIENCE_MS 120000
+#define TIMEOUT_MS 120000
 
 static char pki_dir[64];
 
@@ -118,7 +121,7 @@ static void on_accept(void *arg, uv_os_sock_t fd)
 void fixture_open(struct fixture *fixture, const char *alpn, bool resumption)
 {
     memset(fixture, 0, sizeof(*fixture));
-    fixture->timeout_ms = PATIENCE_MS;
+    fixture->timeout_ms = TIMEOUT_MS;
     assert_int_equal(uv_loop_init(&fixture->loop), 0);
     struct sr_tls_files files = {.certificate = fixture_path("node-1", "crt"),
                                  fixture_path("node-1", "key"),
@@ -189,7 +192,7 @@ int fixture_dial(const struct fixture *fixture)
     return fd;
 }
 
-static void on_impatience(uv_timer_t *timer)
+static void on_timeout(uv_timer_t *timer)
 {
     (void)timer;
     fail_msg("waited too long");
@@ -199,7 +202,7 @@ void fixture_run(struct fixture *fixture, bool (*condition)(void *arg), void *ar
 {
     uv_timer_t impatience;
     uv_timer_init(&fixture->loop, &impatience);
-    uv_timer_start(&impatience, on_impatience, PATIENCE_MS, 0);
+    uv_timer_start(&impatience, on_timeout, TIMEOUT_MS, 0);
     while (!condition(arg)) {
         uv_run(&fixture->loop, UV_RUN_ONCE);
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A listening side and any number of connecting sides on one loop, each of which remembers what
- * happened to it.
+ * A fixture with one listener and any number of connecting streams on one loop. Each side records
+ * its events.
  */
 #ifndef SR_TESTS_UNIT_NODE_NET_STREAM_PAIR_H
 #define SR_TESTS_UNIT_NODE_NET_STREAM_PAIR_H
@@ -49,7 +49,7 @@ struct fixture {
     uint16_t port;
 };
 
-/* A directory with certificates, made once a program. */
+/* Creates a directory with certificates, once per program. */
 int fixture_make_pki(void **state);
 int fixture_remove_pki(void **state);
 

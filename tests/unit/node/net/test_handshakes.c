@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Who has to go when there is no place left for one more.
+ * Tests which pending handshake is evicted when the table is full.
  */
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -12,7 +12,7 @@
 
 #define PLACES 8
 
-static struct sr_handshakes guests;
+static struct sr_handshakes handshakes;
 static struct sr_handshake visitors[32];
 static int ends[32][2]; /* ours, and the other side's */
 static int listener;
@@ -22,9 +22,9 @@ static int set_up(void **state)
 {
     socklen_t size = sizeof(address);
     (void)state;
-    memset(&guests, 0, sizeof(guests));
+    memset(&handshakes, 0, sizeof(handshakes));
     memset(visitors, 0, sizeof(visitors));
-    guests.slots = PLACES;
+    handshakes.slots = PLACES;
     address = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(0x7f000001)};
     listener = socket(AF_INET, SOCK_STREAM, 0);
     return bind(listener, (struct sockaddr *)&address, size) != 0 || listen(listener, 32) != 0 ||
@@ -44,7 +44,7 @@ static int tear_down(void **state)
     return close(listener);
 }
 
-/* Number @i comes from 127.0.0.@host; who has to go for it, or -1. */
+/* Adds connection @i from 127.0.0.@host. Returns the evicted connection, or -1. */
 static long enter(size_t i, uint8_t host, bool speaks)
 {
     struct sockaddr_in from = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(0x7f000000u + host)};
@@ -60,12 +60,12 @@ static long enter(size_t i, uint8_t host, bool speaks)
     }
     visitors[i].fd = ends[i][0];
     visitors[i].host = sr_host_slot_of(ends[i][0]);
-    struct sr_handshake *leaving = sr_handshakes_add(&guests, &visitors[i]);
+    struct sr_handshake *leaving = sr_handshakes_add(&handshakes, &visitors[i]);
     assert_true(leaving == NULL || !leaving->is_pending);
     return leaving == NULL ? -1 : leaving - visitors;
 }
 
-static void the_host_with_most_makes_room(void **state)
+static void the_host_with_the_most_handshakes_is_evicted_first(void **state)
 {
     (void)state;
     assert_int_equal(enter(0, 1, false), -1); /* older, and silent */
@@ -74,10 +74,10 @@ static void the_host_with_most_makes_room(void **state)
     }
     assert_int_equal(enter(8, 3, true), 1);
     assert_int_equal(enter(9, 3, true), 2);
-    assert_int_equal(guests.count, PLACES);
+    assert_int_equal(handshakes.count, PLACES);
 }
 
-static void silent_ones_go_before_those_who_speak(void **state)
+static void silent_connections_are_evicted_before_active_ones(void **state)
 {
     (void)state;
     for (size_t i = 0; i < PLACES; i++) {
@@ -87,11 +87,11 @@ static void silent_ones_go_before_those_who_speak(void **state)
     assert_int_equal(enter(9, 1, true), 3);
     assert_int_equal(enter(10, 1, true), 5);
     assert_int_equal(enter(11, 1, true), 7);
-    assert_int_equal(enter(12, 1, true), 0); /* nobody is silent any more */
+    assert_int_equal(enter(12, 1, true), 0); /* no silent connection is left */
 }
 
-/* It has connected, and is about to say what it wants. */
-static void the_newest_are_left_alone(void **state)
+/* A connection that was just accepted has not had time to send anything. */
+static void the_newest_are_not_evicted(void **state)
 {
     (void)state;
     for (size_t i = 0; i < PLACES; i++) {
@@ -100,19 +100,19 @@ static void the_newest_are_left_alone(void **state)
     assert_int_equal(enter(8, 1, false), 0);
     assert_int_equal(enter(9, 1, true), 1);
     assert_int_equal(enter(10, 1, true), 2);
-    assert_int_equal(enter(11, 1, true), 8); /* three others later it is silent still */
+    assert_int_equal(enter(11, 1, true), 8); /* still silent after three more connections */
 }
 
-static void who_leaves_gives_his_place_back(void **state)
+static void a_finished_handshake_frees_its_slot(void **state)
 {
     (void)state;
     for (size_t i = 0; i < PLACES; i++) {
         assert_int_equal(enter(i, 1, true), -1);
     }
-    sr_handshakes_remove(&guests, &visitors[3]);
-    sr_handshakes_remove(&guests, &visitors[3]);
-    assert_int_equal(guests.count, PLACES - 1);
-    assert_int_equal(guests.held[visitors[3].host], PLACES - 1);
+    sr_handshakes_remove(&handshakes, &visitors[3]);
+    sr_handshakes_remove(&handshakes, &visitors[3]);
+    assert_int_equal(handshakes.count, PLACES - 1);
+    assert_int_equal(handshakes.held[visitors[3].host], PLACES - 1);
     assert_int_equal(enter(8, 1, true), -1);
 }
 
@@ -120,10 +120,10 @@ int main(void)
 {
 #define WITH_LISTENER(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        WITH_LISTENER(the_host_with_most_makes_room),
-        WITH_LISTENER(silent_ones_go_before_those_who_speak),
-        WITH_LISTENER(the_newest_are_left_alone),
-        WITH_LISTENER(who_leaves_gives_his_place_back),
+        WITH_LISTENER(the_host_with_the_most_handshakes_is_evicted_first),
+        WITH_LISTENER(silent_connections_are_evicted_before_active_ones),
+        WITH_LISTENER(the_newest_are_not_evicted),
+        WITH_LISTENER(a_finished_handshake_frees_its_slot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Listening sockets; and several loops in threads of their own that share a port and the TLS
- * contexts, as the client loops of a node do.
+ * Tests listening sockets, and several loop threads that share a port and TLS contexts, as a node's
+ * client loops do.
  */
 #include "stream_pair.h"
 
@@ -69,7 +69,7 @@ static void a_listener_may_close_from_within_its_callback(void **state)
     open_counter(&loop, &counter);
     uint16_t port = sr_listener_port(counter.listener);
     int first = dial(port);
-    int second = dial(port); /* waits in the backlog, and is not taken any more */
+    int second = dial(port); /* stays in the backlog, and is never accepted */
     uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(counter.accepted, 1);
     assert_true(counter.is_closed);
@@ -104,7 +104,7 @@ static void out_of_descriptors_connections_wait(void **state)
     assert_int_equal(uv_loop_close(&loop), 0);
 }
 
-static void what_cannot_be_listened_on_is_explained(void **state)
+static void listen_errors_are_explained(void **state)
 {
     (void)state;
     uv_loop_t loop;
@@ -275,7 +275,7 @@ static void loops_in_threads_share_port_and_contexts(void **state)
         start_worker(&workers[i], &shared);
     }
     call_all(&shared);
-    /* The contexts are let go before the loops: streams hold references of their own. */
+    /* The contexts are freed before the loops, since streams hold their own references. */
     sr_tls_free(shared.client_tls);
     for (size_t i = 0; i < THREADS; i++) {
         uv_async_send(&workers[i].stop);
@@ -289,7 +289,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_listener_may_close_from_within_its_callback),
         cmocka_unit_test(out_of_descriptors_connections_wait),
-        cmocka_unit_test(what_cannot_be_listened_on_is_explained),
+        cmocka_unit_test(listen_errors_are_explained),
         cmocka_unit_test(loops_in_threads_share_port_and_contexts),
     };
     return cmocka_run_group_tests(tests, fixture_make_pki, fixture_remove_pki);

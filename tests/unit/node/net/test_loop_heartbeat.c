@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A loop that waits for a disk is not stuck. The kernel shows such a thread in state D. So it does
- * a thread in posix_spawn, whose child here waits at a FIFO: that needs no disk and no privilege.
+ * Tests that a loop waiting for a disk is not reported as stuck. Such a thread is in state D. So is
+ * a thread in posix_spawn whose child blocks on a FIFO, which this test uses because it needs no
+ * disk and no privileges.
  */
 #include <fcntl.h>
 #include <pthread.h>

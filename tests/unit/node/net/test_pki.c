@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Generates CAs and certificates for tests with OpenSSL.
+ */
 #include "test_pki.h"
 
 #include <fcntl.h>
@@ -59,8 +62,8 @@ static void load(const char *dir, const char *stem, X509 **ret_certificate, EVP_
     sr_check(*ret_certificate != NULL && *ret_key != NULL);
 }
 
-/* Unsigned, with what all have. */
-static X509 *draft(const char *common_name, EVP_PKEY *key, long not_after_s)
+/* Returns an unsigned certificate with the common fields. */
+static X509 *new_certificate(const char *common_name, EVP_PKEY *key, long not_after_s)
 {
     unsigned char serial[8];
     X509 *certificate = X509_new();
@@ -95,7 +98,7 @@ void test_pki_make_ca(const char *dir, const char *ca_name)
 {
     EVP_PKEY *key = EVP_EC_gen("P-256");
     sr_check(key != NULL);
-    X509 *certificate = draft(ca_name, key, DAY_S);
+    X509 *certificate = new_certificate(ca_name, key, DAY_S);
     sr_check(X509_set_issuer_name(certificate, X509_get_subject_name(certificate)) == 1);
     extend(certificate, certificate, NID_basic_constraints, "critical,CA:TRUE");
     extend(certificate, certificate, NID_key_usage, "critical,keyCertSign,cRLSign");
@@ -135,7 +138,7 @@ static void issue(const char *dir, const char *ca_name, const char *file_stem,
     load(dir, ca_name, &ca, &ca_key);
     EVP_PKEY *key = EVP_EC_gen("P-256");
     sr_check(key != NULL);
-    X509 *certificate = draft(common_name, key, not_after_s);
+    X509 *certificate = new_certificate(common_name, key, not_after_s);
     sr_check(X509_set_issuer_name(certificate, X509_get_subject_name(ca)) == 1);
     extend(certificate, ca, NID_basic_constraints, "critical,CA:FALSE");
     extend(certificate, ca, NID_key_usage, "critical,digitalSignature");

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Certificates for tests, made in the process: EC P-256, valid for a day. Any failure aborts.
+ * Generates test certificates in the process: EC P-256, valid for a day. Any failure aborts.
  */
 #ifndef SR_TESTS_UNIT_NODE_NET_TEST_PKI_H
 #define SR_TESTS_UNIT_NODE_NET_TEST_PKI_H
 
-/* Where everything goes by name: "<dir>/<stem>.crt" and "<dir>/<stem>.key" (mode 0600). */
+/* Files are named "<dir>/<stem>.crt" and "<dir>/<stem>.key" (mode 0600). */
 
 /* A self-signed CA "<dir>/<ca_name>.crt". */
 void test_pki_make_ca(const char *dir, const char *ca_name);
@@ -15,7 +15,7 @@ void test_pki_make_ca(const char *dir, const char *ca_name);
 void test_pki_issue(const char *dir, const char *ca_name, const char *file_stem,
                     const char *common_name, const char *dns_names, const char *ip);
 
-/* As test_pki_issue, but expired since an hour. */
+/* Like test_pki_issue, but the certificate expired an hour ago. */
 void test_pki_issue_expired(const char *dir, const char *ca_name, const char *file_stem,
                             const char *common_name, const char *dns_names, const char *ip);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Streams that are let in: data both ways, back-pressure, and every way to end.
+ * Tests established streams: data in both directions, backpressure, and every way to close.
  */
 #include "stream_pair.h"
 
@@ -119,7 +119,7 @@ static void megabytes_come_back_in_order(void **state)
     close_pair(&fixture, &side);
 }
 
-/* Many small messages of one turn become few records: that is what gathering is for. */
+/* Small messages of one loop iteration are buffered into few TLS records. */
 static void small_messages_travel_together(void **state)
 {
     (void)state;
@@ -144,7 +144,7 @@ static void small_messages_travel_together(void **state)
 
 static bool is_stuck(void *arg)
 {
-    /* The socket takes no more: what is pending stays the same over some turns. */
+    /* The socket is full: the pending bytes stay the same for several iterations. */
     struct side *side = arg;
     size_t before = sr_stream_pending(side->stream);
     for (int i = 0; i < 20; i++) {
@@ -309,13 +309,13 @@ static void the_owner_may_close_from_within_on_data(void **state)
     fixture_run(&fixture, both_are_closed, &side);
     assert_int_equal(fixture.accepted[0].pieces, 1);
     assert_int_equal(fixture.accepted[0].reason.status, SR_OK);
-    /* What was echoed before the close arrived whole. */
+    /* Everything echoed before the close arrived intact. */
     check_pattern(&side.received, fixture.accepted[0].received.size);
     assert_int_equal(side.reason.status, SR_OK);
     close_pair(&fixture, &side);
 }
 
-/* Both speak and hang up at once: each gets the other's last words. */
+/* Both sides write and close at the same time, and each receives the other's data. */
 static void crossing_closes_are_clean(void **state)
 {
     (void)state;
@@ -342,7 +342,7 @@ static void several_streams_share_a_loop(void **state)
     uint8_t *data = make_pattern(300000);
     for (size_t i = 0; i < SIDES_MAX; i++) {
         side_connect(&fixture, &sides[i], tls, "localhost");
-        sr_stream_write(sides[i].stream, data, 300000); /* gathers before it is open */
+        sr_stream_write(sides[i].stream, data, 300000); /* buffered until it is open */
     }
     sr_tls_free(tls);
     sr_free(data);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Streams that must not open: what the other side shows, says or fails to say decides, and both
- * sides get to know why as far as TLS lets them.
+ * Tests TLS handshakes that must fail. Both sides learn the reason, as far as TLS allows.
  */
 #include "stream_pair.h"
 
@@ -21,8 +20,8 @@ static void expect_reason(const struct side *side, int status, const char *text)
 }
 
 /* Connect with @tls and run until both ends are closed. */
-static void run_refused(struct fixture *fixture, struct side *side, struct sr_tls *tls,
-                        const char *name)
+static void run_rejected(struct fixture *fixture, struct side *side, struct sr_tls *tls,
+                         const char *name)
 {
     side_connect(fixture, side, tls, name);
     sr_tls_free(tls);
@@ -31,51 +30,51 @@ static void run_refused(struct fixture *fixture, struct side *side, struct sr_tl
     assert_int_equal(fixture->accepted[0].received.size, 0);
 }
 
-static void a_client_of_another_ca_is_refused(void **state)
+static void a_client_of_another_ca_is_rejected(void **state)
 {
     (void)state;
     struct fixture fixture;
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
-    run_refused(&fixture, &side, fixture_client_tls("other", "ca", NULL), "node-1");
+    run_rejected(&fixture, &side, fixture_client_tls("other", "ca", NULL), "node-1");
     expect_reason(&fixture.accepted[0], SR_REJECTED, "the peer's certificate");
     expect_reason(&side, SR_REJECTED, "rejected by the peer");
     assert_false(fixture.accepted[0].is_open);
     fixture_close(&fixture);
 }
 
-static void an_expired_certificate_is_refused(void **state)
+static void an_expired_certificate_is_rejected(void **state)
 {
     (void)state;
     struct fixture fixture;
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
-    run_refused(&fixture, &side, fixture_client_tls("expired", "ca", NULL), "node-1");
+    run_rejected(&fixture, &side, fixture_client_tls("expired", "ca", NULL), "node-1");
     expect_reason(&fixture.accepted[0], SR_REJECTED, "expired");
     expect_reason(&side, SR_REJECTED, "certificate expired");
     fixture_close(&fixture);
 }
 
-static void a_server_of_another_ca_is_refused(void **state)
+static void a_server_of_another_ca_is_rejected(void **state)
 {
     (void)state;
     struct fixture fixture;
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
-    run_refused(&fixture, &side, fixture_client_tls("node-2", "other-ca", NULL), "node-1");
+    run_rejected(&fixture, &side, fixture_client_tls("node-2", "other-ca", NULL), "node-1");
     expect_reason(&side, SR_REJECTED, "the peer's certificate");
     expect_reason(&fixture.accepted[0], SR_REJECTED, "unknown ca");
     assert_false(side.is_open);
     fixture_close(&fixture);
 }
 
-static void a_server_of_another_name_is_refused(void **state)
+static void a_server_of_another_name_is_rejected(void **state)
 {
     (void)state;
     struct fixture fixture;
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
-    run_refused(&fixture, &side, fixture_client_tls("node-2", "ca", NULL), "node-3");
+    run_rejected(&fixture, &side, fixture_client_tls("node-2", "ca", NULL), "node-3");
     expect_reason(&side, SR_REJECTED, "is not valid for the name node-3");
     expect_reason(&fixture.accepted[0], SR_REJECTED, "rejected by the peer");
     assert_false(side.is_open);
@@ -89,7 +88,7 @@ static void protocols_must_agree(void **state)
     struct side wrong = {0};
     struct side none = {0};
     fixture_open(&fixture, "h2", false);
-    run_refused(&fixture, &wrong, fixture_client_tls("node-2", "ca", "http/1.1"), "node-1");
+    run_rejected(&fixture, &wrong, fixture_client_tls("node-2", "ca", "http/1.1"), "node-1");
     expect_reason(&wrong, SR_REJECTED, "no application protocol");
     expect_reason(&fixture.accepted[0], SR_REJECTED, "TLS");
     struct sr_tls *tls = fixture_client_tls("node-2", "ca", NULL);
@@ -100,19 +99,19 @@ static void protocols_must_agree(void **state)
     fixture_close(&fixture);
 }
 
-/* A server that ignores ALPN: the client sees to it itself. */
-static void a_server_without_the_protocol_is_refused(void **state)
+/* If the server ignores ALPN, the client enforces it. */
+static void a_server_without_the_protocol_is_rejected(void **state)
 {
     (void)state;
     struct fixture fixture;
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
-    run_refused(&fixture, &side, fixture_client_tls("node-2", "ca", "h2"), "node-1");
+    run_rejected(&fixture, &side, fixture_client_tls("node-2", "ca", "h2"), "node-1");
     expect_reason(&side, SR_REJECTED, "does not support the protocol h2");
     fixture_close(&fixture);
 }
 
-static void nobody_listens(void **state)
+static void connecting_to_a_closed_port_fails(void **state)
 {
     (void)state;
     struct fixture fixture;
@@ -140,8 +139,8 @@ static bool first_is_accepted(void *arg)
     return ((struct fixture *)arg)->accepted_count > 0;
 }
 
-/* Send @bytes instead of a handshake, and see how the accepting side ends. */
-static void say(const char *bytes, size_t size, bool hang_up, int status, const char *text)
+/* Sends @bytes instead of a handshake, and checks how the accepting side closes. */
+static void send_raw(const char *bytes, size_t size, bool hang_up, int status, const char *text)
 {
     struct fixture fixture;
     fixture_open(&fixture, "h2", false);
@@ -157,7 +156,7 @@ static void say(const char *bytes, size_t size, bool hang_up, int status, const 
     fixture_close(&fixture);
 }
 
-static void what_is_not_tls_is_refused(void **state)
+static void what_is_not_tls_is_rejected(void **state)
 {
     (void)state;
     static const char http[] = "GET /health HTTP/1.1\r\nHost: strongroom\r\n\r\n";
@@ -165,12 +164,12 @@ static void what_is_not_tls_is_refused(void **state)
     static const char noise[] = "\x9d\x01\xfe\xff\x00 not TLS at all, not in the least \x80\x81";
     static const char half[] = "\x16\x03\x01\x02\x00\x01\x00";
     static const char bad[] = "\x16\x03\x01\x00\x04\x01\xff\xff\xff";
-    say(http, sizeof(http) - 1, false, SR_REJECTED, "http request");
-    say(h2c, sizeof(h2c) - 1, false, SR_REJECTED, "TLS: ");
-    say(noise, sizeof(noise) - 1, false, SR_REJECTED, "TLS: ");
-    say(bad, sizeof(bad) - 1, false, SR_REJECTED, "TLS: ");
-    say(half, sizeof(half) - 1, true, SR_NETWORK, "disconnected during the TLS handshake");
-    say("", 0, true, SR_NETWORK, "disconnected during the TLS handshake");
+    send_raw(http, sizeof(http) - 1, false, SR_REJECTED, "http request");
+    send_raw(h2c, sizeof(h2c) - 1, false, SR_REJECTED, "TLS: ");
+    send_raw(noise, sizeof(noise) - 1, false, SR_REJECTED, "TLS: ");
+    send_raw(bad, sizeof(bad) - 1, false, SR_REJECTED, "TLS: ");
+    send_raw(half, sizeof(half) - 1, true, SR_NETWORK, "disconnected during the TLS handshake");
+    send_raw("", 0, true, SR_NETWORK, "disconnected during the TLS handshake");
 }
 
 static void half_a_handshake_times_out(void **state)
@@ -193,7 +192,7 @@ static void a_silent_server_times_out(void **state)
     struct fixture fixture;
     struct side side = {0};
     fixture_open(&fixture, NULL, false);
-    /* The kernel accepts, nobody else does. */
+    /* The kernel completes the connection, but the server never accepts it. */
     uv_loop_t other;
     struct sr_listener *deaf = NULL;
     struct sr_listener_options options = {.loop = &other, .address = "127.0.0.1:0"};
@@ -227,7 +226,7 @@ static void a_reset_during_the_handshake_is_a_network_failure(void **state)
     fixture_close(&fixture);
 }
 
-static void a_name_that_is_none_is_refused_at_once(void **state)
+static void an_invalid_name_is_rejected_at_once(void **state)
 {
     (void)state;
     struct fixture fixture;
@@ -249,112 +248,112 @@ static void a_name_that_is_none_is_refused_at_once(void **state)
     fixture_close(&fixture);
 }
 
-/* ---- clients that are not ours: OpenSSL in a thread, as a stranger would use it ---- */
+/* ---- Third-party clients: plain OpenSSL on a thread ---- */
 
-struct stranger {
+struct outsider {
     int fd;
     int version;
     const char *stem; /* NULL: shows no certificate */
     SSL_SESSION *resume;
     bool updates_keys;
     bool is_resumed;
-    bool is_greeted; /* got the byte that the server sends when it let us in */
+    bool is_greeted; /* received the byte that the server sends after accepting it */
     SSL_SESSION *ticket;
 };
 
 static int keep_ticket(SSL *ssl, SSL_SESSION *session)
 {
-    struct stranger *stranger = SSL_get_app_data(ssl);
-    SSL_SESSION_free(stranger->ticket);
-    stranger->ticket = session;
+    struct outsider *outsider = SSL_get_app_data(ssl);
+    SSL_SESSION_free(outsider->ticket);
+    outsider->ticket = session;
     return 1;
 }
 
-static void *be_a_stranger(void *arg)
+static void *run_outsider_thread(void *arg)
 {
-    struct stranger *stranger = arg;
+    struct outsider *outsider = arg;
     SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
-    SSL_CTX_set_max_proto_version(ctx, stranger->version);
+    SSL_CTX_set_max_proto_version(ctx, outsider->version);
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
     SSL_CTX_sess_set_new_cb(ctx, keep_ticket);
-    if (stranger->stem != NULL) {
-        SSL_CTX_use_certificate_chain_file(ctx, fixture_path(stranger->stem, "crt"));
-        SSL_CTX_use_PrivateKey_file(ctx, fixture_path(stranger->stem, "key"), SSL_FILETYPE_PEM);
+    if (outsider->stem != NULL) {
+        SSL_CTX_use_certificate_chain_file(ctx, fixture_path(outsider->stem, "crt"));
+        SSL_CTX_use_PrivateKey_file(ctx, fixture_path(outsider->stem, "key"), SSL_FILETYPE_PEM);
     }
     SSL *ssl = SSL_new(ctx);
-    SSL_set_app_data(ssl, stranger);
-    SSL_set_fd(ssl, stranger->fd);
-    if (stranger->resume != NULL) {
-        SSL_set_session(ssl, stranger->resume);
+    SSL_set_app_data(ssl, outsider);
+    SSL_set_fd(ssl, outsider->fd);
+    if (outsider->resume != NULL) {
+        SSL_set_session(ssl, outsider->resume);
     }
     char byte = 'x';
     bool is_let_in = SSL_connect(ssl) == 1;
-    if (is_let_in && stranger->updates_keys) {
+    if (is_let_in && outsider->updates_keys) {
         SSL_key_update(ssl, SSL_KEY_UPDATE_REQUESTED);
     }
     if (is_let_in && SSL_write(ssl, &byte, 1) == 1) {
-        stranger->is_resumed = SSL_session_reused(ssl) == 1;
-        stranger->is_greeted = SSL_read(ssl, &byte, 1) == 1;
+        outsider->is_resumed = SSL_session_reused(ssl) == 1;
+        outsider->is_greeted = SSL_read(ssl, &byte, 1) == 1;
         SSL_shutdown(ssl);
     }
     SSL_free(ssl);
     SSL_CTX_free(ctx);
-    shutdown(stranger->fd, SHUT_WR);
+    shutdown(outsider->fd, SHUT_WR);
     return NULL;
 }
 
-static void run_stranger(struct fixture *fixture, struct stranger *stranger)
+static void run_outsider(struct fixture *fixture, struct outsider *outsider)
 {
     pthread_t thread;
     fixture->accept_echo = true;
-    stranger->fd = fixture_dial(fixture);
-    assert_int_equal(pthread_create(&thread, NULL, be_a_stranger, stranger), 0);
+    outsider->fd = fixture_dial(fixture);
+    assert_int_equal(pthread_create(&thread, NULL, run_outsider_thread, outsider), 0);
     fixture_run(fixture, first_is_closed, fixture);
     assert_int_equal(pthread_join(thread, NULL), 0);
-    close(stranger->fd);
+    close(outsider->fd);
 }
 
-static void tls_1_2_is_refused(void **state)
+static void tls_1_2_is_rejected(void **state)
 {
     (void)state;
     struct fixture fixture;
-    struct stranger stranger = {.version = TLS1_2_VERSION, .stem = "client"};
+    struct outsider outsider = {.version = TLS1_2_VERSION, .stem = "client"};
     fixture_open(&fixture, NULL, false);
-    run_stranger(&fixture, &stranger);
+    run_outsider(&fixture, &outsider);
     expect_reason(&fixture.accepted[0], SR_REJECTED, "protocol");
-    assert_false(stranger.is_greeted);
+    assert_false(outsider.is_greeted);
     fixture_close(&fixture);
 }
 
-static void a_client_without_a_certificate_is_refused(void **state)
+static void a_client_without_a_certificate_is_rejected(void **state)
 {
     (void)state;
     struct fixture fixture;
-    struct stranger stranger = {.version = TLS1_3_VERSION};
+    struct outsider outsider = {.version = TLS1_3_VERSION};
     fixture_open(&fixture, NULL, false);
-    run_stranger(&fixture, &stranger);
+    run_outsider(&fixture, &outsider);
     expect_reason(&fixture.accepted[0], SR_REJECTED, "did not return a certificate");
     assert_false(fixture.accepted[0].is_open);
-    assert_false(stranger.is_greeted);
+    assert_false(outsider.is_greeted);
     fixture_close(&fixture);
 }
 
-/* A resumed session shows no certificate again, but the stream knows whose it is. */
+/* A resumed session presents no certificate, but the stream still has its identity. */
 static void a_resumed_session_keeps_its_identity(void **state)
 {
     (void)state;
     struct fixture fixture;
-    struct stranger first = {.version = TLS1_3_VERSION, .stem = "node-2"};
+    struct outsider first = {.version = TLS1_3_VERSION, .stem = "node-2"};
     fixture_open(&fixture, NULL, true);
-    run_stranger(&fixture, &first);
+    run_outsider(&fixture, &first);
     assert_true(first.is_greeted);
     assert_false(first.is_resumed);
     assert_non_null(first.ticket);
-    struct stranger second = {.version = TLS1_3_VERSION, .resume = first.ticket};
+    struct outsider second = {.version = TLS1_3_VERSION, .resume = first.ticket};
     sr_buf_close(&fixture.accepted[0].received);
     memset(&fixture.accepted[0], 0, sizeof(fixture.accepted[0]));
     fixture.accepted_count = 0;
-    run_stranger(&fixture, &second);
+    run_outsider(&fixture, &second);
     assert_true(second.is_greeted);
     assert_true(second.is_resumed);
     assert_string_equal(fixture.accepted[0].peer_name, "node-2");
@@ -367,11 +366,11 @@ static void without_resumption_there_are_no_tickets(void **state)
 {
     (void)state;
     struct fixture fixture;
-    struct stranger stranger = {.version = TLS1_3_VERSION, .stem = "client"};
+    struct outsider outsider = {.version = TLS1_3_VERSION, .stem = "client"};
     fixture_open(&fixture, NULL, false);
-    run_stranger(&fixture, &stranger);
-    assert_true(stranger.is_greeted);
-    assert_null(stranger.ticket);
+    run_outsider(&fixture, &outsider);
+    assert_true(outsider.is_greeted);
+    assert_null(outsider.ticket);
     assert_int_equal(fixture.accepted[0].reason.status, SR_OK);
     fixture_close(&fixture);
 }
@@ -380,10 +379,10 @@ static void keys_are_updated_on_request(void **state)
 {
     (void)state;
     struct fixture fixture;
-    struct stranger stranger = {.version = TLS1_3_VERSION, .stem = "client", .updates_keys = true};
+    struct outsider outsider = {.version = TLS1_3_VERSION, .stem = "client", .updates_keys = true};
     fixture_open(&fixture, NULL, false);
-    run_stranger(&fixture, &stranger);
-    assert_true(stranger.is_greeted); /* echoed under the new keys of both */
+    run_outsider(&fixture, &outsider);
+    assert_true(outsider.is_greeted); /* echoed under the new keys of both */
     assert_int_equal(fixture.accepted[0].reason.status, SR_OK);
     fixture_close(&fixture);
 }
@@ -391,20 +390,20 @@ static void keys_are_updated_on_request(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_client_of_another_ca_is_refused),
-        cmocka_unit_test(an_expired_certificate_is_refused),
-        cmocka_unit_test(a_server_of_another_ca_is_refused),
-        cmocka_unit_test(a_server_of_another_name_is_refused),
+        cmocka_unit_test(a_client_of_another_ca_is_rejected),
+        cmocka_unit_test(an_expired_certificate_is_rejected),
+        cmocka_unit_test(a_server_of_another_ca_is_rejected),
+        cmocka_unit_test(a_server_of_another_name_is_rejected),
         cmocka_unit_test(protocols_must_agree),
-        cmocka_unit_test(a_server_without_the_protocol_is_refused),
-        cmocka_unit_test(nobody_listens),
-        cmocka_unit_test(what_is_not_tls_is_refused),
+        cmocka_unit_test(a_server_without_the_protocol_is_rejected),
+        cmocka_unit_test(connecting_to_a_closed_port_fails),
+        cmocka_unit_test(what_is_not_tls_is_rejected),
         cmocka_unit_test(half_a_handshake_times_out),
         cmocka_unit_test(a_silent_server_times_out),
         cmocka_unit_test(a_reset_during_the_handshake_is_a_network_failure),
-        cmocka_unit_test(a_name_that_is_none_is_refused_at_once),
-        cmocka_unit_test(tls_1_2_is_refused),
-        cmocka_unit_test(a_client_without_a_certificate_is_refused),
+        cmocka_unit_test(an_invalid_name_is_rejected_at_once),
+        cmocka_unit_test(tls_1_2_is_rejected),
+        cmocka_unit_test(a_client_without_a_certificate_is_rejected),
         cmocka_unit_test(a_resumed_session_keeps_its_identity),
         cmocka_unit_test(without_resumption_there_are_no_tickets),
         cmocka_unit_test(keys_are_updated_on_request),

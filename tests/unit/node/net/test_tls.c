@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Certificate and key files that cannot be used, each with a text that names the file; addresses.
+ * Tests the errors for unusable certificate and key files, which must name the file, and address
+ * parsing.
  */
 #include "stream_pair.h"
 
@@ -34,7 +35,7 @@ static void expect_failure(const char *certificate, const char *key, const char 
     }
 }
 
-static void files_that_are_not_there(void **state)
+static void missing_files(void **state)
 {
     (void)state;
     const char *crt = fixture_path("node-1", "crt");
@@ -45,7 +46,7 @@ static void files_that_are_not_there(void **state)
     expect_failure(crt, key, "/nowhere/ca.crt", SR_NOT_FOUND, "CA certificate /nowhere/ca.crt");
 }
 
-static void files_that_are_something_else(void **state)
+static void files_of_the_wrong_type(void **state)
 {
     (void)state;
     const char *crt = fixture_path("node-1", "crt");
@@ -64,7 +65,7 @@ static void a_key_must_fit_its_certificate(void **state)
                    fixture_path("ca", "crt"), SR_INVALID, "does not match the certificate");
 }
 
-static void a_key_that_others_can_read_is_refused(void **state)
+static void a_key_that_others_can_read_is_rejected(void **state)
 {
     (void)state;
     static const mode_t modes[] = {0660, 0604, 0610, 0620, 0644, 0666, 0777};
@@ -92,8 +93,8 @@ static void save_key(const char *path, const EVP_CIPHER *cipher)
     assert_int_equal(chmod(path, 0600), 0);
 }
 
-/* It must not ask on the terminal either. */
-static void a_key_under_a_pass_phrase_is_refused(void **state)
+/* It must not prompt on the terminal either. */
+static void a_key_under_a_pass_phrase_is_rejected(void **state)
 {
     (void)state;
     const char *path = fixture_path("locked", "key");
@@ -102,8 +103,8 @@ static void a_key_under_a_pass_phrase_is_refused(void **state)
                    "not an unencrypted PEM key");
 }
 
-/* A certificate that says that it is under one is refused, too, and nobody is asked for it. */
-static void nobody_is_asked_for_a_pass_phrase(void **state)
+/* A certificate marked as encrypted is rejected too, without a prompt. */
+static void there_is_no_pass_phrase_prompt(void **state)
 {
     static const char pem[] = "-----BEGIN CERTIFICATE-----\n"
                               "Proc-Type: 4,ENCRYPTED\n"
@@ -134,7 +135,7 @@ static void nobody_is_asked_for_a_pass_phrase(void **state)
     assert_int_equal(remove(sealed), 0);
 }
 
-static void a_file_larger_than_any_key_is_refused(void **state)
+static void a_file_larger_than_any_key_is_rejected(void **state)
 {
     (void)state;
     const char *path = fixture_path("large", "key");
@@ -148,7 +149,7 @@ static void a_file_larger_than_any_key_is_refused(void **state)
                    "file is too large");
 }
 
-static void addresses_are_cut_at_the_last_colon(void **state)
+static void addresses_are_split_at_the_last_colon(void **state)
 {
     (void)state;
     char host[SR_HOST_TEXT_MAX];
@@ -215,7 +216,7 @@ static void copy_pair(const char *from, const char *to)
     }
 }
 
-/* Whether a port that has the pair @first takes the pair @second. */
+/* Whether a port with the certificate and key @first accepts a reload to @second. */
 static bool is_taken(const char *first, const char *second)
 {
     struct sr_tls_bundle *bundles[SR_PORT_COUNT] = {0};
@@ -241,27 +242,27 @@ static bool is_taken(const char *first, const char *second)
     return taken;
 }
 
-static void new_files_are_taken_if_they_are_no_worse(void **state)
+static void new_files_are_loaded_if_they_are_no_worse(void **state)
 {
     (void)state;
     assert_true(is_taken("node-1", "node-2"));
     assert_false(is_taken("node-1", "expired"));
     assert_false(is_taken("node-1", "other")); /* of another CA */
-    assert_true(is_taken("expired", "other")); /* what has ended already cannot get worse */
+    assert_true(is_taken("expired", "other")); /* the current certificate has already expired */
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(files_that_are_not_there),
-        cmocka_unit_test(new_files_are_taken_if_they_are_no_worse),
-        cmocka_unit_test(files_that_are_something_else),
+        cmocka_unit_test(missing_files),
+        cmocka_unit_test(new_files_are_loaded_if_they_are_no_worse),
+        cmocka_unit_test(files_of_the_wrong_type),
         cmocka_unit_test(a_key_must_fit_its_certificate),
-        cmocka_unit_test(a_key_that_others_can_read_is_refused),
-        cmocka_unit_test(a_key_under_a_pass_phrase_is_refused),
-        cmocka_unit_test(nobody_is_asked_for_a_pass_phrase),
-        cmocka_unit_test(a_file_larger_than_any_key_is_refused),
-        cmocka_unit_test(addresses_are_cut_at_the_last_colon),
+        cmocka_unit_test(a_key_that_others_can_read_is_rejected),
+        cmocka_unit_test(a_key_under_a_pass_phrase_is_rejected),
+        cmocka_unit_test(there_is_no_pass_phrase_prompt),
+        cmocka_unit_test(a_file_larger_than_any_key_is_rejected),
+        cmocka_unit_test(addresses_are_split_at_the_last_colon),
         cmocka_unit_test(addresses_are_resolved),
     };
     return cmocka_run_group_tests(tests, fixture_make_pki, fixture_remove_pki);

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the peer test fixture and its fake peers.
+ */
 #include "peer_cluster.h"
 
 #include <stdio.h>
@@ -9,7 +12,7 @@
 #include "node/net/address.h"
 #include "tests/unit/node/net/stream_pair.h"
 
-#define PATIENCE_MS 120000
+#define TIMEOUT_MS 120000
 
 int cluster_make_pki(void **state)
 {
@@ -29,7 +32,7 @@ void cluster_init(struct cluster *cluster)
     assert_int_equal(uv_loop_init(&cluster->loop), 0);
     assert_int_equal(getrandom(net, sizeof(net), 0), sizeof(net));
     for (size_t i = 0; i < MEMBERS; i++) {
-        /* A network of our own: tests that run beside this one cannot meet it. */
+        /* A private loopback network, so that concurrent tests do not collide. */
         snprintf(cluster->addresses[i], sizeof(cluster->addresses[i]), "127.%d.%d.%zu:7380",
                  net[0] % 200 + 20, net[1], i + 1);
         cluster->members[i] = (struct sr_peer_member){
@@ -49,7 +52,7 @@ static void on_frame(void *arg, uint64_t member, const struct sr_frame *frame)
     assert_true(from < MEMBERS);
     node->frames[from]++;
     if (frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_PROGRESS) {
-        return; /* that it comes at all is what its test is about */
+        return; /* its test checks only that it arrives */
     }
     assert_int_equal(frame->envelope->message_case, STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES);
     uint64_t term = frame->envelope->append_entries->term;
@@ -145,7 +148,7 @@ void cluster_close(struct cluster *cluster)
     }
 }
 
-static void on_impatience(uv_timer_t *timer)
+static void on_timeout(uv_timer_t *timer)
 {
     (void)timer;
     fail_msg("waited too long");
@@ -155,7 +158,7 @@ void cluster_run(struct cluster *cluster, bool (*condition)(void *arg), void *ar
 {
     uv_timer_t impatience;
     uv_timer_init(&cluster->loop, &impatience);
-    uv_timer_start(&impatience, on_impatience, PATIENCE_MS, 0);
+    uv_timer_start(&impatience, on_timeout, TIMEOUT_MS, 0);
     while (!condition(arg)) {
         uv_run(&cluster->loop, UV_RUN_ONCE);
         for (size_t i = 0; i < MEMBERS; i++) {
@@ -247,15 +250,15 @@ const struct sr_peer_metrics *cluster_metrics(struct cluster *cluster, size_t of
 
 /* ---- puppets ---- */
 
-static void puppet_answer(struct puppet *puppet, const Strongroom__Hello *asked)
+static void puppet_respond(struct puppet *puppet, const Strongroom__Hello *requested)
 {
     Strongroom__Hello hello;
     strongroom__hello__init(&hello);
-    hello.cluster_id = asked->cluster_id;
-    hello.member_id = asked->target_id;
-    hello.target_id = asked->member_id;
+    hello.cluster_id = requested->cluster_id;
+    hello.member_id = requested->target_id;
+    hello.target_id = requested->member_id;
     hello.format = SR_PEER_FORMAT;
-    hello.session = asked->session;
+    hello.session = requested->session;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HELLO;
     envelope.hello = &hello;
@@ -270,10 +273,10 @@ static bool puppet_on_frame(void *arg, const struct sr_frame *frame)
     case STRONGROOM__ENVELOPE__MESSAGE_HELLO:
         puppet->hellos++;
         puppet->session = envelope->hello->session;
-        puppet->refusal_code = envelope->hello->rejection_code;
-        snprintf(puppet->refusal, sizeof(puppet->refusal), "%s", envelope->hello->rejection);
-        if (puppet->answers_hello) {
-            puppet_answer(puppet, envelope->hello);
+        puppet->rejection_code = envelope->hello->rejection_code;
+        snprintf(puppet->rejection, sizeof(puppet->rejection), "%s", envelope->hello->rejection);
+        if (puppet->responds_to_hello) {
+            puppet_respond(puppet, envelope->hello);
         }
         if (puppet->pauses_after_hello) {
             sr_stream_pause(puppet->stream);
@@ -337,7 +340,7 @@ void puppet_connect(struct cluster *cluster, struct puppet *puppet, size_t to, c
     struct sr_tls *tls = cluster_tls(stem, false);
     struct sr_stream_target target = {(struct sockaddr *)&address, cluster->members[to].name};
     puppet->stream =
-        sr_stream_connect(&cluster->loop, &target, tls, PATIENCE_MS, &puppet_events, puppet, NULL);
+        sr_stream_connect(&cluster->loop, &target, tls, TIMEOUT_MS, &puppet_events, puppet, NULL);
     sr_tls_free(tls);
     assert_non_null(puppet->stream);
     cluster_run(cluster, puppet_is_open, puppet);
@@ -349,8 +352,8 @@ static void puppet_on_accept(void *arg, uv_os_sock_t fd)
     struct puppet *puppet = arg;
     struct sr_tls *tls = cluster_tls("node-2", true);
     assert_null(puppet->stream);
-    puppet->stream = sr_stream_accept(&puppet->cluster->loop, fd, tls, PATIENCE_MS, &puppet_events,
-                                      puppet, NULL);
+    puppet->stream =
+        sr_stream_accept(&puppet->cluster->loop, fd, tls, TIMEOUT_MS, &puppet_events, puppet, NULL);
     assert_non_null(puppet->stream);
     sr_tls_free(tls);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Three members on one loop, each on a loopback address of its own, and hand-made connections
- * that say whatever a test wants.
+ * A fixture of three members on one loop, each on its own loopback address, and of fake peers
+ * (puppets) that send arbitrary frames.
  */
 #ifndef SR_TESTS_UNIT_NODE_PEER_PEER_CLUSTER_H
 #define SR_TESTS_UNIT_NODE_PEER_PEER_CLUSTER_H
@@ -20,7 +20,7 @@
 
 #define MEMBERS    3
 #define CLUSTER_ID 0xc1u
-/* Ids of members: not their index, so that nobody mixes the two. */
+/* Member IDs differ from their indexes, so that mixing them up is detected. */
 #define ID_OF(index) (101 + (uint64_t)(index))
 
 struct node {
@@ -31,7 +31,7 @@ struct node {
     struct sr_buf last_payload;
     unsigned ups[MEMBERS];
     unsigned downs[MEMBERS];
-    uint64_t removed_by; /* who told us so */
+    uint64_t removed_by; /* the member that reported our removal */
     bool is_done;
 };
 
@@ -59,7 +59,7 @@ bool cluster_send(struct cluster *cluster, size_t from, size_t to, uint64_t term
 struct sr_tls *cluster_tls(const char *stem, bool server);
 const struct sr_peer_metrics *cluster_metrics(struct cluster *cluster, size_t of, size_t about);
 
-/* An end of a connection that speaks frames by hand. */
+/* A fake peer whose frames are written by the test. */
 struct puppet {
     struct cluster *cluster;
     struct sr_stream *stream;
@@ -67,13 +67,13 @@ struct puppet {
     bool is_open;
     bool is_closed;
     bool pauses_after_hello;
-    bool answers_hello; /* as member puppet_index would */
-    bool answers_pings;
+    bool responds_to_hello; /* as member puppet_index would */
+    bool responds_to_pings;
     unsigned hellos;
     unsigned pongs;
     unsigned others;
-    char refusal[256];
-    Strongroom__Hello__Rejection refusal_code;
+    char rejection[256];
+    Strongroom__Hello__Rejection rejection_code;
     uint64_t compatible; /* in its hello, as the next */
     uint64_t incarnation;
     uint64_t session;
@@ -82,7 +82,7 @@ struct puppet {
 
 /* Connect to member @to with the certificate @stem, and wait until TLS is up. */
 void puppet_connect(struct cluster *cluster, struct puppet *puppet, size_t to, const char *stem);
-/* Take what member @index's listener would: @puppet gets the next connection. */
+/* Listens on member @index's address. @puppet gets the next connection. */
 struct sr_listener *puppet_listen(struct cluster *cluster, struct puppet *puppet, size_t index);
 void puppet_send(struct puppet *puppet, const Strongroom__Envelope *envelope);
 void puppet_send_hello(struct puppet *puppet, size_t from, size_t to);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Connections that leave the loop after their hello, and who may have one.
+ * Tests bulk connections, which move off the event loop after the hello, and their admission rules.
  */
 #include "peer_cluster.h"
 
@@ -20,7 +20,7 @@
 
 #define PIECE_BYTES ((size_t)1024 * 1024)
 
-/* The served side: it sends back what it gets. */
+/* The server side, which echoes what it receives. */
 struct server {
     struct cluster cluster;
     struct sr_peers *peers;
@@ -94,7 +94,7 @@ static void server_close(struct server *server)
     cluster_close(&server->cluster);
 }
 
-/* The paths of a fixture stay only for a moment. */
+/* Copies of the fixture's paths, which are only valid briefly. */
 struct files {
     char certificate[128];
     char private_key[128];
@@ -127,7 +127,7 @@ static struct sr_bulk_options to_first(const struct server *server,
                                     .stop = &never};
 }
 
-/* The asking side, on a thread while the test runs the server's loop. */
+/* The client side, which runs on a thread while the test runs the server's loop. */
 struct client {
     struct sr_bulk_options options;
     size_t pieces;
@@ -188,7 +188,7 @@ static void nudge(uv_timer_t *timer)
 
 static void run_until(struct server *server, bool (*condition)(void *arg), void *arg)
 {
-    uv_timer_t timer; /* what we wait for happens elsewhere */
+    uv_timer_t timer; /* the awaited event happens on another thread */
     uv_timer_init(&server->cluster.loop, &timer);
     uv_timer_start(&timer, nudge, 5, 5);
     cluster_run(&server->cluster, condition, arg);
@@ -209,7 +209,7 @@ static void run_clients(struct server *server, struct client *clients, size_t co
     }
 }
 
-static void much_is_carried_off_the_loop(void **state)
+static void bulk_data_is_carried_off_the_loop(void **state)
 {
     (void)state;
     struct server server;
@@ -227,7 +227,7 @@ static void much_is_carried_off_the_loop(void **state)
     server_close(&server);
 }
 
-static void who_joins_needs_only_a_certificate(void **state)
+static void a_joining_node_needs_only_a_certificate(void **state)
 {
     (void)state;
     struct server server;
@@ -245,16 +245,16 @@ static void who_joins_needs_only_a_certificate(void **state)
     assert_true(atomic_load(&server.has_name));
 
     struct files other;
-    struct client stranger = {.options = client.options};
-    stranger.options.tls = files_of(&other, "other");
-    run_clients(&server, &stranger, 1);
-    assert_int_equal(stranger.status, SR_REJECTED);
-    assert_non_null(strstr(stranger.err.text, "rejected by the peer"));
+    struct client outsider = {.options = client.options};
+    outsider.options.tls = files_of(&other, "other");
+    run_clients(&server, &outsider, 1);
+    assert_int_equal(outsider.status, SR_REJECTED);
+    assert_non_null(strstr(outsider.err.text, "rejected by the peer"));
     server_close(&server);
 }
 
-static void refused(struct server *server, struct sr_bulk_options options, int status,
-                    const char *words)
+static void rejected(struct server *server, struct sr_bulk_options options, int status,
+                     const char *words)
 {
     struct client client = {.options = options, .pieces = 1};
     run_clients(server, &client, 1);
@@ -264,7 +264,7 @@ static void refused(struct server *server, struct sr_bulk_options options, int s
     }
 }
 
-static void the_reason_of_a_refusal_is_told(void **state)
+static void the_reason_for_a_rejection_is_reported(void **state)
 {
     (void)state;
     struct server server;
@@ -274,28 +274,28 @@ static void the_reason_of_a_refusal_is_told(void **state)
     struct sr_bulk_options good = to_first(&server, files);
     struct sr_bulk_options bad = good;
     bad.cluster_id++;
-    refused(&server, bad, SR_REJECTED, "expected 00000000000000c1");
+    rejected(&server, bad, SR_REJECTED, "expected 00000000000000c1");
     bad = good;
     bad.self = ID_OF(2);
-    refused(&server, bad, SR_REJECTED, "certificate is not valid for that name");
+    rejected(&server, bad, SR_REJECTED, "certificate is not valid for that name");
     bad = good;
     bad.target_name = "node-3";
-    refused(&server, bad, SR_REJECTED, "is not valid for the name node-3");
+    rejected(&server, bad, SR_REJECTED, "is not valid for the name node-3");
     bad = good;
     bad.purpose = (Strongroom__Hello__Purpose)9;
-    refused(&server, bad, SR_REJECTED, "purpose 9");
+    rejected(&server, bad, SR_REJECTED, "purpose 9");
     bad = good;
-    bad.address = server.cluster.addresses[2]; /* nobody */
-    refused(&server, bad, SR_NETWORK, "refused");
+    bad.address = server.cluster.addresses[2]; /* no listener */
+    rejected(&server, bad, SR_NETWORK, "refused");
     struct files expired;
     bad = good;
     bad.tls = files_of(&expired, "expired");
-    refused(&server, bad, SR_REJECTED, "certificate expired");
+    rejected(&server, bad, SR_REJECTED, "certificate expired");
 
     const uint64_t removed[] = {ID_OF(1)};
     sr_peers_set_members(server.peers, server.cluster.members, 1,
                          (struct sr_peer_removed){removed, 1});
-    refused(&server, good, SR_REMOVED, "was removed");
+    rejected(&server, good, SR_REMOVED, "was removed");
     assert_int_equal(atomic_load(&server.served), 0);
     server_close(&server);
 }
@@ -310,7 +310,7 @@ int __real_getaddrinfo(const char *host, const char *port, const struct addrinfo
 int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
                        struct addrinfo **found);
 
-/* "two.test" is where nobody accepts, and 127.0.0.1. */
+/* "two.test" resolves to an unresponsive address and to 127.0.0.1. */
 int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
                        struct addrinfo **found)
 {
@@ -322,7 +322,7 @@ int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo
                        : __real_getaddrinfo("127.0.0.1", second_port, hints, &(*found)->ai_next);
 }
 
-/* A listener whose queue is full: who connects to it gets no answer at all. */
+/* Opens a listener with a full backlog, so that connection attempts hang. */
 static void open_silent(int fds[4])
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -371,7 +371,7 @@ static bool are_served(void *arg)
     return atomic_load(&count->server->served) >= count->served;
 }
 
-static void their_number_is_bounded_and_a_stop_ends_them(void **state)
+static void connections_are_limited_and_a_stop_closes_them(void **state)
 {
     (void)state;
     struct server server;
@@ -384,7 +384,7 @@ static void their_number_is_bounded_and_a_stop_ends_them(void **state)
     pthread_t threads[SR_PEER_BULK_MAX];
     memset(clients, 0, sizeof(clients));
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
-        size_t who = i / SR_PEER_BULK_PER_CERT_MAX; /* as many each as one may have */
+        size_t who = i / SR_PEER_BULK_PER_CERT_MAX; /* the limit per certificate */
         clients[i].options = to_first(&server, files[who]);
         clients[i].options.self = ID_OF(1 + who);
         clients[i].options.stop = &stop;
@@ -393,11 +393,11 @@ static void their_number_is_bounded_and_a_stop_ends_them(void **state)
         struct count count = {&server, (unsigned)i + 1};
         run_until(&server, are_served, &count);
         if (i + 1 == SR_PEER_BULK_PER_CERT_MAX) {
-            refused(&server, to_first(&server, files[0]), SR_LIMIT, "try again later");
+            rejected(&server, to_first(&server, files[0]), SR_LIMIT, "try again later");
         }
     }
     struct sr_bulk_options more = clients[SR_PEER_BULK_MAX - 1].options;
-    refused(&server, more, SR_LIMIT, "try again later");
+    rejected(&server, more, SR_LIMIT, "try again later");
     atomic_store(&stop, true);
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
         run_until(&server, client_is_done, &clients[i]);
@@ -424,8 +424,8 @@ static void a_node_that_closes_does_not_wait_for_them(void **state)
     assert_int_equal(client.status, SR_NETWORK);
 }
 
-/* The answer must be awaited: what comes with the hello would be lost. */
-static void haste_is_refused(void **state)
+/* The client must wait for the hello response; data sent with the hello would be lost. */
+static void data_before_the_hello_response_is_rejected(void **state)
 {
     (void)state;
     struct server server;
@@ -456,13 +456,13 @@ int main(void)
 {
     signal(SIGPIPE, SIG_IGN);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(much_is_carried_off_the_loop),
-        cmocka_unit_test(who_joins_needs_only_a_certificate),
-        cmocka_unit_test(the_reason_of_a_refusal_is_told),
+        cmocka_unit_test(bulk_data_is_carried_off_the_loop),
+        cmocka_unit_test(a_joining_node_needs_only_a_certificate),
+        cmocka_unit_test(the_reason_for_a_rejection_is_reported),
         cmocka_unit_test(a_silent_address_leaves_time_for_the_next),
-        cmocka_unit_test(their_number_is_bounded_and_a_stop_ends_them),
+        cmocka_unit_test(connections_are_limited_and_a_stop_closes_them),
         cmocka_unit_test(a_node_that_closes_does_not_wait_for_them),
-        cmocka_unit_test(haste_is_refused),
+        cmocka_unit_test(data_before_the_hello_response_is_rejected),
     };
     return cmocka_run_group_tests(tests, cluster_make_pki, cluster_remove_pki);
 }

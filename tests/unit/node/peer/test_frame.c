@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Frames there and back, cut anywhere, and every lie that a length can tell.
+ * Tests peer frames: round trips, arbitrary splits and truncations, and invalid lengths.
  */
 #include <stdarg.h>
 #include <stddef.h>
@@ -78,7 +78,7 @@ static int take(const void *data, size_t size, struct sr_frame *ret, size_t *ret
     return status;
 }
 
-/* Every byte in a heap block of its own size, so that a read beyond it is seen. */
+/* Copies the input to a heap block of exactly its size, so that an overread is detected. */
 static int take_exact(const uint8_t *data, size_t size)
 {
     struct sr_frame frame;
@@ -112,7 +112,7 @@ static void a_frame_comes_back_as_it_was(void **state)
     sr_buf_close(&out);
 }
 
-static void every_truncation_asks_for_more(void **state)
+static void every_truncation_needs_more_input(void **state)
 {
     (void)state;
     struct sr_buf out = {0};
@@ -129,13 +129,13 @@ static void every_flipped_bit_is_survived(void **state)
     (void)state;
     struct sr_buf out = {0};
     append_sample(&out);
-    unsigned refused = 0;
+    unsigned rejected = 0;
     for (size_t bit = 0; bit < out.size * 8; bit++) {
         out.data[bit / 8] ^= (uint8_t)(1u << (bit % 8));
-        refused += take_exact(out.data, out.size) != SR_OK;
+        rejected += take_exact(out.data, out.size) != SR_OK;
         out.data[bit / 8] ^= (uint8_t)(1u << (bit % 8));
     }
-    assert_true(refused > 0);
+    assert_true(rejected > 0);
     sr_buf_close(&out);
 }
 
@@ -147,7 +147,7 @@ static int take_lengths(uint32_t total, uint32_t envelope)
     return take_exact(head, sizeof(head));
 }
 
-static void lengths_that_cannot_be_are_refused_at_once(void **state)
+static void impossible_lengths_are_rejected_at_once(void **state)
 {
     (void)state;
     uint8_t head[4];
@@ -165,7 +165,7 @@ static void lengths_that_cannot_be_are_refused_at_once(void **state)
     assert_int_equal(take_lengths(SR_PEER_FRAME_BYTES_MAX, SR_PEER_ENVELOPE_BYTES_MAX + 1),
                      SR_LIMIT);
     assert_int_equal(take_lengths(SR_PEER_FRAME_BYTES_MAX, SR_PEER_ENVELOPE_BYTES_MAX), SR_AGAIN);
-    /* Whole, but with nothing in it. */
+    /* Complete, but empty. */
     assert_int_equal(take_lengths(4, 0), SR_INVALID);
 }
 
@@ -235,7 +235,7 @@ static void unpacking_is_bounded_by_the_arena(void **state)
     sr_buf_close(&out);
 }
 
-/* ---- frames out of a stream that is cut anywhere ---- */
+/* ---- Reassembly of split frames ---- */
 
 struct seen {
     unsigned count;
@@ -293,7 +293,7 @@ static void frames_are_found_wherever_reads_cut_them(void **state)
     sr_buf_close(&out);
 }
 
-static void nothing_is_taken_after_a_callback_says_stop(void **state)
+static void nothing_is_parsed_after_a_callback_stops(void **state)
 {
     (void)state;
     struct sr_buf out = {0};
@@ -310,7 +310,7 @@ static void nothing_is_taken_after_a_callback_says_stop(void **state)
     sr_buf_close(&out);
 }
 
-static void an_announced_frame_above_the_limit_ends_it(void **state)
+static void an_announced_frame_above_the_limit_is_an_error(void **state)
 {
     (void)state;
     for (size_t cut = 1; cut <= 4; cut++) {
@@ -334,15 +334,15 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_frame_comes_back_as_it_was),
-        cmocka_unit_test(every_truncation_asks_for_more),
+        cmocka_unit_test(every_truncation_needs_more_input),
         cmocka_unit_test(every_flipped_bit_is_survived),
-        cmocka_unit_test(lengths_that_cannot_be_are_refused_at_once),
+        cmocka_unit_test(impossible_lengths_are_rejected_at_once),
         cmocka_unit_test(the_payload_must_be_what_the_envelope_lists),
         cmocka_unit_test(forwarded_commands_are_counted),
         cmocka_unit_test(unpacking_is_bounded_by_the_arena),
         cmocka_unit_test(frames_are_found_wherever_reads_cut_them),
-        cmocka_unit_test(nothing_is_taken_after_a_callback_says_stop),
-        cmocka_unit_test(an_announced_frame_above_the_limit_ends_it),
+        cmocka_unit_test(nothing_is_parsed_after_a_callback_stops),
+        cmocka_unit_test(an_announced_frame_above_the_limit_is_an_error),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

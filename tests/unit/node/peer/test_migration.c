@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Links while certificates change.
+ * Tests peer links during certificate rotation.
  */
 #include "base/alloc.h"
 #include "node/net/address.h"
@@ -59,7 +59,7 @@ static int stop(void **state)
     return 0;
 }
 
-/* Sends a frame in each turn of a handover. */
+/* Sends a frame in each loop iteration of a migration. */
 static bool is_over(void *arg)
 {
     if (((const struct outgoing *)arg)->migration.state != MIGRATION_NONE) {
@@ -85,7 +85,7 @@ static void a_link_moves_to_a_new_certificate_and_loses_no_frame(void **state)
     change_to("fresh", SR_TLS_GOOD);
 }
 
-static void it_stays_if_the_other_side_refuses_that(void **state)
+static void a_link_stays_if_the_peer_rejects_the_new_certificate(void **state)
 {
     (void)state;
     change_to("early", SR_TLS_OWN_REPLACED);
@@ -109,7 +109,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_link_moves_to_a_new_certificate_and_loses_no_frame, start,
                                         stop),
-        cmocka_unit_test_setup_teardown(it_stays_if_the_other_side_refuses_that, start, stop),
+        cmocka_unit_test_setup_teardown(a_link_stays_if_the_peer_rejects_the_new_certificate, start,
+                                        stop),
         cmocka_unit_test_setup_teardown(a_member_whose_ca_is_dropped_loses_both_links, start, stop),
     };
     return cmocka_run_group_tests(tests, cluster_make_pki, cluster_remove_pki);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Members that belong together: links come up, carry frames in order, fall and come back.
+ * Tests links between valid members: they come up, carry frames in order, fail, and reconnect.
  */
 #include "peer_cluster.h"
 
@@ -40,7 +40,7 @@ static bool has_round_trips(void *arg)
     return count >= wait->count;
 }
 
-static void frames_reach_whom_they_are_for(void **state)
+static void frames_reach_their_recipient(void **state)
 {
     (void)state;
     struct cluster cluster;
@@ -62,7 +62,7 @@ static void frames_reach_whom_they_are_for(void **state)
             assert_int_equal(sr_counter_read(&cluster_metrics(&cluster, i, j)->rejected_links), 0);
         }
     }
-    /* To nobody: not ourselves, not a stranger. */
+    /* Sending to ourselves or to a nonmember fails. */
     assert_false(cluster_send(&cluster, 0, 0, 1, "x"));
     assert_false(cluster_send(&cluster, 0, 7, 1, "x"));
     assert_false(sr_peers_is_up(cluster.nodes[0].peers, ID_OF(0)));
@@ -236,7 +236,7 @@ static int open_with(struct cluster *cluster, const struct sr_peer_member *membe
     return status;
 }
 
-static void what_cannot_be_opened_is_explained(void **state)
+static void open_errors_are_explained(void **state)
 {
     (void)state;
     struct cluster cluster;
@@ -259,7 +259,7 @@ static void what_cannot_be_opened_is_explained(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(frames_reach_whom_they_are_for),
+        cmocka_unit_test(frames_reach_their_recipient),
         cmocka_unit_test(many_frames_arrive_in_order),
         cmocka_unit_test(a_frame_of_the_largest_size_passes),
         cmocka_unit_test(pings_measure_the_round_trip),
@@ -267,7 +267,7 @@ int main(void)
         cmocka_unit_test(what_was_queued_before_a_close_arrives),
         cmocka_unit_test(closing_at_any_moment_is_clean),
         cmocka_unit_test(members_are_found_by_name),
-        cmocka_unit_test(what_cannot_be_opened_is_explained),
+        cmocka_unit_test(open_errors_are_explained),
     };
     return cmocka_run_group_tests(tests, cluster_make_pki, cluster_remove_pki);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Members that change while links are up: they come, go, move, and are told that they are gone.
+ * Tests peer links while members are added, removed, or change address.
  */
 #include "peer_cluster.h"
 
@@ -37,13 +37,13 @@ static bool has_downs(void *arg)
     return wait->cluster->nodes[wait->at].downs[wait->from] >= wait->count;
 }
 
-static bool is_told(void *arg)
+static bool is_notified(void *arg)
 {
     struct wait *wait = arg;
     return wait->cluster->nodes[wait->at].removed_by == ID_OF(wait->from);
 }
 
-static bool is_refused(void *arg)
+static bool is_rejected(void *arg)
 {
     struct wait *wait = arg;
     const struct sr_peer_metrics *metrics = cluster_metrics(wait->cluster, wait->at, wait->from);
@@ -64,7 +64,7 @@ static size_t count_metrics(struct cluster *cluster, size_t of)
     return count;
 }
 
-/* Two members, the third known to nobody yet; its node runs and knows them. */
+/* Opens two members that do not know the third yet. The third node is running and knows them. */
 static void open_two_of_three(struct cluster *cluster)
 {
     cluster_init(cluster);
@@ -80,8 +80,8 @@ static void a_new_member_is_linked(void **state)
     (void)state;
     struct cluster cluster;
     open_two_of_three(&cluster);
-    struct wait refused = {&cluster, 2, 0, 1};
-    cluster_run(&cluster, is_refused, &refused);
+    struct wait rejected = {&cluster, 2, 0, 1};
+    cluster_run(&cluster, is_rejected, &rejected);
     assert_int_equal(count_metrics(&cluster, 0), 1);
     assert_false(cluster_send(&cluster, 0, 2, 1, "x"));
 
@@ -92,12 +92,12 @@ static void a_new_member_is_linked(void **state)
     assert_true(cluster_send(&cluster, 0, 2, 1, "welcome"));
     struct wait wait = {&cluster, 2, 0, 1};
     cluster_run(&cluster, has_frames, &wait);
-    assert_int_equal(cluster.nodes[0].downs[1], 0); /* who stays is not disturbed */
+    assert_int_equal(cluster.nodes[0].downs[1], 0); /* existing links are not disturbed */
     assert_int_equal(cluster.nodes[2].removed_by, 0);
     cluster_close(&cluster);
 }
 
-static void a_member_that_goes_gets_what_was_queued_and_no_more(void **state)
+static void a_removed_member_gets_what_was_queued_and_no_more(void **state)
 {
     (void)state;
     struct cluster cluster;
@@ -112,11 +112,11 @@ static void a_member_that_goes_gets_what_was_queued_and_no_more(void **state)
     assert_false(cluster_send(&cluster, 0, 2, 1, "too late"));
     struct wait wait = {&cluster, 2, 0, 1000};
     cluster_run(&cluster, has_frames, &wait);
-    struct wait refused = {&cluster, 2, 0, 2};
-    cluster_run(&cluster, is_refused, &refused);
+    struct wait rejected = {&cluster, 2, 0, 2};
+    cluster_run(&cluster, is_rejected, &rejected);
     assert_int_equal(cluster.nodes[2].frames[0], 1000);
     assert_int_equal(cluster.nodes[0].downs[1], 0);
-    assert_int_equal(cluster.nodes[2].removed_by, 0); /* it is not known to have been one */
+    assert_int_equal(cluster.nodes[2].removed_by, 0); /* it is not listed as a removed member */
 
     /* And comes back under the same id. */
     set_members(&cluster, 0, 3);
@@ -125,7 +125,7 @@ static void a_member_that_goes_gets_what_was_queued_and_no_more(void **state)
     cluster_close(&cluster);
 }
 
-static void a_member_that_was_removed_is_told(void **state)
+static void a_removed_member_is_notified(void **state)
 {
     (void)state;
     struct cluster cluster;
@@ -134,16 +134,16 @@ static void a_member_that_was_removed_is_told(void **state)
     const uint64_t removed[] = {7, ID_OF(2)};
     sr_peers_set_members(cluster.nodes[0].peers, cluster.members, 2,
                          (struct sr_peer_removed){removed, 2});
-    struct wait told = {&cluster, 2, 0, 0};
-    cluster_run(&cluster, is_told, &told);
+    struct wait notified = {&cluster, 2, 0, 0};
+    cluster_run(&cluster, is_notified, &notified);
     assert_int_equal(cluster.nodes[0].removed_by, 0);
     assert_int_equal(cluster.nodes[1].removed_by, 0);
     assert_true(sr_peers_is_up(cluster.nodes[1].peers, ID_OF(0)));
     cluster_close(&cluster);
 }
 
-/* Only a member of our own cluster, about us, in answer to what we asked. */
-static void not_everybody_can_tell_that(void **state)
+/* A removal notice counts only from a member of our cluster, about us, in response to our hello. */
+static void a_forged_removal_notice_is_ignored(void **state)
 {
     (void)state;
     struct cluster cluster;
@@ -153,8 +153,8 @@ static void not_everybody_can_tell_that(void **state)
     const uint64_t removed[] = {ID_OF(2)};
     sr_peers_set_members(cluster.nodes[0].peers, cluster.members, 2,
                          (struct sr_peer_removed){removed, 1});
-    struct wait refused = {&cluster, 2, 0, 3};
-    cluster_run(&cluster, is_refused, &refused);
+    struct wait rejected = {&cluster, 2, 0, 3};
+    cluster_run(&cluster, is_rejected, &rejected);
     assert_int_equal(cluster.nodes[2].removed_by, 0);
     cluster_close(&cluster);
 }
@@ -174,17 +174,17 @@ static void a_member_that_moves_is_found_again(void **state)
 
     memcpy(cluster.addresses[1], elsewhere, sizeof(elsewhere));
     cluster_open_node(&cluster, 1, "node-2", CLUSTER_ID);
-    set_members(&cluster, 0, 3); /* the others learn it, in the order in which it pleases them */
+    set_members(&cluster, 0, 3); /* the others learn it in any order */
     set_members(&cluster, 2, 3);
     cluster_run(&cluster, all_up, &cluster);
 
-    /* One that is up and said to be elsewhere is connected to there. */
+    /* A connected member whose address changes is reconnected at the new address. */
     unsigned ups = cluster.nodes[0].ups[1];
     struct sr_peer_member members[MEMBERS];
     char by_name[48];
     memcpy(members, cluster.members, sizeof(members));
     snprintf(by_name, sizeof(by_name), "%s", cluster.addresses[1]);
-    by_name[strlen(by_name) - 1] = '9'; /* nobody is there */
+    by_name[strlen(by_name) - 1] = '9'; /* no listener there */
     members[1].address = by_name;
     sr_peers_set_members(cluster.nodes[0].peers, members, MEMBERS, (struct sr_peer_removed){0});
     assert_false(sr_peers_is_up(cluster.nodes[0].peers, ID_OF(1)));
@@ -258,7 +258,7 @@ static void changes_at_any_moment_are_clean(void **state)
 }
 
 /* A node that was away may learn that all others have changed. */
-static void a_whole_cluster_may_be_replaced(void **state)
+static void all_members_may_be_replaced(void **state)
 {
     (void)state;
     struct cluster cluster;
@@ -292,13 +292,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_member_is_linked),
-        cmocka_unit_test(a_member_that_goes_gets_what_was_queued_and_no_more),
-        cmocka_unit_test(a_member_that_was_removed_is_told),
-        cmocka_unit_test(not_everybody_can_tell_that),
+        cmocka_unit_test(a_removed_member_gets_what_was_queued_and_no_more),
+        cmocka_unit_test(a_removed_member_is_notified),
+        cmocka_unit_test(a_forged_removal_notice_is_ignored),
         cmocka_unit_test(a_member_that_moves_is_found_again),
         cmocka_unit_test(a_member_without_a_name_waits_for_it),
         cmocka_unit_test(changes_at_any_moment_are_clean),
-        cmocka_unit_test(a_whole_cluster_may_be_replaced),
+        cmocka_unit_test(all_members_may_be_replaced),
     };
     return cmocka_run_group_tests(tests, cluster_make_pki, cluster_remove_pki);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Links that must not come up, or not stay: the wrong cluster, somebody else's certificate, a
- * connection that a newer one supersedes, frames that lie.
+ * Tests peer links that must be rejected or closed: the wrong cluster, another member's
+ * certificate, a superseded connection, and invalid frames.
  */
 #include "peer_cluster.h"
 
@@ -23,7 +23,7 @@ static bool has_frames(void *arg)
     return wait->cluster->nodes[wait->at].frames[wait->from] >= wait->count;
 }
 
-static bool has_refused(void *arg)
+static bool has_rejected(void *arg)
 {
     struct wait *wait = arg;
     const struct sr_peer_metrics *metrics = cluster_metrics(wait->cluster, wait->at, wait->from);
@@ -42,46 +42,46 @@ static bool is_up(void *arg)
     return sr_peers_is_up(wait->cluster->nodes[wait->at].peers, ID_OF(wait->from));
 }
 
-static void expect_refusals(struct cluster *cluster)
+static void expect_rejections(struct cluster *cluster)
 {
     struct wait first = {cluster, 0, 1, 3};
     struct wait second = {cluster, 1, 0, 3};
-    cluster_run(cluster, has_refused, &first);
-    cluster_run(cluster, has_refused, &second);
+    cluster_run(cluster, has_rejected, &first);
+    cluster_run(cluster, has_rejected, &second);
     assert_int_equal(cluster->nodes[0].ups[1], 0);
     assert_int_equal(cluster->nodes[1].ups[0], 0);
     cluster_close(cluster);
 }
 
-static void another_cluster_is_refused(void **state)
+static void another_cluster_is_rejected(void **state)
 {
     (void)state;
     struct cluster cluster;
     cluster_init(&cluster);
     cluster_open_node(&cluster, 0, "node-1", CLUSTER_ID);
     cluster_open_node(&cluster, 1, "node-2", CLUSTER_ID + 1);
-    expect_refusals(&cluster);
+    expect_rejections(&cluster);
 }
 
-/* Both ways: TLS refuses the server that it is, the hello refuses the client. */
-static void the_certificate_of_another_member_is_refused(void **state)
+/* In both directions: TLS rejects it as a server, and the hello rejects it as a client. */
+static void the_certificate_of_another_member_is_rejected(void **state)
 {
     (void)state;
     struct cluster cluster;
     cluster_init(&cluster);
     cluster_open_node(&cluster, 0, "node-1", CLUSTER_ID);
     cluster_open_node(&cluster, 1, "node-3", CLUSTER_ID);
-    expect_refusals(&cluster);
+    expect_rejections(&cluster);
 }
 
-/* One member, whose links to the others never come up: what puppets speak to. */
+/* Opens one member for the puppets to connect to. Its links to the others never come up. */
 static void open_first(struct cluster *cluster)
 {
     cluster_init(cluster);
     cluster_open_node(cluster, 0, "node-1", CLUSTER_ID);
 }
 
-#define REFUSED(name) STRONGROOM__HELLO__REJECTION__##name
+#define REJECTED(name) STRONGROOM__HELLO__REJECTION__##name
 
 static void set_cluster(Strongroom__Hello *hello)
 {
@@ -93,7 +93,7 @@ static void set_target(Strongroom__Hello *hello)
     hello->target_id = ID_OF(1);
 }
 
-static void set_stranger(Strongroom__Hello *hello)
+static void set_nonmember(Strongroom__Hello *hello)
 {
     hello->member_id = 4;
 }
@@ -118,7 +118,7 @@ static void set_incompatible(Strongroom__Hello *hello)
     hello->incompatible = 4;
 }
 
-static void refuse_hello(struct cluster *cluster, void (*spoil)(Strongroom__Hello *hello),
+static void reject_hello(struct cluster *cluster, void (*spoil)(Strongroom__Hello *hello),
                          Strongroom__Hello__Rejection code, const char *reason)
 {
     struct puppet puppet = {0};
@@ -138,8 +138,8 @@ static void refuse_hello(struct cluster *cluster, void (*spoil)(Strongroom__Hell
     puppet_send_term(&puppet, 1); /* must not get through */
     cluster_run(cluster, puppet_is_closed, &puppet);
     assert_int_equal(puppet.hellos, 1);
-    assert_non_null(strstr(puppet.refusal, reason));
-    assert_int_equal(puppet.refusal_code, code);
+    assert_non_null(strstr(puppet.rejection, reason));
+    assert_int_equal(puppet.rejection_code, code);
     assert_int_equal(puppet.session, 5);
     assert_int_equal(puppet.reason.status, SR_OK);
     assert_int_equal(cluster->nodes[0].frames[1] + cluster->nodes[0].frames[2], 0);
@@ -151,23 +151,23 @@ static void greet(struct cluster *cluster, struct puppet *puppet)
     puppet_send_hello(puppet, 1, 0);
     cluster_run(cluster, puppet_is_greeted, puppet);
     assert_int_equal(puppet->hellos, 1);
-    assert_string_equal(puppet->refusal, "");
+    assert_string_equal(puppet->rejection, "");
 }
 
-static void a_hello_that_does_not_fit_is_answered_with_the_reason(void **state)
+static void a_mismatched_hello_is_rejected_with_the_reason(void **state)
 {
     (void)state;
     struct cluster cluster;
     open_first(&cluster);
-    refuse_hello(&cluster, set_cluster, REFUSED(WRONG_CLUSTER), "cluster id");
-    refuse_hello(&cluster, set_target, REFUSED(WRONG_MEMBER), "addressed to");
-    refuse_hello(&cluster, set_stranger, REFUSED(WRONG_MEMBER), "not a known peer");
-    refuse_hello(&cluster, set_self, REFUSED(WRONG_MEMBER), "not a known peer");
-    refuse_hello(&cluster, set_other, REFUSED(CERTIFICATE),
+    reject_hello(&cluster, set_cluster, REJECTED(WRONG_CLUSTER), "cluster id");
+    reject_hello(&cluster, set_target, REJECTED(WRONG_MEMBER), "addressed to");
+    reject_hello(&cluster, set_nonmember, REJECTED(WRONG_MEMBER), "not a known peer");
+    reject_hello(&cluster, set_self, REJECTED(WRONG_MEMBER), "not a known peer");
+    reject_hello(&cluster, set_other, REJECTED(CERTIFICATE),
                  "certificate is not valid for that name");
-    refuse_hello(&cluster, set_format, REFUSED(FORMAT), "peer format 3");
-    refuse_hello(&cluster, set_incompatible, REFUSED(FORMAT), "peer features 0x4");
-    /* What may be ignored is. */
+    reject_hello(&cluster, set_format, REJECTED(FORMAT), "peer format 3");
+    reject_hello(&cluster, set_incompatible, REJECTED(FORMAT), "peer features 0x4");
+    /* Unknown compatible features are ignored. */
     struct puppet puppet = {.compatible = UINT64_MAX};
     puppet_connect(&cluster, &puppet, 0, "node-2");
     greet(&cluster, &puppet);
@@ -175,7 +175,7 @@ static void a_hello_that_does_not_fit_is_answered_with_the_reason(void **state)
     cluster_close(&cluster);
 }
 
-static void a_member_that_lost_its_data_is_refused(void **state)
+static void a_member_that_lost_its_data_is_rejected(void **state)
 {
     (void)state;
     struct cluster cluster;
@@ -190,17 +190,17 @@ static void a_member_that_lost_its_data_is_refused(void **state)
     puppet_connect(&cluster, &wiped, 0, "node-2");
     puppet_send_hello(&wiped, 1, 0);
     cluster_run(&cluster, puppet_is_closed, &wiped);
-    assert_int_equal(wiped.refusal_code, REFUSED(REUSED_ID));
-    assert_non_null(strstr(wiped.refusal, "different data directory than before"));
-    assert_false(again.is_closed); /* who is up is not disturbed */
+    assert_int_equal(wiped.rejection_code, REJECTED(REUSED_ID));
+    assert_non_null(strstr(wiped.rejection, "different data directory than before"));
+    assert_false(again.is_closed); /* the established link is not disturbed */
     puppet_free(&before);
     puppet_free(&again);
     puppet_free(&wiped);
     cluster_close(&cluster);
 }
 
-/* Whatever this process has heard of the member, and who is linked already. */
-static void the_data_directory_in_the_record_counts(void **state)
+/* It overrides any incarnation that this process has seen, even on an established link. */
+static void the_incarnation_in_the_membership_is_enforced(void **state)
 {
     (void)state;
     struct cluster cluster;
@@ -217,7 +217,7 @@ static void the_data_directory_in_the_record_counts(void **state)
     puppet_connect(&cluster, &again, 0, "node-2");
     puppet_send_hello(&again, 1, 0);
     cluster_run(&cluster, puppet_is_closed, &again);
-    assert_int_equal(again.refusal_code, REFUSED(REUSED_ID));
+    assert_int_equal(again.rejection_code, REJECTED(REUSED_ID));
     puppet_connect(&cluster, &right, 0, "node-2");
     greet(&cluster, &right);
     puppet_free(&wiped);
@@ -266,7 +266,7 @@ static void a_hello_on_an_older_connection_comes_too_late(void **state)
     greet(&cluster, &newer);
     puppet_send_hello(&older, 1, 0);
     cluster_run(&cluster, puppet_is_closed, &older);
-    assert_non_null(strstr(older.refusal, "superseded"));
+    assert_non_null(strstr(older.rejection, "superseded"));
     puppet_send_term(&newer, 3);
     struct wait wait = {&cluster, 0, 1, 1};
     cluster_run(&cluster, has_frames, &wait);
@@ -319,7 +319,7 @@ static void send_garbage(struct puppet *puppet)
     puppet_send_raw(puppet, "\0\0\0\x08\0\0\0\x04\xff\xff\xff\xff", 12);
 }
 
-static void what_breaks_the_rules_ends_the_link(void **state)
+static void a_protocol_violation_closes_the_link(void **state)
 {
     (void)state;
     misbehave *const ways[] = {speak_before_hello, announce_too_much_before_hello,
@@ -338,7 +338,7 @@ static void what_breaks_the_rules_ends_the_link(void **state)
     cluster_close(&cluster);
 }
 
-/* A frame of which only a part came is as if it had never been sent. */
+/* A partially received frame is discarded. */
 static void every_truncated_frame_is_dropped(void **state)
 {
     (void)state;
@@ -365,11 +365,11 @@ static void every_truncated_frame_is_dropped(void **state)
     cluster_close(&cluster);
 }
 
-static void a_member_that_does_not_read_bounds_what_waits(void **state)
+static void the_queue_for_a_member_that_does_not_read_is_bounded(void **state)
 {
     (void)state;
     struct cluster cluster;
-    struct puppet puppet = {.answers_hello = true, .pauses_after_hello = true};
+    struct puppet puppet = {.responds_to_hello = true, .pauses_after_hello = true};
     cluster_init(&cluster);
     struct sr_listener *listener = puppet_listen(&cluster, &puppet, 1);
     cluster_open_node(&cluster, 0, "node-1", CLUSTER_ID);
@@ -392,35 +392,35 @@ static void a_member_that_does_not_read_bounds_what_waits(void **state)
     const struct sr_peer_metrics *metrics = cluster_metrics(&cluster, 0, 1);
     assert_int_equal(sr_counter_read(&metrics->dropped_messages), 1);
     assert_true(sr_peers_is_up(cluster.nodes[0].peers, ID_OF(1)));
-    /* It answers no ping either, and is given up. */
+    /* It does not respond to pings either, so the link is closed. */
     cluster_run(&cluster, is_down, &wait);
     puppet_free(&puppet);
     cluster_close(&cluster);
 }
 
-static void strangers_cannot_keep_members_out(void **state)
+static void unauthenticated_clients_cannot_keep_members_out(void **state)
 {
     (void)state;
-    enum { STRANGERS = MEMBER_HOST_HANDSHAKES_MAX + 20 };
+    enum { OUTSIDERS = MEMBER_HOST_HANDSHAKES_MAX + 20 };
     struct cluster cluster;
-    struct puppet strangers[STRANGERS] = {0};
+    struct puppet outsiders[OUTSIDERS] = {0};
     struct puppet member = {0};
     open_first(&cluster);
     puppet_connect(&cluster, &member, 0, "node-2");
     greet(&cluster, &member);
-    for (size_t i = 0; i < STRANGERS; i++) {
-        puppet_connect(&cluster, &strangers[i], 0, "client");
+    for (size_t i = 0; i < OUTSIDERS; i++) {
+        puppet_connect(&cluster, &outsiders[i], 0, "client");
         puppet_send_term(&member, 1); /* or it would be closed for its silence */
     }
-    for (size_t i = 0; i < STRANGERS - MEMBER_HOST_HANDSHAKES_MAX; i++) {
-        cluster_run(&cluster, puppet_is_closed, &strangers[i]);
+    for (size_t i = 0; i < OUTSIDERS - MEMBER_HOST_HANDSHAKES_MAX; i++) {
+        cluster_run(&cluster, puppet_is_closed, &outsiders[i]);
     }
-    assert_false(strangers[STRANGERS - 1].is_closed);
+    assert_false(outsiders[OUTSIDERS - 1].is_closed);
     puppet_send_term(&member, 1);
-    struct wait wait = {&cluster, 0, 1, STRANGERS + 1};
+    struct wait wait = {&cluster, 0, 1, OUTSIDERS + 1};
     cluster_run(&cluster, has_frames, &wait);
-    for (size_t i = 0; i < STRANGERS; i++) {
-        puppet_free(&strangers[i]);
+    for (size_t i = 0; i < OUTSIDERS; i++) {
+        puppet_free(&outsiders[i]);
     }
     puppet_free(&member);
     cluster_close(&cluster);
@@ -446,17 +446,17 @@ static void an_address_in_use_is_an_error(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(another_cluster_is_refused),
-        cmocka_unit_test(the_certificate_of_another_member_is_refused),
-        cmocka_unit_test(a_hello_that_does_not_fit_is_answered_with_the_reason),
-        cmocka_unit_test(a_member_that_lost_its_data_is_refused),
-        cmocka_unit_test(the_data_directory_in_the_record_counts),
+        cmocka_unit_test(another_cluster_is_rejected),
+        cmocka_unit_test(the_certificate_of_another_member_is_rejected),
+        cmocka_unit_test(a_mismatched_hello_is_rejected_with_the_reason),
+        cmocka_unit_test(a_member_that_lost_its_data_is_rejected),
+        cmocka_unit_test(the_incarnation_in_the_membership_is_enforced),
         cmocka_unit_test(a_newer_connection_supersedes_the_older),
         cmocka_unit_test(a_hello_on_an_older_connection_comes_too_late),
-        cmocka_unit_test(what_breaks_the_rules_ends_the_link),
+        cmocka_unit_test(a_protocol_violation_closes_the_link),
         cmocka_unit_test(every_truncated_frame_is_dropped),
-        cmocka_unit_test(a_member_that_does_not_read_bounds_what_waits),
-        cmocka_unit_test(strangers_cannot_keep_members_out),
+        cmocka_unit_test(the_queue_for_a_member_that_does_not_read_is_bounded),
+        cmocka_unit_test(unauthenticated_clients_cannot_keep_members_out),
         cmocka_unit_test(an_address_in_use_is_an_error),
     };
     return cmocka_run_group_tests(tests, cluster_make_pki, cluster_remove_pki);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What is left in physical memory. vmsplice lets a pipe keep a page of a process, so we can read it
- * after that process has given it up.
+ * Tests that secrets are wiped from physical memory. vmsplice lets a pipe keep a page of a process,
+ * so the test can read it after the process has released it.
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * From a store to another over real connections, which a proxy in between cuts.
+ * Tests snapshot transfer between two stores over real connections, through a proxy that interrupts
+ * them.
  */
 #include "tests/unit/cmocka.h"
 
@@ -20,14 +21,14 @@
 #include "test_pki.h"
 #include "tests/unit/storage/commands.h"
 
-#define PATIENCE_MS 60000
+#define TIMEOUT_MS  60000
 #define SOURCE_ID   ((uint64_t)101)
 #define TARGET_ID   FIXTURE_MEMBER /* of both stores */
 #define VALUE_BYTES 60000
 
 static char pki[64];
 
-/* ---- A proxy that cuts ---- */
+/* ---- Fault-injecting proxy ---- */
 
 struct proxy {
     int listener;
@@ -67,7 +68,7 @@ static unsigned port_of(int fd)
     return ntohs(address.sin_port);
 }
 
-/* False: that was the end. */
+/* Returns false at the end of the stream. */
 static bool pass(int from, int to, size_t *ret_bytes)
 {
     char data[16384];
@@ -148,7 +149,7 @@ struct world {
     struct sr_tls_files target_tls;
     _Atomic uint64_t progress_max;
     atomic_bool is_progress_over;
-    atomic_bool is_complete; /* the mark: sr_incoming_complete's file */
+    atomic_bool is_complete; /* the marker file of sr_incoming_complete */
     atomic_uint completed;
     atomic_uint discarded;
 };
@@ -365,7 +366,7 @@ static void close_world(struct world *world)
 static void wait_until(struct world *world, bool (*condition)(struct world *world))
 {
     for (int waited = 0; !condition(world); waited += 10) {
-        assert_true(waited < PATIENCE_MS);
+        assert_true(waited < TIMEOUT_MS);
         sr_snapshot_receiver_request(world->receiver, SOURCE_ID);
         usleep(10000);
     }
@@ -413,7 +414,7 @@ static void check_equal(struct world *world)
     sr_store_close(store);
 }
 
-static void a_snapshot_arrives_whole(void **state)
+static void a_snapshot_arrives_intact(void **state)
 {
     (void)state;
     struct world world;
@@ -428,7 +429,7 @@ static void a_snapshot_arrives_whole(void **state)
     close_world(&world);
 }
 
-static void a_broken_connection_costs_little(void **state)
+static void a_broken_transfer_resumes(void **state)
 {
     (void)state;
     struct world world;
@@ -444,14 +445,14 @@ static void a_broken_connection_costs_little(void **state)
     close_world(&world);
 }
 
-static void a_forgotten_snapshot_is_begun_anew(void **state)
+static void a_snapshot_that_the_sender_dropped_is_restarted(void **state)
 {
     (void)state;
     struct world world;
     open_world(&world, 150, 1, 0);
     atomic_store(&world.proxy.cut_after, 5000000);
     wait_until(&world, is_cut);
-    atomic_store(&world.proxy.cut_after, 1); /* nothing gets through while it is forgotten */
+    atomic_store(&world.proxy.cut_after, 1); /* nothing gets through while it is dropped */
     usleep(2500000);
     atomic_store(&world.proxy.cut_after, 0);
     wait_until(&world, is_complete);
@@ -460,7 +461,7 @@ static void a_forgotten_snapshot_is_begun_anew(void **state)
     close_world(&world);
 }
 
-static void a_receiver_that_stops_goes_on_at_its_next_start(void **state)
+static void a_stopped_receiver_resumes_at_its_next_start(void **state)
 {
     (void)state;
     struct world world;
@@ -476,7 +477,7 @@ static void a_receiver_that_stops_goes_on_at_its_next_start(void **state)
     close_world(&world);
 }
 
-/* The receiver has everything, and dies before it has seen that. */
+/* The receiver has all chunks, but crashes before it writes the marker file. */
 static void receive_all_but_the_mark(struct world *world)
 {
     wait_until(world, is_complete);
@@ -485,7 +486,7 @@ static void receive_all_but_the_mark(struct world *world)
     atomic_store(&world->completed, 0);
 }
 
-static void a_receiver_that_has_everything_asks_for_nothing(void **state)
+static void a_receiver_that_has_everything_requests_nothing(void **state)
 {
     (void)state;
     struct world world;
@@ -508,7 +509,7 @@ static bool is_discarded(struct world *world)
     return atomic_load(&world->discarded) > 0;
 }
 
-static void everything_that_came_is_checked_again(void **state)
+static void staged_data_is_verified_again(void **state)
 {
     (void)state;
     struct world world;
@@ -532,7 +533,7 @@ static void everything_that_came_is_checked_again(void **state)
     close_world(&world);
 }
 
-static void everything_that_came_too_late_is_thrown_away(void **state)
+static void an_outdated_staged_snapshot_is_discarded(void **state)
 {
     (void)state;
     struct world world;
@@ -550,8 +551,9 @@ static bool has_some(struct world *world)
     return sr_counter_read(&sr_snapshot_receiver_metrics(world->receiver)->received_bytes) > 0;
 }
 
-/* A leader whose log reaches further brings it up to date meanwhile: it stays as it is. */
-static void what_is_overtaken_is_thrown_away(void **state)
+/* A leader with a longer log catches the receiver up in the meantime, so its state is not
+ * replaced. */
+static void an_overtaken_snapshot_is_discarded(void **state)
 {
     (void)state;
     struct world world;
@@ -587,14 +589,14 @@ static bool is_held(struct world *world)
     return held;
 }
 
-static bool is_sent_to_nobody(struct world *world)
+static bool has_no_transfers(struct world *world)
 {
     return sr_gauge_read(&sr_snapshot_sender_metrics(world->sender)->sending) == 0 &&
            !is_held(world);
 }
 
-/* A receiver that takes nothing more holds no view meanwhile, and in the end nothing. */
-static void a_receiver_that_stands_still_is_given_up(void **state)
+/* A stalled receiver does not pin a view, and the sender eventually releases everything. */
+static void a_stalled_transfer_is_aborted(void **state)
 {
     (void)state;
     struct world world;
@@ -603,12 +605,12 @@ static void a_receiver_that_stands_still_is_given_up(void **state)
     wait_until(&world, is_stalled);
     assert_true(is_sending(&world) && is_held(&world));
     for (int waited = 0; views_open(&world) > 0; waited += 10) {
-        assert_true(waited < PATIENCE_MS);
+        assert_true(waited < TIMEOUT_MS);
         usleep(10000);
     }
     assert_true(is_sending(&world));
-    for (int waited = 0; !is_sent_to_nobody(&world); waited += 10) {
-        assert_true(waited < PATIENCE_MS);
+    for (int waited = 0; !has_no_transfers(&world); waited += 10) {
+        assert_true(waited < TIMEOUT_MS);
         usleep(10000);
     }
     assert_true(sr_counter_read(&sr_snapshot_sender_metrics(world.sender)->failures) >= 1);
@@ -616,7 +618,7 @@ static void a_receiver_that_stands_still_is_given_up(void **state)
     close_world(&world);
 }
 
-static void what_is_not_ahead_is_not_taken(void **state)
+static void a_snapshot_that_is_not_newer_is_not_installed(void **state)
 {
     (void)state;
     struct world world;
@@ -624,7 +626,7 @@ static void what_is_not_ahead_is_not_taken(void **state)
     fill(&world.target, 50);
     const struct sr_snapshot_receiver_metrics *got = sr_snapshot_receiver_metrics(world.receiver);
     for (int waited = 0; sr_counter_read(&got->failures) == 0; waited += 100) {
-        assert_true(waited < PATIENCE_MS);
+        assert_true(waited < TIMEOUT_MS);
         sr_snapshot_receiver_request(world.receiver, SOURCE_ID);
         usleep(100000);
     }
@@ -649,24 +651,24 @@ static int remove_pki(void **state)
     return 0;
 }
 
-/* Without an argument: all but the one that takes as long as the others together. */
+/* Without an argument, runs all tests except the slow stall test. */
 int main(int argc, char **argv)
 {
     (void)argv;
     signal(SIGPIPE, SIG_IGN);
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_snapshot_arrives_whole),
-        cmocka_unit_test(a_broken_connection_costs_little),
-        cmocka_unit_test(a_forgotten_snapshot_is_begun_anew),
-        cmocka_unit_test(a_receiver_that_stops_goes_on_at_its_next_start),
-        cmocka_unit_test(a_receiver_that_has_everything_asks_for_nothing),
-        cmocka_unit_test(everything_that_came_is_checked_again),
-        cmocka_unit_test(everything_that_came_too_late_is_thrown_away),
-        cmocka_unit_test(what_is_overtaken_is_thrown_away),
-        cmocka_unit_test(what_is_not_ahead_is_not_taken),
+        cmocka_unit_test(a_snapshot_arrives_intact),
+        cmocka_unit_test(a_broken_transfer_resumes),
+        cmocka_unit_test(a_snapshot_that_the_sender_dropped_is_restarted),
+        cmocka_unit_test(a_stopped_receiver_resumes_at_its_next_start),
+        cmocka_unit_test(a_receiver_that_has_everything_requests_nothing),
+        cmocka_unit_test(staged_data_is_verified_again),
+        cmocka_unit_test(an_outdated_staged_snapshot_is_discarded),
+        cmocka_unit_test(an_overtaken_snapshot_is_discarded),
+        cmocka_unit_test(a_snapshot_that_is_not_newer_is_not_installed),
     };
     const struct CMUnitTest long_one[] = {
-        cmocka_unit_test(a_receiver_that_stands_still_is_given_up),
+        cmocka_unit_test(a_stalled_transfer_is_aborted),
     };
     return argc > 1 ? cmocka_run_group_tests(long_one, make_pki, remove_pki)
                     : cmocka_run_group_tests(tests, make_pki, remove_pki);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The expiry dates of backups with readable copies, compared with what retention really does.
+ * Tests that the announced expiry dates of backups with readable copies match what retention does.
  */
 #include "base/alloc.h"
 #include "node/backup/erasure/readable.h"
@@ -53,8 +53,8 @@ static void back_up_and_prune(struct world *world)
     world->count = count;
 }
 
-/* The backups up to @sequence are readable. Returns when the last one is said to expire; 0: none.
- */
+/* The backups up to @sequence are readable. Returns the announced expiry of the last one; 0:
+ * none. */
 static uint64_t last_expiry(const struct world *world, uint64_t sequence)
 {
     Strongroom__BackupEntry entries[KEPT_MAX];
