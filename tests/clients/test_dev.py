@@ -122,7 +122,7 @@ def test_where_it_looks_for_the_node(tmp_path):
     path = {"PATH": f"/none:{STRONGROOMD.parent}"}
     run(*command, env=path)
     (tmp_path / "bin" / "strongroomd").symlink_to("/bin/false")
-    assert "the node has ended" in run(*command, env=path, code=1).stderr
+    assert "the node has exited" in run(*command, env=path, code=1).stderr
 
 
 @pytest.mark.parametrize("words", ["--port 65536", "--port=", "--port -1", "-o xml"])

@@ -239,7 +239,7 @@ def test_what_is_not_set_up_needs_attention(one_node):
     one_node.start()
     page = Page(one_node)
     for question, text in (("log", "audit log is disabled"), ("logins", "audit log is disabled"), ("restores", "no backup targets"),
-                           ("zones", "stops"), ("access", "Authentication is disabled"), ("erasure", "No subjects")):
+                           ("zones", "loses its quorum"), ("access", "Authentication is disabled"), ("erasure", "No subjects")):
         page.says(question, "attention", text)
     assert "Failed logins" not in page.tables
     page.says("record", "ok", "No record was specified.")

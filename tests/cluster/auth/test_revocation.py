@@ -22,7 +22,7 @@ from harness.settings import configure, reload, soak_only
 from harness.snapshot import lagging  # noqa: F401
 
 
-def with_lists(node, expired="refuse"):
+def with_lists(node, expired="reject"):
     tls = {**node.config()["client"]["tls"], "crl": node.dir / "crl", "crl_expired": expired}
     return {f"{port}.tls": tls for port in ("client", "peer", "admin")}
 
@@ -60,7 +60,7 @@ def test_a_revoked_client_loses_connections_and_sessions(node):
     assert node.stop() == 0
 
 
-@pytest.mark.parametrize("expired", ["refuse", "warn"])
+@pytest.mark.parametrize("expired", ["reject", "warn"])
 def test_a_list_that_has_expired(node, expired):
     cluster = node.cluster
     faults.give_clocks(cluster)

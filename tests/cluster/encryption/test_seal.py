@@ -231,7 +231,7 @@ def test_it_stays_sealed_until_an_unseal_works(one_node):
 def test_under_systemd_after_an_upgrade_with_a_target_that_hangs(one_node, monkeypatch):
     [node] = one_node.nodes
     binary = shutil.copy(STRONGROOMD, node.dir)
-    monkeypatch.setattr("cluster.STRONGROOMD", Path(binary))
+    monkeypatch.setattr("harness.cluster.STRONGROOMD", Path(binary))
     one_node.strongroom("key", "generate", "recovery", "--out", node.dir / "recovery")
     node.backup = {"recovery_keys": [node.dir / "recovery"], "targets": [
         {"name": "far", "url": "s3://bucket/x", "region": "far", "credentials_command": "sleep 600"}]}

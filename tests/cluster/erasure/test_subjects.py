@@ -100,7 +100,7 @@ def test_the_command_and_what_is_left_afterwards(one_node, tmp_path):
             terminal.finish(code)
 
     assert ask(node, **repeats[2]).prev_kv.value == b"first of 2"
-    assert "answer" in refusal(node, **repeats[1])
+    assert "response" in refusal(node, **repeats[1])
     assert "already used" in refusal(node, **{**repeats[2], "request": messages.PutRequest(
         key=b"person/2/a", value=b"third", prev_kv=True)})
     assert records(node) == {b"person/2/a": b"second"}
