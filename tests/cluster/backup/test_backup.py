@@ -121,7 +121,7 @@ def test_changes_follow_and_are_told_of(shipping):
         assert 'strongroom_backup_failures_total{target="far",type="full",reason="network"} 0' \
             in metrics
     status = cluster.strongroom("backup", "status").stdout
-    assert "signed by: SHA256:" in status and "behind: 0 revisions, 0.0 s" in status
+    assert "signed by: SHA256:" in status and "lag: 0 revisions, 0.0 s" in status
 
 
 def test_now(shipping):

@@ -217,7 +217,7 @@ def test_what_cannot_be_looked_at_is_no_result(drilling):
     there.private.write_text("".join(line + "\n" for line in made.stdout.splitlines()
                                      if line.startswith("strongroom-recovery-private-1 ")))
     wrong = there.drill(code=1).stderr  # the key is wrong, not the snapshot
-    assert "not encrypted for" in wrong and "CANNOT BE RESTORED" not in wrong
+    assert "cannot decrypt it" in wrong and "CANNOT BE RESTORED" not in wrong
     there.private.write_text(own)
     there.target.rename(there.target.with_name("away"))
     assert "No such file or directory" in there.drill(code=1).stderr

@@ -73,7 +73,7 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(there, node, tmp_path
     assert records(node) == records(node, revision=before) == OTHERS
     assert [(event.type, event.kv.key, event.kv.value, event.prev_kv.value) for event in history(node, 2)] == [
         (0, b"person/2/notes", b"flu", b""), (1, b"person/1/notes", b"", b"")]
-    assert "answer" in refusal(node, **repeat)
+    assert "response" in refusal(node, **repeat)
     assert "being erased" in cluster.strongroom("put", HER + "new", "v", check=False).stderr
     cluster.etcdctl("snapshot", "save", tmp_path / "etcd.db")
     exported = (tmp_path / "etcd.db").read_bytes()

@@ -91,7 +91,7 @@ def test_targets_schedules_and_recovery_keys(node):
     (node.dir / "recovery").unlink()
     assert reload(node, offsite(node, "b"))["changed"] == ["backup.recovery_keys"]
     wait_for(lambda: shipped("b") > 1, "a backup for the new key")
-    reload(node, offsite(node, "b", times=["03:17"]))
+    reload(node, offsite(node, "b", full_times=["03:17"]))
     assert "03:17" in cluster.strongroom("backup", "status").stdout
     assert 'target="b"' in admin(node, "/metrics")[1]
     reload(node, {})
