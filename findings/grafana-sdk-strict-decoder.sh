@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Grafana's Foundation SDK for Go 0.0.22: what UnmarshalJSONStrict returns for valid input.
+# Grafana Foundation SDK for Go 0.0.22: UnmarshalJSONStrict returns a non-nil error for valid input.
 #
-# It returns its list of errors also when that is empty. As an `error`, such a list is not nil. So the
-# usual `if err != nil` refuses every valid document, with an empty message. The value is decoded all the
-# same. One has to look at the length of the cog.BuildErrors.
+# It returns its error list even if that is empty, and an empty list is a non-nil `error`. The usual `if err != nil`
+# therefore rejects every valid document with an empty message, although the value is decoded. Check the length of
+# the cog.BuildErrors instead.
 #
 # Seen:
 #   nil=false type=cog.BuildErrors text="" color=red

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# libcyaml 1.3.1 (Debian 12): what a CYAML_BOOL takes.
+# libcyaml 1.3.1 (Debian 12): CYAML_BOOL loads any unrecognized value as true.
 #
-# It knows some words for false (false, no, off, disable, 0) and loads everything else as true, with
-# CYAML_OK: "disabled", an empty string, YAML's own null, YAML 1.1's own "n", and any typing error. So a
-# safety that somebody meant to turn off is on, or the other way round, and nothing says so. A
-# CYAML_ENUM with the words that are wanted refuses the rest.
+# It recognizes false, no, off, disable, and 0. Everything else loads as true with CYAML_OK, including "disabled", an
+# empty string, null, YAML 1.1's "n", and typos. A setting can thus silently have the opposite of its intended
+# value. A CYAML_ENUM of the allowed words rejects other values.
 #
 # Seen:
 #   false=0 no=0 off=0 disable=0 0=0 disabled=1 n=1 null=1 ~=1 ""=1 flase=1

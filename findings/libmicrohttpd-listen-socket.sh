@@ -1,16 +1,15 @@
 #!/usr/bin/env bash
-# libmicrohttpd 0.9.75 (Debian 12): whose the socket of MHD_OPTION_LISTEN_SOCKET is when
-# MHD_start_daemon fails.
+# libmicrohttpd 0.9.75 (Debian 12): if MHD_start_daemon fails, it may or may not have closed the socket passed in
+# MHD_OPTION_LISTEN_SOCKET.
 #
-# With TLS settings that it refuses while it reads its options, the socket stays open. With a
-# certificate that it refuses later, the socket has been closed. Both return NULL. So a program that
-# closes it after a failure may close a descriptor that another thread has got since, and one that does
-# not may leak it; one that tries again may find that nothing listens any more. To give it a duplicate,
-# and to keep the socket, is safe.
+# If it rejects the TLS settings while it parses its options, the socket stays open. If it rejects the certificate
+# later, the socket is closed. Both cases return NULL. A caller that closes the socket may close a descriptor that
+# another thread has reused, and one that does not may leak it. A retry may find the socket closed. Pass a duplicate
+# and keep the original.
 #
 # Seen:
-#   priorities refused: open
-#   certificate refused: closed
+#   priorities rejected: open
+#   certificate rejected: closed
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -64,13 +63,13 @@ int main(void)
     static char certificate[8192], key[8192];
     read_file("certificate.pem", certificate, sizeof(certificate));
     read_file("key.pem", key, sizeof(key));
-    start("priorities refused", certificate, key, "NO-SUCH-PRIORITY");
-    start("certificate refused", key, key, "NORMAL");
+    start("priorities rejected", certificate, key, "NO-SUCH-PRIORITY");
+    start("certificate rejected", key, key, "NORMAL");
     return 0;
 }
 END
 cc -Iroot/usr/include start.c -o start -L"$lib" -lmicrohttpd -Wl,-rpath,"$PWD/$lib"
 seen=$(./start 2>/dev/null)
 echo "$seen"
-[ "$seen" = 'priorities refused: open
-certificate refused: closed' ]
+[ "$seen" = 'priorities rejected: open
+certificate rejected: closed' ]

@@ -50,7 +50,7 @@
 /* ---- State ---- */
 
 mtype = { FOLLOWER, CANDIDATE, LEADER };
-mtype = { VOTE_REQUEST, VOTE, APPEND, ACK, TIMEOUT_NOW, ASK, REPORT };
+mtype = { VOTE_REQUEST, VOTE, APPEND, ACK, TIMEOUT_NOW, QUERY, REPORT };
 
 typedef Disk {
     byte term;
@@ -180,7 +180,7 @@ inline begin_round(node) {
     memory[node].floor = 0;
     for (i : 0 .. NODES - 1) {
         do
-        :: LINK(node, i) ?? [ASK, _, _, _] -> LINK(node, i) ?? ASK, _, _, _; delayed--
+        :: LINK(node, i) ?? [QUERY, _, _, _] -> LINK(node, i) ?? QUERY, _, _, _; delayed--
         :: LINK(i, node) ?? [REPORT, _, _, _] -> LINK(i, node) ?? REPORT, _, _, _; delayed--
         :: else -> break
         od
@@ -363,7 +363,7 @@ inline receive() {
     :: d_step { kind == APPEND -> on_append(); skip }
     :: d_step { kind == ACK -> on_ack(); kind = 0 }
     :: d_step { kind == TIMEOUT_NOW -> campaign(to); kind = 0 }
-    :: d_step { kind == ASK ->
+    :: d_step { kind == QUERY ->
                 send(REPORT, to, from, POSITION(memory[from].log)); start = memory[from].start }
     :: d_step { kind == REPORT && IS_NEW_START -> on_new_start(); kind = 0 }
     :: d_step { kind == REPORT && !IS_NEW_START && !IS_AWAITED -> kind = 0 }
@@ -464,7 +464,7 @@ inline act_on_link() {
                 send(TIMEOUT_NOW, n, p, 0) }
     :: d_step { memory[n].is_checking &&
                 (HAS(memory[n].unheard, p) || memory[n].known[p] != memory[p].start) ->
-                send(ASK, n, p, 0) }
+                send(QUERY, n, p, 0) }
     :: nempty(LINK(n, p)) ->
         d_step { LINK(n, p) ? kind, term, value, start; delayed--; from = n; to = p };
         receive()
