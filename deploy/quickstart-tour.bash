@@ -101,7 +101,7 @@ tour_encryption() {
 }
 
 tour_audit() {
-    step "Ask the audit log who read the record, and who tried."
+    step "Search the audit log for reads and denied reads of the record."
     check 0 'user=nurse outcome=admitted.*user=billing outcome=PERMISSION_DENIED' \
         "strongroom audit search --key person/4711/allergy --operation range | cut -d' ' -f2,5,9"
 }
