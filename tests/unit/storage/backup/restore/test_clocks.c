@@ -10,7 +10,7 @@
 static void switch_backup_member(struct world *world, unsigned number, uint64_t ahead_ms)
 {
     for (unsigned i = 0; i < 3; i++) {
-        world->members[i].learns = i + 1 != number;
+        world->members[i].is_learner = i + 1 != number;
     }
     world->members[number - 1].clock_ahead_ms = ahead_ms;
     world_run(world, MINUTE, SECOND); /* until it holds the claim */
@@ -290,8 +290,8 @@ static bool has_window_when_ahead(uint64_t ahead_ms, bool report_missing)
 {
     struct world *world = world_open(365 * DAY);
     pause_incrementals(world, true);
-    world->members[0].learns = true;
-    world->members[2].learns = true;
+    world->members[0].is_learner = true;
+    world->members[2].is_learner = true;
     world->members[1].clock_ahead_ms = ahead_ms;
     write_keys(world, 5);
     world_run(world, SECOND, SECOND); /* makes a full backup */
@@ -301,10 +301,10 @@ static bool has_window_when_ahead(uint64_t ahead_ms, bool report_missing)
     pause_incrementals(world, true);
     if (report_missing) {
         report_incrementals_missing(world);
-        world->members[2].learns = true; /* prevents a full backup for now */
+        world->members[2].is_learner = true; /* prevents a full backup for now */
     }
     world_run(world, 2 * MINUTE, SECOND);
-    world->members[2].learns = false;
+    world->members[2].is_learner = false;
     write_keys(world, 5);
     atomic_store(&world->members[2].full.requested, true);
     world_run(world, SECOND, SECOND);
