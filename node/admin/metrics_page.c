@@ -202,8 +202,6 @@ static const struct sr_family store_families[] = {
           "Targets where keys cannot be destroyed."),
     STORE(COUNTER, subject_decrypt_failures, "subject_decrypt_failures_total",
           "Values that failed to decrypt although their subject was not erased."),
-    STORE(COUNTER, prefetch_lookups, "db_prefetch_lookups_total",
-          "Database lookups prefetched while their entry was being replicated."),
     STORE(COUNTER, apply_skipped, "apply_skipped_total",
           "Log entries skipped because they held no valid command."),
     STORE(HISTOGRAM, apply_duration, "apply_duration_seconds", "Time to apply one log entry."),

@@ -19,9 +19,6 @@
 
 /* Interval at which the idle flush thread checks free disk space, and retries on a full disk. */
 #define FLUSH_IDLE_MS 1000
-/* Limits on the number of entries queued for prefetch, and on the size of each. */
-#define PREFETCH_MAX       4
-#define PREFETCH_BYTES_MAX ((size_t)256 * 1024)
 
 struct entry {
     struct sr_msg msg;
@@ -43,7 +40,6 @@ struct sr_applier {
     pthread_t storage_thread;
     pthread_t flush_thread;
     struct sr_mailbox entries;
-    struct sr_mailbox prefetch_queue; /* uncommitted entries; posting wakes `entries` */
     struct sr_mailbox flush_wakeups;
     struct sr_mailbox flushed; /* wakes the storage thread when a memtable is free */
     struct outbox outboxes[SR_ORIGINS_MAX];
@@ -168,24 +164,6 @@ static void apply_list(struct sr_applier *applier, struct sr_msg *list)
     }
 }
 
-/* Prefetches for queued entries, unless committed entries are waiting. False: none was queued. */
-static bool prefetch(struct sr_applier *applier)
-{
-    struct sr_store *store = applier->options.store;
-    struct sr_msg *list = sr_mailbox_take(&applier->prefetch_queue);
-    bool any = list != NULL;
-    while (list != NULL) {
-        struct entry *entry = sr_container(list, struct entry, msg);
-        list = list->next;
-        if (sr_mailbox_count(&applier->entries) == 0 &&
-            entry->index > sr_store_applied_index(store)) {
-            sr_store_prefetch(store, entry->data, entry->size);
-        }
-        sr_free(entry);
-    }
-    return any;
-}
-
 static void *storage_main(void *arg)
 {
     struct sr_applier *applier = arg;
@@ -200,10 +178,9 @@ static void *storage_main(void *arg)
             if (!atomic_load(&applier->failed)) {
                 applier->options.on_applied(applier->options.arg);
             }
-        } else if (!prefetch(applier)) {
-            if (stopping) {
-                return NULL;
-            }
+        } else if (stopping) {
+            return NULL;
+        } else {
             sr_mailbox_wait(&applier->entries, (unsigned)(freeze_ms - now_ms));
         }
         now_ms = sr_clock_monotonic_ns() / 1000000;
@@ -259,17 +236,11 @@ static void *flush_main(void *arg)
 
 /* ---- Public interface ---- */
 
-static void wake_mailbox(void *mailbox)
-{
-    sr_mailbox_wake(mailbox);
-}
-
 struct sr_applier *sr_applier_start(const struct sr_applier_options *options)
 {
     struct sr_applier *applier = sr_zalloc(sizeof(*applier));
     applier->options = *options;
     sr_mailbox_init(&applier->entries, SR_APPLY_ENTRIES_MAX, NULL, NULL);
-    sr_mailbox_init(&applier->prefetch_queue, PREFETCH_MAX, wake_mailbox, &applier->entries);
     sr_mailbox_init(&applier->flush_wakeups, 1, NULL, NULL);
     sr_mailbox_init(&applier->flushed, 1, NULL, NULL);
     sr_check(pthread_create(&applier->storage_thread, NULL, storage_main, applier) == 0);
@@ -305,7 +276,6 @@ void sr_applier_stop(struct sr_applier *applier)
     pthread_join(applier->flush_thread, NULL);
     flush_rest(applier);
     sr_mailbox_close(&applier->entries);
-    sr_mailbox_close(&applier->prefetch_queue);
     sr_mailbox_close(&applier->flush_wakeups);
     sr_mailbox_close(&applier->flushed);
     sr_free(applier);
@@ -320,15 +290,6 @@ static struct entry *entry_new(uint64_t index, const uint8_t *data, size_t size)
         memcpy(entry->data, data, size);
     }
     return entry;
-}
-
-void sr_applier_prefetch(struct sr_applier *applier, uint64_t index, const uint8_t *data,
-                         size_t size)
-{
-    if (size <= PREFETCH_BYTES_MAX && sr_mailbox_count(&applier->prefetch_queue) < PREFETCH_MAX &&
-        sr_store_wants_prefetch(applier->options.store)) {
-        sr_mailbox_post_deferred(&applier->prefetch_queue, &entry_new(index, data, size)->msg);
-    }
 }
 
 void sr_applier_post(struct sr_applier *applier, uint64_t index, uint64_t term,

@@ -40,10 +40,6 @@ void sr_applier_stop(struct sr_applier *applier);
  * sr_applier_backlog. */
 void sr_applier_post(struct sr_applier *applier, uint64_t index, uint64_t term,
                      enum sr_entry_type type, const uint8_t *data, size_t size);
-/* Hints that the commands in @data are being appended at @index. The hint may be dropped. Call from
- * the same thread as sr_applier_post. */
-void sr_applier_prefetch(struct sr_applier *applier, uint64_t index, const uint8_t *data,
-                         size_t size);
 /* Returns the number of entries and bytes waiting to be applied. Any thread. */
 void sr_applier_backlog(const struct sr_applier *applier, size_t *ret_entries, size_t *ret_bytes);
 

@@ -78,12 +78,6 @@ static void env_log_submit(void *arg, struct sr_core_op *op)
 {
     struct sr_consensus *consensus = arg;
     sr_writer_op(consensus->writer, op);
-    for (unsigned i = 0; op->kind == SR_CORE_APPEND && i < op->count; i++) {
-        if (op->entries[i].type == RAFT_COMMAND) {
-            sr_applier_prefetch(consensus->applier, op->index + i, op->entries[i].buf.base,
-                                op->entries[i].buf.len);
-        }
-    }
 }
 
 static void env_task_submit(void *arg, struct sr_core_task *task)

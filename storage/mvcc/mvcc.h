@@ -85,9 +85,6 @@ void sr_scan_close(struct sr_scan *scan); /* before its view; accepts NULL */
  * read the newest versions. */
 struct sr_view *sr_writer_view(struct sr_store *store);
 
-/* Hints that @key will be looked up in a later batch. The caller closes the writer's view. */
-void sr_writer_prefetch_lookup(struct sr_store *store, struct sr_bytes key);
-
 /* Add a version to the active memtable. Other threads see it only once its revision is published.
  * Key and value are copied. */
 void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes value,

@@ -28,8 +28,6 @@ void sr_store_publish(struct sr_store *store, uint64_t index)
 {
     sr_check(index >= store->published.applied_index); /* set by this thread alone */
     sr_view_end(store->writer);
-    atomic_store_explicit(&store->last_searches, store->searches, memory_order_relaxed);
-    store->searches = 0;
     store->apply.applied_index = index;
     pthread_mutex_lock(&store->mutex);
     store->published = store->apply;

@@ -98,11 +98,6 @@ struct sr_outcome_sink {
  * any storage failure, are fatal to the node. */
 int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, size_t size,
                    const struct sr_outcome_sink *sink, struct sr_err *err);
-/* Looks up the keys of this batch's puts while the batch is being persisted, to speed up
- * sr_store_apply. This is only a hint: it changes no state, and any input is safe. */
-void sr_store_prefetch(struct sr_store *store, const uint8_t *data, size_t size);
-/* Whether prefetching would have helped the last batch. Any thread. */
-bool sr_store_wants_prefetch(const struct sr_store *store);
 /* An entry of @term without commands (a barrier). It only advances the applied index. */
 int sr_store_apply_empty(struct sr_store *store, uint64_t index, uint64_t term, struct sr_err *err);
 /* Applies a Raft configuration entry. @data is in libraft's format and opaque to the store, which
@@ -209,8 +204,7 @@ struct sr_store_metrics {
     struct sr_counter leases_granted;
     struct sr_counter leases_revoked; /* by clients */
     struct sr_counter leases_expired;
-    struct sr_counter prefetch_lookups; /* LMDB searches saved by prefetching */
-    struct sr_counter apply_skipped;    /* not a valid command in any version */
+    struct sr_counter apply_skipped; /* not a valid command in any version */
     struct sr_counter
         subject_decrypt_failures; /* values that fail to decrypt but were not erased */
     struct sr_counter flushed_entries;

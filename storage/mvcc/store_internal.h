@@ -62,8 +62,6 @@ struct sr_store {
     struct sr_leases *leases;                                   /* has a mutex of its own */
     struct sr_subjects *subjects;                               /* likewise */
     struct sr_view *writer;
-    struct sr_lookup *lookups; /* prefetched lookups (writer.c); NULL until first used */
-    unsigned searches;         /* keys of this batch that no memtable had */
     uint64_t frozen_index;     /* applied index of the last freeze */
     int64_t notified_revision; /* at the last notification */
 
@@ -96,7 +94,6 @@ struct sr_store {
     atomic_bool failed;
     _Atomic uint64_t record_epochs[SR_SYSTEM_RECORDS]; /* of those that are published */
     atomic_uint alarms;                                /* SR_ALARM_*, likewise */
-    atomic_uint last_searches;                         /* of the last batch */
     atomic_bool has_space;
     atomic_bool is_database_full; /* only compaction or more disk can make space */
     atomic_bool compaction_pending;
@@ -210,9 +207,6 @@ int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
  * Other failures are in view->err. */
 int sr_view_search(struct sr_view *view, struct sr_idx_key *name, int64_t revision,
                    struct sr_version *ret_version);
-/* writer.c: the same for the newest version, in the writer's view. */
-int sr_writer_search(struct sr_store *store, struct sr_idx_key *name,
-                     struct sr_version *ret_version);
 /* Report the failure in view->err to the caller and to the store. */
 int sr_view_failed(struct sr_view *view, struct sr_err *err);
 

@@ -284,9 +284,7 @@ static int get_in_lmdb(struct sr_view *view, struct sr_bytes key, int64_t revisi
         return SR_NOT_FOUND;
     }
     name.encrypted_name_size = sr_name_encrypt(store->lmdb.codec, key.data, key.size, name.bytes);
-    return view == store->writer && revision == INT64_MAX
-               ? sr_writer_search(store, &name, ret_version)
-               : sr_view_search(view, &name, revision, ret_version);
+    return sr_view_search(view, &name, revision, ret_version);
 }
 
 int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,

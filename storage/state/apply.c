@@ -237,20 +237,3 @@ int sr_store_apply_configuration(struct sr_store *store, uint64_t index, uint64_
     sr_store_publish(store, index);
     return SR_OK;
 }
-
-void sr_store_prefetch(struct sr_store *store, const uint8_t *data, size_t size)
-{
-    struct sr_batch_reader batch;
-    struct sr_put_command put;
-    struct sr_bytes packed;
-    if (sr_store_failure(store, NULL) != SR_OK ||
-        sr_batch_open(&batch, data, size, NULL) != SR_OK) {
-        return;
-    }
-    while (sr_batch_next(&batch, &packed)) {
-        if (sr_put_command_unpack(packed, &put)) {
-            sr_writer_prefetch_lookup(store, sr_bytes_from(put.put.key));
-        }
-    }
-    sr_view_end(store->writer);
-}

@@ -151,7 +151,6 @@ void sr_store_close(struct sr_store *store)
         sr_view_free(view);
     }
     sr_view_free(store->writer);
-    sr_free(store->lookups);
     drop_memtable(store->frozen);
     drop_memtable(store->active);
     sr_index_buffer_close(&store->index_buffer);

@@ -73,10 +73,6 @@ static void log_submit(void *arg, struct sr_core_op *op)
 {
     struct member *member = arg;
     push(&member->ops_end, &op->msg);
-    /* Only some members prefetch, so that a wrong lookup makes the states diverge. */
-    for (unsigned i = 0; op->kind == SR_CORE_APPEND && member->id % 2 == 1 && i < op->count; i++) {
-        sr_store_prefetch(member->store, op->entries[i].buf.base, op->entries[i].buf.len);
-    }
     if (member->group == NULL) {
         begin_group(member);
     }

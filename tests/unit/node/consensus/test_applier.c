@@ -24,8 +24,7 @@ struct sr_store {
     uint64_t space;          /* entries that fit before it is full */
     int flush_status;        /* what flushes return */
     uint64_t fail_apply_at;
-    uint64_t looked_at; /* the last prefetched entry */
-    uint64_t origin;    /* whose command each entry carries */
+    uint64_t origin; /* whose command each entry carries */
     struct sr_store_metrics metrics;
 };
 
@@ -149,21 +148,6 @@ bool sr_store_has_work(const struct sr_store *store)
 {
     (void)store;
     return false;
-}
-
-bool sr_store_wants_prefetch(const struct sr_store *store)
-{
-    (void)store;
-    return true;
-}
-
-void sr_store_prefetch(struct sr_store *store, const uint8_t *data, size_t size)
-{
-    pthread_mutex_lock(&store->mutex);
-    memcpy(&store->looked_at, data, size);
-    assert_true(store->looked_at > store->applied);
-    pthread_cond_broadcast(&store->changed);
-    pthread_mutex_unlock(&store->mutex);
 }
 
 /* ---- The fixture ---- */
@@ -360,29 +344,6 @@ static void a_failed_flush_is_reported_once(void **state)
     assert_int_equal(fixture->store.durable, 0);
 }
 
-static void expect(struct fixture *fixture, uint64_t index)
-{
-    sr_applier_prefetch(fixture->applier, index, (const uint8_t *)&index, sizeof(index));
-}
-
-static void an_entry_is_prefetched_only_before_it_is_applied(void **state)
-{
-    struct fixture *fixture = *state;
-    expect(fixture, 1);
-    pthread_mutex_lock(&fixture->store.mutex);
-    while (fixture->store.looked_at == 0) {
-        pthread_cond_wait(&fixture->store.changed, &fixture->store.mutex);
-    }
-    assert_int_equal(fixture->store.applied, 0);
-    pthread_mutex_unlock(&fixture->store.mutex);
-    for (uint64_t index = 1; index <= 500; index++) {
-        post(fixture, index, index);
-        expect(fixture, index + index % 3);
-    }
-    sr_applier_stop(fixture->applier);
-    assert_int_equal(fixture->store.applied, 500);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -395,8 +356,6 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_failed_apply_is_reported_once_and_stops_the_applier,
                                         set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_entry_is_prefetched_only_before_it_is_applied, set_up,
-                                        tear_down),
         cmocka_unit_test_setup_teardown(a_failed_flush_is_reported_once, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
