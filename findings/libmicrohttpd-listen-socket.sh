@@ -8,8 +8,8 @@
 # and keep the original.
 #
 # Seen:
-#   priorities rejected: open
-#   certificate rejected: closed
+#   priorities refused: open
+#   certificate refused: closed
 set -euo pipefail
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -63,13 +63,13 @@ int main(void)
     static char certificate[8192], key[8192];
     read_file("certificate.pem", certificate, sizeof(certificate));
     read_file("key.pem", key, sizeof(key));
-    start("priorities rejected", certificate, key, "NO-SUCH-PRIORITY");
-    start("certificate rejected", key, key, "NORMAL");
+    start("priorities refused", certificate, key, "NO-SUCH-PRIORITY");
+    start("certificate refused", key, key, "NORMAL");
     return 0;
 }
 END
 cc -Iroot/usr/include start.c -o start -L"$lib" -lmicrohttpd -Wl,-rpath,"$PWD/$lib"
 seen=$(./start 2>/dev/null)
 echo "$seen"
-[ "$seen" = 'priorities rejected: open
-certificate rejected: closed' ]
+[ "$seen" = 'priorities refused: open
+certificate refused: closed' ]
