@@ -1,6 +1,6 @@
-# For `promtool test rules`: two clusters whose targets have equal names, and one of them twice, as it
-# is after a restore, under one name. Instance a3 is cut off from its cluster, and believes that all is
-# well. What is wrong is always cluster 1.
+# Input for `promtool test rules`. Two clusters have targets with the same name, and a third is a restored
+# copy of the first, with the same cluster name. Instance a3 is partitioned from its cluster and reports
+# stale, healthy values. Only cluster 1 has problems.
 rule_files: [../../../deploy/alerts.yaml]
 evaluation_interval: 1m
 tests:
@@ -26,7 +26,7 @@ tests:
         values: 1x800
       - series: strongroom_has_leader{job="s", instance="c1"}
         values: 1x800
-      # a1 has not heard yet of what a2 knows.
+      # a1 lags behind a2.
       - series: strongroom_backup_lag_seconds{job="s", instance="a1", target="far", type="incremental"}
         values: 0x800
       - series: strongroom_backup_lag_seconds{job="s", instance="a2", target="far", type="incremental"}
@@ -68,13 +68,13 @@ tests:
             value: 1
           - labels: '{alertname="StrongroomFullBackupOverdue", cluster="records", cluster_id="1", target="far"}'
             value: 1
-      # Nobody of it speaks any more, so that is what is told.
+      # Without a leader, the backup alerts stop and only NoLeader fires.
       - expr: count by (alertname, cluster, cluster_id) (ALERTS{alertstate="firing", alertname!~".*Rejected|.*Failures"})
         eval_time: 13h
         exp_samples:
           - labels: '{alertname="StrongroomNoLeader", cluster="records", cluster_id="1"}'
             value: 1
-  # Somebody deletes at the target.
+  # Backups are deleted from the target.
   - interval: 1m
     input_series:
       - series: strongroom_node_info{job="s", instance="a1", cluster="records", cluster_id="1", member="n1"}

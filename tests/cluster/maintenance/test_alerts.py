@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""deploy/alerts.yaml, as Prometheus understands it: one cluster that is well silences no other."""
+"""Evaluates deploy/alerts.yaml with promtool. A healthy cluster must not mask the alerts of another."""
 
 import json
 import pathlib
@@ -19,11 +19,11 @@ def test_the_rules_can_be_read():
     promtool("check", "rules", ROOT / "deploy" / "alerts.yaml")
 
 
-def test_a_cluster_that_is_well_silences_no_other():
+def test_a_healthy_cluster_masks_no_other():
     promtool("test", "rules", pathlib.Path(__file__).with_name("alerts.yaml"))
 
 
-# Alert: after so many minutes, metric, values that raise it, values that do not, other series.
+# Alert: minutes until it fires, metric, values that fire it, values that do not, other series.
 CASES = {
     "NoLeader": (2, "has_leader", "0", "1", {}),
     "ClusterUnreachable": (90, "up", "1 0", "1", {"node_info": "1 stale _"}),
@@ -95,17 +95,17 @@ def series_of(cluster, metrics):
         yield {"series": f'{name}{{job="s", instance="{cluster}", {labels}}}', "values": f"{values}x100"}
 
 
-def test_each_alert_fires_for_the_cluster_that_is_ill_and_not_for_the_other(tmp_path):
-    tests = {"1m": [], "1h": []}  # days pass in longer steps
+def test_each_alert_fires_only_for_the_affected_cluster(tmp_path):
+    tests = {"1m": [], "1h": []}  # long cases use longer steps
     for alert in ALERTS:
-        minutes, metric, ill, well, others = CASES[alert]
+        minutes, metric, bad, good, others = CASES[alert]
         step = "1m" if minutes < 100 else "1h"
         tests[step].append({
             "interval": step,
-            "input_series": [*series_of("ill", {**others, metric: ill}), *series_of("well", {**others, metric: well})],
+            "input_series": [*series_of("bad", {**others, metric: bad}), *series_of("good", {**others, metric: good})],
             "promql_expr_test": [{
                 "expr": f'count by (cluster_id) (ALERTS{{alertstate="firing", alertname="Strongroom{alert}"}})',
-                "eval_time": f"{minutes}m", "exp_samples": [{"labels": '{cluster_id="ill"}', "value": 1}]}]})
+                "eval_time": f"{minutes}m", "exp_samples": [{"labels": '{cluster_id="bad"}', "value": 1}]}]})
     for step, some in tests.items():
         (tmp_path / step).write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": step, "tests": some}))
         promtool("test", "rules", tmp_path / step)

@@ -26,7 +26,7 @@ static void overview(void *arg, struct sr_cluster_overview *ret)
     *ret = ((struct fake_node *)arg)->overview;
 }
 
-/* The opaque types are never looked into: any address will do. */
+/* The opaque types are never dereferenced, so any address works. */
 struct sr_admin_options fake_options(void)
 {
     return (struct sr_admin_options){.listen = "127.0.0.1:0",
@@ -86,7 +86,7 @@ int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, st
     alarm.member_id = 3;
     alarm.alarm = 2;
     alarm.index = 77;
-    if (fake.has_record) {
+    if (fake.has_membership) {
         record.epoch = 5;
         record.n_members = 3;
         record.members = pointers;
@@ -184,7 +184,7 @@ int sr_store_failure(const struct sr_store *store, struct sr_err *err)
 {
     (void)store;
     return fake.store_status == SR_OK ? SR_OK
-                                      : sr_err_set(err, fake.store_status, "page 7 is damaged");
+                                      : sr_err_set(err, fake.store_status, "page 7 is corrupt");
 }
 
 /* The linker substitutes this for sr_rpc_metrics; the rest of node/rpc is real. */

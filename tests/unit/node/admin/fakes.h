@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A node that the admin port can look at, without the node: every function that node/admin calls
- * in other modules, answering from one struct.
+ * A fake node for the admin port. It implements the functions that node/admin calls in other
+ * modules, backed by one struct.
  */
 #ifndef SR_TESTS_UNIT_NODE_ADMIN_FAKES_H
 #define SR_TESTS_UNIT_NODE_ADMIN_FAKES_H
@@ -21,7 +21,7 @@ struct fake_node {
     struct sr_snapshot_receiver_metrics snapshot_receiver;
     struct sr_member_progress progress[3];
     size_t progress_count;
-    bool has_record; /* of n1, n2 and n3 in zones a, b and c, with an alarm of n3 */
+    bool has_membership; /* membership: n1, n2, n3 in zones a, b, c, with an alarm for n3 */
     int store_status;
     bool has_space;
     atomic_bool stopping;
@@ -29,7 +29,7 @@ struct fake_node {
 
 extern struct fake_node fake;
 
-/* A healthy follower in a cluster of three, which every test starts from. */
+/* Resets the node to a healthy follower in a cluster of three. */
 void fake_reset(void);
 struct sr_admin_options fake_options(void);
 

@@ -8,7 +8,7 @@
 #include "tests/unit/cmocka.h"
 #include "tests/unit/node/admin/fakes.h"
 
-static void the_last_intervals_are_told(void **state)
+static void the_last_intervals_are_reported(void **state)
 {
     (void)state;
     static struct sr_admin_history history;
@@ -33,6 +33,6 @@ static void the_last_intervals_are_told(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_last_intervals_are_told)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(the_last_intervals_are_reported)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The admin port over real sockets: paths, methods, health in every state, and who is let in
- * when TLS is on.
+ * Tests the admin port over real sockets: routes, health in every state, limits, and TLS
+ * authentication.
  */
 #include <openssl/ssl.h>
 #include <poll.h>
@@ -20,7 +20,7 @@
 
 static struct sr_admin *admin;
 static struct sr_rpc *client_port; /* if set, requests go there instead */
-static char answer[256 * 1024];
+static char response[256 * 1024];
 
 /* ---- Plain HTTP ---- */
 
@@ -38,10 +38,10 @@ static int connect_to_port(void)
     return fd;
 }
 
-static int status_of_answer(void)
+static int status_of_response(void)
 {
     int status = 0;
-    assert_int_equal(sscanf(answer, "HTTP/1.1 %d", &status), 1);
+    assert_int_equal(sscanf(response, "HTTP/1.1 %d", &status), 1);
     return status;
 }
 
@@ -53,12 +53,12 @@ static int exchange(const char *text)
     assert_int_equal(shutdown(fd, SHUT_WR), 0);
     size_t used = 0;
     ssize_t n = 0;
-    while ((n = recv(fd, answer + used, sizeof(answer) - 1 - used, 0)) > 0) {
+    while ((n = recv(fd, response + used, sizeof(response) - 1 - used, 0)) > 0) {
         used += (size_t)n;
     }
-    answer[used] = 0;
+    response[used] = 0;
     close(fd);
-    return status_of_answer();
+    return status_of_response();
 }
 
 static int request(const char *method, const char *path)
@@ -72,7 +72,7 @@ static int request(const char *method, const char *path)
 
 static const char *body(void)
 {
-    const char *end = strstr(answer, "\r\n\r\n");
+    const char *end = strstr(response, "\r\n\r\n");
     assert_non_null(end);
     return end + 4;
 }
@@ -142,7 +142,7 @@ static void test_failed_store(void **state)
     (void)state;
     fake.store_status = SR_CORRUPT;
     assert_int_equal(request("GET", "/livez"), 503);
-    assert_string_equal(body(), "[-]store failed: page 7 is damaged\n");
+    assert_string_equal(body(), "[-]store failed: page 7 is corrupt\n");
     assert_int_equal(request("GET", "/readyz"), 503);
     assert_int_equal(request("GET", "/health"), 503);
     assert_string_equal(body(), "{\"health\":\"false\",\"reason\":\"ALARM CORRUPT\"}\n");
@@ -153,7 +153,7 @@ static void test_full_disk(void **state)
 {
     (void)state;
     fake.has_space = false;
-    assert_int_equal(request("GET", "/readyz"), 200); /* reads and deletes go on */
+    assert_int_equal(request("GET", "/readyz"), 200); /* reads and deletes still work */
     assert_int_equal(request("GET", "/health"), 503);
     assert_string_equal(body(), "{\"health\":\"false\",\"reason\":\"ALARM NOSPACE\"}\n");
     assert_int_equal(request("GET", "/health?exclude=NOSPACE"), 200);
@@ -166,11 +166,11 @@ static void test_quarantined(void **state)
     fake.overview.alarms_corrupt = 1;
     assert_int_equal(request("GET", "/livez"), 200);
     assert_int_equal(request("GET", "/readyz"), 503);
-    assert_string_equal(body(),
-                        "[-]replica failed: quarantined: state has diverged from the other members\n");
+    assert_string_equal(
+        body(), "[-]replica failed: quarantined: state has diverged from the other members\n");
     assert_int_equal(request("GET", "/health"), 503);
     assert_string_equal(body(), "{\"health\":\"false\",\"reason\":\"ALARM CORRUPT\"}\n");
-    fake.overview.quarantined = false; /* somebody else is */
+    fake.overview.quarantined = false; /* the alarm is now another member's */
     assert_int_equal(request("GET", "/readyz"), 200);
     assert_int_equal(request("GET", "/health"), 503);
     fake.overview.alarms_corrupt = 0;
@@ -188,7 +188,7 @@ static void test_routes(void **state)
     assert_int_equal(request("GET", "/metrics/"), 404);
     assert_int_equal(request("POST", "/nothing"), 404);
     assert_int_equal(request("POST", "/livez"), 405);
-    assert_non_null(strstr(answer, "\r\nallow: GET, HEAD\r\n"));
+    assert_non_null(strstr(response, "\r\nallow: GET, HEAD\r\n"));
     assert_int_equal(request("DELETE", "/metrics"), 405);
     assert_int_equal(request("HEAD", "/livez"), 200);
     assert_string_equal(body(), "");
@@ -199,7 +199,7 @@ static void test_metrics_type(void **state)
     (void)state;
     assert_int_equal(request("GET", "/metrics"), 200);
     assert_non_null(
-        strstr(answer, "\r\ncontent-type: text/plain; version=0.0.4; charset=utf-8\r\n"));
+        strstr(response, "\r\ncontent-type: text/plain; version=0.0.4; charset=utf-8\r\n"));
     assert_non_null(strstr(body(), "\nstrongroom_term 7\n"));
 }
 
@@ -218,10 +218,10 @@ static void test_other_origins_cannot_read_pages(void **state)
     (void)state;
     assert_int_equal(request("OPTIONS", "/status"), 405);
     assert_int_equal(request("GET", "/status"), 200);
-    assert_null(strcasestr(answer, "access-control-"));
-    assert_non_null(strstr(answer, "\r\ncontent-security-policy: default-src 'none';"));
-    assert_non_null(strstr(answer, "\r\nx-content-type-options: nosniff\r\n"));
-    assert_non_null(strstr(answer, "\r\ncache-control: no-store\r\n"));
+    assert_null(strcasestr(response, "access-control-"));
+    assert_non_null(strstr(response, "\r\ncontent-security-policy: default-src 'none';"));
+    assert_non_null(strstr(response, "\r\nx-content-type-options: nosniff\r\n"));
+    assert_non_null(strstr(response, "\r\ncache-control: no-store\r\n"));
 }
 
 /* Silent connections time out after 3 s, so these send a complete request. */
@@ -233,7 +233,7 @@ static void test_connection_limit(void **state)
     for (size_t i = 0; i < 64; i++) {
         held[i] = (struct pollfd){.fd = connect_to_port(), .events = POLLRDHUP};
         assert_int_equal(send(held[i].fd, text, strlen(text), MSG_NOSIGNAL), strlen(text));
-        assert_true(recv(held[i].fd, answer, sizeof(answer), 0) > 0);
+        assert_true(recv(held[i].fd, response, sizeof(response), 0) > 0);
     }
     assert_int_equal(poll(held, 64, 0), 0);
     assert_int_equal(request("GET", "/livez"), 200);
@@ -262,7 +262,7 @@ static void test_address_taken(void **state)
 static char dir[256];
 static struct sr_tls_port *tls_port;
 
-/* Two authorities in directories of their own; the admin port believes the first. */
+/* Creates a CA with a node and a client certificate, in its own directory. */
 static void make_certificates(const char *authority)
 {
     char at[2][512];
@@ -368,10 +368,11 @@ static SSL *connect_tls(const char *who, int version)
 static int get_livez(SSL *ssl)
 {
     static const char text[] = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
-    int size =
-        SSL_write(ssl, text, sizeof(text) - 1) > 0 ? SSL_read(ssl, answer, sizeof(answer) - 1) : 0;
-    answer[size > 0 ? size : 0] = 0;
-    return size > 0 ? status_of_answer() : 0;
+    int size = SSL_write(ssl, text, sizeof(text) - 1) > 0
+                   ? SSL_read(ssl, response, sizeof(response) - 1)
+                   : 0;
+    response[size > 0 ? size : 0] = 0;
+    return size > 0 ? status_of_response() : 0;
 }
 
 static int request_tls(const char *who, int version)
@@ -386,10 +387,10 @@ static void test_tls(void **state)
 {
     (void)state;
     assert_int_equal(request_tls("ours/alice", TLS1_3_VERSION), 200);
-    assert_int_equal(request_tls("ours/n1", TLS1_3_VERSION), 200); /* a node may look at another */
+    assert_int_equal(request_tls("ours/n1", TLS1_3_VERSION), 200); /* node certificates work, too */
 }
 
-static void test_tls_refuses(void **state)
+static void test_tls_rejects(void **state)
 {
     (void)state;
     assert_int_equal(request_tls(NULL, TLS1_3_VERSION), 0);
@@ -424,7 +425,8 @@ static void test_tls_takes_new_files(void **state)
     (void)state;
     struct sr_err err = {0};
     struct sr_tls_files files = {.certificate = file("theirs/n1.crt"),
-                                 .private_key = file("ours/n1.key"), /* theirs is yet to come */
+                                 .private_key =
+                                     file("ours/n1.key"), /* the new key is not written yet */
                                  .ca = file("theirs/ca.crt")};
     struct sr_tls_bundle *bundle = NULL;
     assert_int_equal(sr_tls_bundle_load(&files, &bundle, &err), SR_INVALID);
@@ -505,7 +507,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_connection_limit, start, stop),
         cmocka_unit_test_setup_teardown(test_address_taken, start, stop),
         cmocka_unit_test_setup_teardown(test_tls, start_with_tls, stop_with_tls),
-        cmocka_unit_test_setup_teardown(test_tls_refuses, start_with_tls, stop_with_tls),
+        cmocka_unit_test_setup_teardown(test_tls_rejects, start_with_tls, stop_with_tls),
         cmocka_unit_test_setup_teardown(test_tls_files, start_with_tls, stop_with_tls),
         cmocka_unit_test_setup_teardown(test_tls_takes_new_files, start_with_tls, stop_with_tls),
         cmocka_unit_test_setup_teardown(test_only_the_admin_port_accepts_its_own_certificate,

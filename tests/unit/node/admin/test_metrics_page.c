@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * /metrics is read back by a strict parser of the text format, which fails on anything that
- * Prometheus would refuse; then single numbers are looked up in what it found.
+ * Parses /metrics with a strict parser that fails on anything Prometheus would reject, and then
+ * checks individual samples.
  */
 #include <math.h>
 #include <stdio.h>
@@ -31,7 +31,7 @@ static size_t sample_count;
 static char families[256][128];
 static size_t family_count;
 
-/* Over one `name="value"`, with escapes; returns what follows. */
+/* Skips one `name="value"`, including escapes. */
 static const char *skip_label(const char *at)
 {
     size_t name = strspn(at, NAME_CHARS);
@@ -73,7 +73,7 @@ static void parse_sample(const char *line)
     char *end = NULL;
     sample->value = strtod(at + 1, &end);
     assert_true(end > at + 1 && *end == 0);
-    /* It belongs to the family whose header came last: samples are grouped. */
+    /* Samples must follow the header of their family. */
     assert_true(family_count > 0);
     const char *family = families[family_count - 1];
     assert_memory_equal(sample->name, family, strlen(family));
@@ -291,7 +291,7 @@ static void test_histogram_is_cumulative(void **state)
     assert_int_equal(buckets, SR_HISTOGRAM_BUCKETS);
 }
 
-static void test_histograms_that_are_promised(void **state)
+static void test_latency_histograms(void **state)
 {
     (void)state;
     sr_histogram_observe(&fake.consensus.commit_duration, 1);
@@ -318,9 +318,9 @@ static void test_peers(void **state)
     expect("peer_round_trip_seconds_bucket", "peer=\"n3\",le=\"+Inf\"", 1);
 }
 
-static void stand(void)
+static void set_members(void)
 {
-    fake.has_record = true;
+    fake.has_membership = true;
     fake.progress_count = 3;
     for (uint64_t i = 0; i < 3; i++) {
         fake.progress[i] = (struct sr_member_progress){.id = i + 1,
@@ -333,10 +333,10 @@ static void stand(void)
     fake.progress[2].snapshot_total = 70;
 }
 
-static void test_standing(void **state)
+static void test_member_progress(void **state)
 {
     (void)state;
-    stand();
+    set_members();
     sr_gauge_set(&fake.snapshot_sender.sending, 1);
     sr_count(&fake.snapshot_receiver.received_bytes, 12);
     read_page();
@@ -347,7 +347,7 @@ static void test_standing(void **state)
     expect("alarm", "id=\"0000000000000003\",alarm=\"CORRUPT\"", 1);
     expect("snapshot_sends_in_progress", "", 1);
     expect("snapshot_received_bytes_total", "", 12);
-    fake.progress_count = 0; /* no word of a leader */
+    fake.progress_count = 0; /* no report from a leader */
     read_page();
     assert_null(find("strongroom_member_up", "member=\"n2\",id=\"0000000000000002\",zone=\"b\""));
 }
@@ -370,7 +370,7 @@ static void test_status(void **state)
     has(&page, "\"zones_survivable\":null");
     has(&page, "\"members\":[],");
     sr_buf_clear(&page);
-    stand();
+    set_members();
     sr_gauge_set(&fake.snapshot_receiver.receiving, 1);
     sr_gauge_set(&fake.snapshot_receiver.progress_bytes, 3);
     sr_status_page(&options, &page);
@@ -427,9 +427,9 @@ static void test_labels_are_escaped(void **state)
 {
     (void)state;
     struct sr_buf labels = {0};
-    sr_labels_add(&labels, "a", "say \"x\\y\"\n");
+    sr_labels_add(&labels, "a", "see \"x\\y\"\n");
     sr_labels_add(&labels, "b", "");
-    assert_string_equal((const char *)labels.data, "a=\"say \\\"x\\\\y\\\"\\n\",b=\"\"");
+    assert_string_equal((const char *)labels.data, "a=\"see \\\"x\\\\y\\\"\\n\",b=\"\"");
     assert_int_equal(labels.size, strlen((const char *)labels.data));
     sr_buf_close(&labels);
 }
@@ -442,9 +442,9 @@ int main(void)
         cmocka_unit_test_setup(test_cluster, setup),
         cmocka_unit_test(test_a_point_in_time_keeps_its_milliseconds),
         cmocka_unit_test_setup(test_histogram_is_cumulative, setup),
-        cmocka_unit_test_setup(test_histograms_that_are_promised, setup),
+        cmocka_unit_test_setup(test_latency_histograms, setup),
         cmocka_unit_test_setup(test_peers, setup),
-        cmocka_unit_test_setup(test_standing, setup),
+        cmocka_unit_test_setup(test_member_progress, setup),
         cmocka_unit_test_setup(test_status, setup),
         cmocka_unit_test_setup(test_methods, setup),
         cmocka_unit_test_setup(test_process, setup),

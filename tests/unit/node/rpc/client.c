@@ -19,7 +19,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 
-/* What is still to be sent of a request. */
+/* The unsent part of a request. */
 struct test_upload {
     struct test_upload *next;
     struct sr_buf data;
@@ -35,10 +35,10 @@ void test_frame(struct sr_buf *out, uint8_t flag, const void *message, size_t si
     sr_buf_append(out, message, size);
 }
 
-struct test_answer *test_client_answer(struct test_client *client, int32_t stream_id)
+struct test_response *test_client_response(struct test_client *client, int32_t stream_id)
 {
-    assert_true(stream_id > 0 && stream_id / 2 < TEST_ANSWERS_MAX);
-    return &client->answers[stream_id / 2];
+    assert_true(stream_id > 0 && stream_id / 2 < TEST_RESPONSES_MAX);
+    return &client->responses[stream_id / 2];
 }
 
 /* ---- nghttp2's callbacks ---- */
@@ -49,22 +49,22 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 {
     (void)session;
     (void)flags;
-    struct test_answer *answer = test_client_answer(user_data, frame->hd.stream_id);
-    char text[sizeof(answer->message)] = "";
+    struct test_response *response = test_client_response(user_data, frame->hd.stream_id);
+    char text[sizeof(response->message)] = "";
     assert_true(value_size < sizeof(text));
     memcpy(text, value, value_size);
     struct sr_bytes key = {name, name_size};
     if (sr_bytes_equal(key, sr_bytes_of(":status"))) {
-        answer->http_status = atoi(text);
+        response->http_status = atoi(text);
     } else if (sr_bytes_equal(key, sr_bytes_of("grpc-status"))) {
-        assert_int_equal(answer->grpc_status, -1);
+        assert_int_equal(response->grpc_status, -1);
         assert_true(frame->hd.flags & NGHTTP2_FLAG_END_STREAM);
-        answer->grpc_status = atoi(text);
+        response->grpc_status = atoi(text);
     } else if (sr_bytes_equal(key, sr_bytes_of("grpc-message"))) {
-        answer->has_message = true;
-        memcpy(answer->message, text, sizeof(text));
+        response->has_message = true;
+        memcpy(response->message, text, sizeof(text));
     } else if (sr_bytes_equal(key, sr_bytes_of("content-type"))) {
-        snprintf(answer->content_type, sizeof(answer->content_type), "%.63s", text);
+        snprintf(response->content_type, sizeof(response->content_type), "%.63s", text);
     }
     return 0;
 }
@@ -74,7 +74,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     (void)session;
     struct test_client *client = user_data;
     if (frame->hd.type == NGHTTP2_HEADERS) {
-        test_client_answer(client, frame->hd.stream_id)->header_frames++;
+        test_client_response(client, frame->hd.stream_id)->header_frames++;
     } else if (frame->hd.type == NGHTTP2_GOAWAY) {
         client->is_goaway = true;
         client->goaway_last_id = frame->goaway.last_stream_id;
@@ -87,7 +87,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
 {
     (void)session;
     (void)flags;
-    sr_buf_append(&test_client_answer(user_data, stream_id)->body, data, size);
+    sr_buf_append(&test_client_response(user_data, stream_id)->body, data, size);
     return 0;
 }
 
@@ -95,9 +95,9 @@ static int on_stream_close(nghttp2_session *session, int32_t stream_id, uint32_t
                            void *user_data)
 {
     (void)session;
-    struct test_answer *answer = test_client_answer(user_data, stream_id);
-    answer->closed = true;
-    answer->error_code = error_code;
+    struct test_response *response = test_client_response(user_data, stream_id);
+    response->closed = true;
+    response->error_code = error_code;
     return 0;
 }
 
@@ -131,9 +131,9 @@ bool test_client_connect_as(struct test_client *client, unsigned port, const cha
     char file[128];
     signal(SIGPIPE, SIG_IGN);
     *client = (struct test_client){.fd = -1};
-    client->answers = sr_calloc(TEST_ANSWERS_MAX, sizeof(*client->answers));
-    for (size_t i = 0; i < TEST_ANSWERS_MAX; i++) {
-        client->answers[i].grpc_status = -1;
+    client->responses = sr_calloc(TEST_RESPONSES_MAX, sizeof(*client->responses));
+    for (size_t i = 0; i < TEST_RESPONSES_MAX; i++) {
+        client->responses[i].grpc_status = -1;
     }
     client->ctx = SSL_CTX_new(TLS_client_method());
     assert_non_null(client->ctx);
@@ -178,7 +178,7 @@ void test_client_open(struct test_client *client, unsigned port, const char *dir
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
     assert_int_equal(nghttp2_option_new(&option), 0);
-    nghttp2_option_set_no_http_messaging(option, 1); /* it has to send what is not allowed */
+    nghttp2_option_set_no_http_messaging(option, 1); /* tests send invalid requests */
     nghttp2_option_set_no_auto_window_update(option, window != 0);
     assert_int_equal(nghttp2_session_client_new2(&client->session, callbacks, client, option), 0);
     nghttp2_option_del(option);
@@ -208,10 +208,10 @@ void test_client_close(struct test_client *client)
         close(client->fd);
     }
     ERR_clear_error();
-    for (size_t i = 0; i < TEST_ANSWERS_MAX; i++) {
-        sr_buf_close(&client->answers[i].body);
+    for (size_t i = 0; i < TEST_RESPONSES_MAX; i++) {
+        sr_buf_close(&client->responses[i].body);
     }
-    sr_free(client->answers);
+    sr_free(client->responses);
     while (client->uploads != NULL) {
         struct test_upload *upload = client->uploads;
         client->uploads = upload->next;
@@ -273,18 +273,19 @@ void test_client_pump(struct test_client *client, int wait_ms)
     }
 }
 
-struct test_answer *test_client_finish(struct test_client *client, int32_t stream_id)
+struct test_response *test_client_finish(struct test_client *client, int32_t stream_id)
 {
     uint64_t end_ns = sr_clock_monotonic_ns() + 120000000000ULL;
-    struct test_answer *answer = stream_id == 0 ? NULL : test_client_answer(client, stream_id);
-    while (answer == NULL ? !client->gone : !answer->closed) {
-        if (answer != NULL && client->gone) {
+    struct test_response *response =
+        stream_id == 0 ? NULL : test_client_response(client, stream_id);
+    while (response == NULL ? !client->gone : !response->closed) {
+        if (response != NULL && client->gone) {
             fail_msg("connection closed before stream %d was", stream_id);
         }
         assert_true(sr_clock_monotonic_ns() < end_ns);
         test_client_pump(client, 50);
     }
-    return answer;
+    return response;
 }
 
 void test_client_consume(struct test_client *client, int32_t stream_id, size_t size)

@@ -19,7 +19,7 @@ static ProtobufCMessage *unpack_request(const struct sr_call *call,
     return message;
 }
 
-static struct sr_buf pack_answer(const ProtobufCMessage *message)
+static struct sr_buf pack_response(const ProtobufCMessage *message)
 {
     struct sr_buf packed = {0};
     size_t size = protobuf_c_message_get_packed_size(message);
@@ -49,7 +49,7 @@ void test_range(struct sr_call *call)
     pair.value = make_value((size_t)request->limit);
     response.kvs = pairs;
     response.n_kvs = response.count = 1;
-    struct sr_buf packed = pack_answer(&response.base);
+    struct sr_buf packed = pack_response(&response.base);
     sr_call_reply(call, &packed);
     sr_buf_close(&packed);
     sr_buf_close(&key);
@@ -67,7 +67,7 @@ bool test_keep_alive(struct sr_call *call, bool takes_seven)
             ETCDSERVERPB__LEASE_KEEP_ALIVE_RESPONSE__INIT;
         response.id = request->id;
         response.ttl = 60;
-        struct sr_buf packed = pack_answer(&response.base);
+        struct sr_buf packed = pack_response(&response.base);
         sr_check(sr_call_send(call, &packed));
         sr_buf_close(&packed);
     }
@@ -88,7 +88,7 @@ void test_watch(struct sr_call *call)
         event.kv = &pair;
         response.events = events;
         response.n_events = 1;
-        struct sr_buf packed = pack_answer(&response.base);
+        struct sr_buf packed = pack_response(&response.base);
         sr_check(sr_call_send(call, &packed));
         sr_buf_close(&packed);
         sr_free(pair.value.data);
@@ -102,7 +102,7 @@ bool test_observe(struct sr_call *call, size_t size)
     Mvccpb__KeyValue pair = MVCCPB__KEY_VALUE__INIT;
     pair.value = make_value(size);
     response.kv = &pair;
-    struct sr_buf packed = pack_answer(&response.base);
+    struct sr_buf packed = pack_response(&response.base);
     bool is_sent = sr_call_send(call, &packed);
     sr_buf_close(&packed);
     sr_free(pair.value.data);

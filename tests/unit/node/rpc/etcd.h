@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Some of etcd's methods for the test server, which the JSON gateway can reach.
+ * Implements some etcd methods for the test server, so that the JSON gateway can reach them.
  *
- *   KV/Range               one key, with a value of as many bytes as the limit says. Without a key,
- *                          the token of the call is the key
- *   Lock/Lock              kept until test_server_release, as /test.S/Hold
- *   Lease/LeaseKeepAlive   a TTL of 60 for each message, and the end for the end. The first time,
- * it does not take the lease 7 Watch/Watch            an event with a value of start_revision bytes
- * for each message. It goes on Election/Observe       a stream that goes on for as long as the
- * client takes it
+ * - KV/Range returns one key with a value of `limit` bytes. Without a key, it uses the call's token
+ *   as the key.
+ * - Lock/Lock blocks until test_server_release, like /test.S/Hold.
+ * - Lease/LeaseKeepAlive returns a TTL of 60 for each message, and finishes on half-close. It
+ *   defers lease 7 once.
+ * - Watch/Watch returns an event with a value of start_revision bytes for each message, and stays
+ *   open.
+ * - Election/Observe streams for as long as the client reads.
  */
 #ifndef SR_TESTS_UNIT_NODE_RPC_ETCD_H
 #define SR_TESTS_UNIT_NODE_RPC_ETCD_H
@@ -22,10 +23,10 @@
 #define TEST_OBSERVE    "/v3electionpb.Election/Observe"
 
 void test_range(struct sr_call *call);
-/* The next message of a stream. False: it is not taken now. */
+/* Handles the next message of the stream. Returns false to defer it. */
 bool test_keep_alive(struct sr_call *call, bool takes_seven);
 void test_watch(struct sr_call *call);
-/* Send an answer of @size bytes. False: the client has to take some first. */
+/* Sends a response of @size bytes. Returns false if the client must read first. */
 bool test_observe(struct sr_call *call, size_t size);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A stream without a network: linked in front of node/net, it lets a connection run on bytes
- * alone, and at whatever time a test says it is. There is one of it.
+ * A single fake stream that replaces node/net at link time, so that tests control a connection's
+ * input and time.
  */
 #ifndef SR_TESTS_UNIT_NODE_RPC_FAKE_STREAM_H
 #define SR_TESTS_UNIT_NODE_RPC_FAKE_STREAM_H
@@ -11,12 +11,12 @@
 struct sr_stream {
     const struct sr_stream_events *events;
     void *arg;
-    struct sr_buf out; /* written, and not taken by the other side */
+    struct sr_buf out; /* written, but not read by the client */
     uint64_t sent;
-    bool stuck; /* the other side does not read */
+    bool stuck; /* the client does not read */
     bool paused;
     bool closed;
-    bool is_undecided; /* it has not said whether it speaks HTTP/2 */
+    bool is_undecided; /* no protocol was negotiated by ALPN */
 };
 
 extern struct sr_stream fake_stream;

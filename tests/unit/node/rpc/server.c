@@ -61,7 +61,7 @@ static void big(struct sr_call *call)
     sr_call_reply(call, &reply);
 }
 
-/* As many messages as the first byte says; the second says how it ends. */
+/* The first byte is the number of messages; the second selects the final status. */
 static void count(struct sr_call *call)
 {
     for (unsigned i = 0; i < call->message.data[0]; i++) {
@@ -83,7 +83,7 @@ static bool is_path(const struct sr_call *call, const char *path)
     return strcmp(call->path, path) == 0;
 }
 
-/* To the calls of "/test.S/Feed" and Observe, as many as they take. */
+/* Sends to the calls of "/test.S/Feed" and Observe until they are full. */
 static void feed(struct test_loop *loop)
 {
     for (size_t i = 0; i < loop->held_count; i++) {
@@ -96,7 +96,7 @@ static void feed(struct test_loop *loop)
             sr_buf_clear(&message);
             memset(sr_buf_extend(&message, FED_BYTES), 'f', FED_BYTES);
             sent = sr_call_send(loop->held[i], &message);
-            atomic_fetch_add(sent ? &loop->server->sends : &loop->server->refused_sends, 1);
+            atomic_fetch_add(sent ? &loop->server->sends : &loop->server->rejected_sends, 1);
         }
         sr_buf_close(&message);
     }
@@ -122,15 +122,15 @@ static bool is_stream(void *arg, const char *path)
     return i < sizeof(streams) / sizeof(streams[0]);
 }
 
-/* The next message of one of etcd's streams. False: it is not taken now. */
+/* Handles the next message of an etcd stream. Returns false to defer it. */
 static bool take_message(struct test_loop *loop, struct sr_call *call)
 {
     if (is_path(call, TEST_WATCH)) {
         test_watch(call);
     } else if (is_path(call, TEST_KEEP_ALIVE)) {
-        bool takes_seven = atomic_load(&loop->server->refused_messages) > 0;
+        bool takes_seven = atomic_load(&loop->server->rejected_messages) > 0;
         bool is_taken = test_keep_alive(call, takes_seven);
-        atomic_fetch_add(&loop->server->refused_messages, is_taken ? 0 : 1);
+        atomic_fetch_add(&loop->server->rejected_messages, is_taken ? 0 : 1);
         return is_taken;
     }
     return true;
@@ -143,8 +143,8 @@ static bool on_message(void *arg, struct sr_call *call)
         return take_message(loop, call);
     }
     if (sr_bytes_equal(call->message, sr_bytes_of("later")) &&
-        atomic_load(&loop->server->refused_messages) == 0) {
-        atomic_fetch_add(&loop->server->refused_messages, 1);
+        atomic_load(&loop->server->rejected_messages) == 0) {
+        atomic_fetch_add(&loop->server->rejected_messages, 1);
         return false;
     }
     echo(call);
@@ -186,7 +186,7 @@ static void on_call(void *arg, struct sr_call *call)
     if (is_path(call, "/test.S/Chat")) {
         echo(call);
     } else if (is_stream(loop, call->path)) {
-        assert_true(take_message(loop, call)); /* 7 never comes first */
+        assert_true(take_message(loop, call)); /* 7 is never the first message */
     }
     if (strcmp(call->path, "/test.S/Echo") == 0) {
         reply_bytes(call, call->message.data, call->message.size);
@@ -220,11 +220,11 @@ static void on_cancel(void *arg, struct sr_call *call)
     atomic_fetch_add(&loop->server->cancelled, 1);
 }
 
-static void on_mail(void *arg, struct sr_msg *list)
+static void on_msg(void *arg, struct sr_msg *list)
 {
     struct test_loop *loop = arg;
     assert_non_null(list);
-    atomic_fetch_add(&loop->server->mails, 1);
+    atomic_fetch_add(&loop->server->messages, 1);
     while (loop->held_count > 0) {
         struct sr_call *call = loop->held[--loop->held_count];
         reply_bytes(call, call->message.data, call->message.size);
@@ -240,7 +240,7 @@ static void on_tick(void *arg, uint64_t now_ns)
     for (size_t i = 0; i < loop->held_count; i++) {
         if (is_stream(loop, loop->held[i]->path)) {
             sr_call_resume(loop->held[i]);
-            break; /* it may have ended, and the list has changed */
+            break; /* the call may have finished and changed the list */
         }
     }
 }
@@ -272,7 +272,7 @@ void test_server_start(struct test_server *server, unsigned loop_count, size_t c
                                          .on_message = on_message,
                                          .on_half_close = on_half_close,
                                          .on_cancel = on_cancel,
-                                         .on_msg = on_mail,
+                                         .on_msg = on_msg,
                                          .on_tick = on_tick,
                                          .arg = &server->loops[i]};
         sr_rpc_set_handler(server->rpc, i, &handler);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Calls through a real server, TLS and HTTP/2: what a well-behaved client sees, and what a client
- * sees that does something wrong.
+ * Tests valid and invalid calls through a real server, with TLS and HTTP/2.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -33,32 +32,32 @@ static int teardown(void **state)
     return 0;
 }
 
-static void check_message(const struct test_answer *answer, const void *message, size_t size)
+static void check_message(const struct test_response *response, const void *message, size_t size)
 {
-    assert_int_equal(answer->http_status, 200);
-    assert_int_equal(answer->grpc_status, 0);
-    assert_int_equal(answer->body.size, size + 5);
-    assert_int_equal(answer->body.data[0], 0);
-    assert_int_equal(sr_get_u32(answer->body.data + 1), size);
+    assert_int_equal(response->http_status, 200);
+    assert_int_equal(response->grpc_status, 0);
+    assert_int_equal(response->body.size, size + 5);
+    assert_int_equal(response->body.data[0], 0);
+    assert_int_equal(sr_get_u32(response->body.data + 1), size);
     if (size > 0) {
-        assert_memory_equal(answer->body.data + 5, message, size);
+        assert_memory_equal(response->body.data + 5, message, size);
     }
 }
 
-static void check_text(const struct test_answer *answer, const char *text)
+static void check_text(const struct test_response *response, const char *text)
 {
-    check_message(answer, text, strlen(text));
+    check_message(response, text, strlen(text));
 }
 
-static void check_error(const struct test_answer *answer, int http_status, int grpc_status,
+static void check_error(const struct test_response *response, int http_status, int grpc_status,
                         const char *message)
 {
-    assert_int_equal(answer->http_status, http_status);
-    assert_int_equal(answer->grpc_status, grpc_status);
-    assert_int_equal(answer->header_frames, 1); /* Trailers-Only */
-    assert_int_equal(answer->body.size, 0);
+    assert_int_equal(response->http_status, http_status);
+    assert_int_equal(response->grpc_status, grpc_status);
+    assert_int_equal(response->header_frames, 1); /* Trailers-Only */
+    assert_int_equal(response->body.size, 0);
     if (message != NULL) {
-        assert_string_equal(answer->message, message);
+        assert_string_equal(response->message, message);
     }
 }
 
@@ -68,12 +67,12 @@ static void round_trip(void **state)
     (void)state;
     test_client_open(&client, server.port, server.dir, 0);
     int32_t id = test_client_call(&client, "/test.S/Echo", "hello", 5);
-    const struct test_answer *answer = test_client_finish(&client, id);
-    check_text(answer, "hello");
-    assert_int_equal(answer->header_frames, 2);
-    assert_false(answer->has_message);
-    assert_string_equal(answer->content_type, "application/grpc");
-    assert_int_equal(answer->error_code, NGHTTP2_NO_ERROR);
+    const struct test_response *response = test_client_finish(&client, id);
+    check_text(response, "hello");
+    assert_int_equal(response->header_frames, 2);
+    assert_false(response->has_message);
+    assert_string_equal(response->content_type, "application/grpc");
+    assert_int_equal(response->error_code, NGHTTP2_NO_ERROR);
 
     id = test_client_call(&client, "/test.S/Echo", "", 0);
     check_text(test_client_finish(&client, id), "");
@@ -93,19 +92,19 @@ static void metadata(void **state)
                                    .value = "true",
                                    .body = body.data,
                                    .size = body.size};
-    const struct test_answer *answer =
+    const struct test_response *response =
         test_client_finish(&client, test_client_send(&client, &request));
-    check_text(answer, "client|true|");
-    assert_string_equal(answer->content_type, "application/grpc+proto");
+    check_text(response, "client|true|");
+    assert_string_equal(response->content_type, "application/grpc+proto");
 
     request.name = "strongroom-request-id";
     request.value = "00112233445566778899AABBCCDDEEFF";
-    answer = test_client_finish(&client, test_client_send(&client, &request));
-    check_text(answer, "client|false|00112233445566778899aabbccddeeff");
+    response = test_client_finish(&client, test_client_send(&client, &request));
+    check_text(response, "client|false|00112233445566778899aabbccddeeff");
 
     request.value = "0011";
-    answer = test_client_finish(&client, test_client_send(&client, &request));
-    check_error(answer, 200, 3, NULL);
+    response = test_client_finish(&client, test_client_send(&client, &request));
+    check_error(response, 200, 3, NULL);
     test_client_close(&client);
     sr_buf_close(&body);
 }
@@ -143,16 +142,16 @@ static void service_errors(void **state)
     check_error(test_client_finish(&client, id), 200, 5, "100%25 of %C3%A9%0A");
 
     id = test_client_call(&client, "/test.S/Fail", "", 0);
-    const struct test_answer *answer = test_client_finish(&client, id);
-    check_error(answer, 200, 5, "");
-    assert_false(answer->has_message);
+    const struct test_response *response = test_client_finish(&client, id);
+    check_error(response, 200, 5, "");
+    assert_false(response->has_message);
 
     id = test_client_call(&client, "/none/None", "", 0);
     check_error(test_client_finish(&client, id), 200, 12, "unknown service");
     test_client_close(&client);
 }
 
-/* Stock clients send these; RFC 9110 says that they are no authorities. */
+/* Common clients send these, although RFC 9110 does not allow them. */
 static void malformed_authority(void **state)
 {
     static const char *const authorities[] = {"http://localhost:2379", "#initially=[a:1;b:2]", ""};
@@ -221,14 +220,14 @@ static void bad_requests(void **state)
     }
     assert_int_equal(atomic_load(&server.calls), before);
 
-    /* Not even a gRPC request: the stream is reset, the connection lives. */
+    /* A malformed request resets the stream, but not the connection. */
     struct test_request no_path = {.path = "-", .body = good, .size = 6};
-    const struct test_answer *answer =
+    const struct test_response *response =
         test_client_finish(&client, test_client_send(&client, &no_path));
-    assert_int_equal(answer->error_code, NGHTTP2_PROTOCOL_ERROR);
+    assert_int_equal(response->error_code, NGHTTP2_PROTOCOL_ERROR);
     struct test_request bad_path = {.path = "/test.S/Ec\x01ho", .body = good, .size = 6};
-    answer = test_client_finish(&client, test_client_send(&client, &bad_path));
-    assert_int_equal(answer->error_code, NGHTTP2_PROTOCOL_ERROR);
+    response = test_client_finish(&client, test_client_send(&client, &bad_path));
+    assert_int_equal(response->error_code, NGHTTP2_PROTOCOL_ERROR);
     int32_t id = test_client_call(&client, "/test.S/Echo", "alive", 5);
     check_text(test_client_finish(&client, id), "alive");
     test_client_close(&client);
@@ -266,7 +265,7 @@ static void message_sizes(void **state)
     sr_free(message);
 }
 
-/* A message in single bytes, each in a DATA frame of its own; then more than one message. */
+/* Sends a message with one byte per DATA frame, and then several messages together. */
 static void split_and_joined(void **state)
 {
     struct test_client client;
@@ -290,18 +289,18 @@ static void split_and_joined(void **state)
     sr_buf_close(&body);
 }
 
-/* The answer comes when the message is complete; then the client is told to stop sending. */
-static void answer_before_end(void **state)
+/* The response is sent once the message is complete, and then the stream is reset. */
+static void response_before_end(void **state)
 {
     static const uint8_t body[] = {0, 0, 0, 0, 2, 'o', 'k'};
     struct test_client client;
     (void)state;
     test_client_open(&client, server.port, server.dir, 0);
     struct test_request request = {.body = body, .size = sizeof(body), .open = true};
-    const struct test_answer *answer =
+    const struct test_response *response =
         test_client_finish(&client, test_client_send(&client, &request));
-    check_text(answer, "ok");
-    assert_int_equal(answer->error_code, NGHTTP2_NO_ERROR);
+    check_text(response, "ok");
+    assert_int_equal(response->error_code, NGHTTP2_NO_ERROR);
     test_client_close(&client);
 }
 
@@ -346,7 +345,7 @@ static void gzip(struct sr_buf *out, const void *data, size_t size)
     deflateEnd(&stream);
 }
 
-/* Up to the size that is allowed, and not a byte more, however small it comes. */
+/* The size limit applies exactly to the decompressed message. */
 static void compressed_requests(void **state)
 {
     static const size_t sizes[] = {0,
@@ -369,13 +368,13 @@ static void compressed_requests(void **state)
                                                                       .value = "gzip",
                                                                       .body = body.data,
                                                                       .size = body.size});
-        const struct test_answer *answer = test_client_finish(&client, id);
+        const struct test_response *response = test_client_finish(&client, id);
         if (sizes[i] <= SR_MESSAGE_BYTES_MAX) {
-            assert_int_equal(answer->grpc_status, 0);
-            assert_int_equal(answer->body.size, 5 + sizes[i]);
+            assert_int_equal(response->grpc_status, 0);
+            assert_int_equal(response->body.size, 5 + sizes[i]);
         } else {
-            assert_int_equal(answer->grpc_status, 8);
-            assert_non_null(strstr(answer->message, "larger than max"));
+            assert_int_equal(response->grpc_status, 8);
+            assert_non_null(strstr(response->message, "larger than max"));
         }
         sr_buf_close(&packed);
         sr_buf_close(&body);
@@ -391,7 +390,7 @@ int main(void)
         cmocka_unit_test(many_streams),        cmocka_unit_test(service_errors),
         cmocka_unit_test(malformed_authority), cmocka_unit_test(bad_requests),
         cmocka_unit_test(large_headers),       cmocka_unit_test(message_sizes),
-        cmocka_unit_test(split_and_joined),    cmocka_unit_test(answer_before_end),
+        cmocka_unit_test(split_and_joined),    cmocka_unit_test(response_before_end),
         cmocka_unit_test(methods_are_counted), cmocka_unit_test(compressed_requests),
     };
     return cmocka_run_group_tests(tests, setup, teardown);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The end of a server, graceful and not.
+ * Tests graceful and immediate shutdown.
  */
 #include <pthread.h>
 #include <setjmp.h>
@@ -61,27 +61,27 @@ static void drain(void **state)
     wait_for_calls(fixture, 1);
     assert_int_equal(pthread_create(&thread, NULL, drain_thread, fixture), 0);
     test_wait_until((test_client_pump(&fixture->client, 1), fixture->client.is_goaway));
-    assert_false(test_client_answer(&fixture->client, id)->closed);
+    assert_false(test_client_response(&fixture->client, id)->closed);
     assert_false(test_client_connect(&late, fixture->server.port, fixture->server.dir));
     test_client_close(&late);
 
     test_server_release(&fixture->server);
     assert_int_equal(test_client_finish(&fixture->client, id)->grpc_status, 0);
     assert_int_equal(pthread_join(thread, NULL), 0);
-    test_client_finish(&fixture->client, 0); /* the server says goodbye */
+    test_client_finish(&fixture->client, 0); /* the server closes the connection */
     assert_int_equal(fixture->client.goaway_last_id, id);
     test_client_close(&fixture->client);
 }
 
-/* A call that was on its way when the notice went out. */
-static void drain_serves_what_crosses(void **state)
+/* A call that was in flight when the shutdown notice was sent. */
+static void drain_serves_calls_in_flight(void **state)
 {
     struct fixture *fixture = *state;
     pthread_t thread;
     open_client(fixture, 0);
     assert_int_equal(pthread_create(&thread, NULL, drain_thread, fixture), 0);
-    /* The notice is out once new connections are refused: without reading it (nor answering the
-     * ping behind it), start a call. */
+    /* Once new connections fail, the notice has been sent. Start a call without reading it or
+     * acknowledging the ping. */
     struct test_client late = {0};
     while (test_client_connect(&late, fixture->server.port, fixture->server.dir)) {
         test_client_close(&late);
@@ -89,17 +89,17 @@ static void drain_serves_what_crosses(void **state)
     }
     test_client_close(&late);
     int32_t id = test_client_call(&fixture->client, "/test.S/Echo", "x", 1);
-    const struct test_answer *answer = test_client_finish(&fixture->client, id);
+    const struct test_response *response = test_client_finish(&fixture->client, id);
     if (fixture->client.goaway_last_id >= id) {
-        assert_int_equal(answer->grpc_status, 0);
-    } else { /* the server's patience was over first: the client knows that nothing happened */
-        assert_int_equal(answer->grpc_status, -1);
+        assert_int_equal(response->grpc_status, 0);
+    } else { /* the notice timed out first: GOAWAY shows that the call had no effect */
+        assert_int_equal(response->grpc_status, -1);
     }
     assert_int_equal(pthread_join(thread, NULL), 0);
     test_client_close(&fixture->client);
 }
 
-static void drain_gives_up(void **state)
+static void drain_times_out(void **state)
 {
     struct fixture *fixture = *state;
     open_client(fixture, 0);
@@ -113,17 +113,17 @@ static void drain_gives_up(void **state)
     test_client_close(&fixture->client);
 }
 
-/* Answers may still come when the loops have stopped. */
-static void late_mail(void **state)
+/* Messages may still arrive after the loops have stopped. */
+static void late_messages(void **state)
 {
     struct test_server server;
     (void)state;
     test_server_start(&server, 2, 0);
     sr_rpc_stop(server.rpc);
-    assert_int_equal(atomic_load(&server.mails), 0);
+    assert_int_equal(atomic_load(&server.messages), 0);
     test_server_release(&server);
     test_server_stop(&server);
-    assert_int_equal(atomic_load(&server.mails), 2);
+    assert_int_equal(atomic_load(&server.messages), 2);
 }
 
 int main(void)
@@ -131,9 +131,9 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(drain),
-        TEST(drain_serves_what_crosses),
-        TEST(drain_gives_up),
-        cmocka_unit_test(late_mail),
+        TEST(drain_serves_calls_in_flight),
+        TEST(drain_times_out),
+        cmocka_unit_test(late_messages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

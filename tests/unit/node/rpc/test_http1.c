@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Clients of HTTP/1.1 and JSON, through a real server and TLS.
+ * Tests HTTP/1.1 and JSON clients through a real server, with TLS.
  */
 #include <pthread.h>
 #include <setjmp.h>
@@ -36,7 +36,7 @@ static int teardown(void **state)
 
 struct web {
     struct test_client client;
-    struct sr_buf in; /* received and not looked at yet; a 0 follows */
+    struct sr_buf in; /* received but not yet consumed; NUL-terminated */
 };
 
 static void open_web(struct web *web, const char *alpn)
@@ -51,7 +51,7 @@ static void close_web(struct web *web)
     sr_buf_close(&web->in);
 }
 
-/* False: the connection has ended. */
+/* Returns false if the connection is closed. */
 static bool receive_more(struct web *web)
 {
     uint8_t *at = sr_buf_extend(&web->in, 65536);
@@ -72,7 +72,7 @@ static void post(struct web *web, const char *path, const char *body)
     }
 }
 
-/* Take the head of an answer, which must begin with @status, and contain @line. */
+/* Consumes the response headers, which must start with @status and contain @line. */
 static void expect_head(struct web *web, const char *status, const char *line)
 {
     while (web->in.size == 0 || strstr((char *)web->in.data, "\r\n\r\n") == NULL) {
@@ -97,7 +97,7 @@ static void expect_body(struct web *web, const char *body)
     sr_buf_consume(&web->in, strlen(body));
 }
 
-/* Take one chunk. The caller frees *@ret. Returns its size. */
+/* Consumes one chunk and returns its size. The caller frees *@ret. */
 static size_t take_chunk(struct web *web, char **ret)
 {
     while (web->in.size == 0 || strstr((char *)web->in.data, "\r\n") == NULL) {
@@ -124,9 +124,9 @@ static void expect_chunk(struct web *web, const char *text)
     sr_free(chunk);
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
-static void http1_is_spoken_with_alpn_and_without(void **state)
+static void http1_works_with_and_without_alpn(void **state)
 {
     static const char *const alpns[] = {"", "\x08http/1.1", "\x08http/1.0\x08http/1.1"};
     (void)state;
@@ -168,7 +168,7 @@ static void tokens_come_in_headers(void **state)
     close_web(&web);
 }
 
-/* Who did not say that he speaks HTTP/2, and does. */
+/* A client that uses HTTP/2 without negotiating it. */
 static void http2_is_known_by_its_preface(void **state)
 {
     static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0";
@@ -184,8 +184,8 @@ static void http2_is_known_by_its_preface(void **state)
     close_web(&web);
 }
 
-/* It is written piece by piece, and is one document. */
-static void large_answer(void **state)
+/* The response is written in fragments that form one JSON document. */
+static void large_response(void **state)
 {
     static const char begin[] = "{\"kvs\":[{\"value\":\"dnZ2";
     static const char end[] = "dnZ2\"}],\"count\":\"1\"}";
@@ -226,14 +226,14 @@ static void a_message_is_a_chunk(void **state)
         assert_int_equal(chunk[size - 1], '\n');
         sr_free(chunk);
     }
-    /* It goes on, though the request has ended. */
+    /* The stream continues although the request is complete. */
     unsigned cancelled = atomic_load(&server.cancelled);
     test_client_vanish(&web.client);
     test_wait_until(atomic_load(&server.cancelled) > cancelled);
     close_web(&web);
 }
 
-/* The answer ends as soon as the last message is answered, and the connection goes on. */
+/* The response finishes after the last message, and the connection stays open. */
 static void a_stream_ends(void **state)
 {
     struct web web;
@@ -245,7 +245,7 @@ static void a_stream_ends(void **state)
     expect_chunk(&web, "{\"result\":{\"ID\":\"7\",\"TTL\":\"60\"}}\n");
     expect_chunk(&web, "{\"result\":{\"ID\":\"8\",\"TTL\":\"60\"}}\n");
     expect_chunk(&web, "");
-    assert_int_equal(atomic_load(&server.refused_messages), 1); /* 7 came again */
+    assert_int_equal(atomic_load(&server.rejected_messages), 1); /* 7 was delivered again */
     post(&web, "/v3/lease/keepalive", "");
     expect_head(&web, "200 OK\r\n", "");
     expect_chunk(&web, "{\"result\":{\"TTL\":\"60\"}}\n");
@@ -266,7 +266,7 @@ static void a_stream_ends(void **state)
     close_web(&web);
 }
 
-/* ---- Who does not behave ---- */
+/* ---- Misbehaving clients ---- */
 
 static void expect_end(struct web *web)
 {
@@ -275,7 +275,7 @@ static void expect_end(struct web *web)
     assert_int_equal(web->in.size, 0);
 }
 
-static void bad_requests_end_the_connection(void **state)
+static void bad_requests_close_the_connection(void **state)
 {
     static const struct {
         const char *request;
@@ -300,7 +300,7 @@ static void bad_requests_end_the_connection(void **state)
     }
 }
 
-static void heads_are_bounded(void **state)
+static void headers_are_bounded(void **state)
 {
     struct web web;
     (void)state;
@@ -324,8 +324,8 @@ static void heads_are_bounded(void **state)
     sr_free(path);
 }
 
-/* "/v3/election/observe" sends 64 KiB with each tick, as long as it may. */
-static void who_takes_nothing_is_not_sent_for_ever(void **state)
+/* "/v3/election/observe" sends 64 KiB per tick until its buffer is full. */
+static void a_stream_pauses_for_a_client_that_does_not_read(void **state)
 {
     struct web web;
     (void)state;
@@ -338,10 +338,10 @@ static void who_takes_nothing_is_not_sent_for_ever(void **state)
         sends = atomic_load(&server.sends);
         test_wait_until(atomic_load(&server.ticks) > ticks + 5);
     }
-    /* As much again may have been sent, and not been given back yet. */
+    /* As much again may have been sent but not yet released. */
     assert_true(sr_gauge_read(&sr_rpc_metrics(server.rpc)->response_bytes) <=
                 (int64_t)(2 * (SR_STREAM_BYTES_WAITING_MAX + 128 * 1024)));
-    /* He takes some: it goes on. */
+    /* The stream resumes when the client reads. */
     char *chunk = NULL;
     expect_head(&web, "200 OK\r\n", "");
     while (atomic_load(&server.sends) < sends + 20) {
@@ -351,7 +351,7 @@ static void who_takes_nothing_is_not_sent_for_ever(void **state)
     close_web(&web);
 }
 
-/* ---- The end of the server ---- */
+/* ---- Shutdown ---- */
 
 static void *drain_server(void *arg)
 {
@@ -360,7 +360,7 @@ static void *drain_server(void *arg)
     return NULL;
 }
 
-static void a_drain_serves_what_has_begun(void **state)
+static void a_drain_serves_started_requests(void **state)
 {
     struct web idle;
     struct web busy;
@@ -388,16 +388,17 @@ static void a_drain_serves_what_has_begun(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(http1_is_spoken_with_alpn_and_without, setup, teardown),
+        cmocka_unit_test_setup_teardown(http1_works_with_and_without_alpn, setup, teardown),
         cmocka_unit_test_setup_teardown(tokens_come_in_headers, setup, teardown),
         cmocka_unit_test_setup_teardown(http2_is_known_by_its_preface, setup, teardown),
-        cmocka_unit_test_setup_teardown(large_answer, setup, teardown),
+        cmocka_unit_test_setup_teardown(large_response, setup, teardown),
         cmocka_unit_test_setup_teardown(a_message_is_a_chunk, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stream_ends, setup, teardown),
-        cmocka_unit_test_setup_teardown(bad_requests_end_the_connection, setup, teardown),
-        cmocka_unit_test_setup_teardown(heads_are_bounded, setup, teardown),
-        cmocka_unit_test_setup_teardown(who_takes_nothing_is_not_sent_for_ever, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_drain_serves_what_has_begun, setup, teardown),
+        cmocka_unit_test_setup_teardown(bad_requests_close_the_connection, setup, teardown),
+        cmocka_unit_test_setup_teardown(headers_are_bounded, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_stream_pauses_for_a_client_that_does_not_read, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_drain_serves_started_requests, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What happens at the edges: deadlines, cancelled calls, lost clients, closed windows,
- * and limits.
+ * Tests deadlines, canceled calls, lost clients, closed windows, and limits.
  */
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -57,9 +56,9 @@ static int64_t connections(const struct fixture *fixture)
 static void check_alive(struct test_client *client)
 {
     int32_t id = test_client_call(client, "/test.S/Echo", "alive", 5);
-    const struct test_answer *answer = test_client_finish(client, id);
-    assert_int_equal(answer->grpc_status, 0);
-    assert_int_equal(answer->body.size, 10);
+    const struct test_response *response = test_client_finish(client, id);
+    assert_int_equal(response->grpc_status, 0);
+    assert_int_equal(response->body.size, 10);
 }
 
 static void wait_for_calls(struct fixture *fixture, unsigned count)
@@ -79,7 +78,7 @@ static void deadline(void **state)
                                    .body = body,
                                    .size = sizeof(body)};
     int32_t id = test_client_send(&fixture->client, &request);
-    /* A request that never becomes complete expires as well. */
+    /* An incomplete request also expires. */
     request.size = 3;
     request.open = true;
     int32_t slow = test_client_send(&fixture->client, &request);
@@ -87,19 +86,19 @@ static void deadline(void **state)
     request.size = sizeof(body);
     int32_t patient = test_client_send(&fixture->client, &request);
 
-    const struct test_answer *answer = test_client_finish(&fixture->client, id);
-    assert_int_equal(answer->grpc_status, 4);
-    assert_string_equal(answer->message, "context deadline exceeded");
-    answer = test_client_finish(&fixture->client, slow);
-    assert_int_equal(answer->grpc_status, 4);
+    const struct test_response *response = test_client_finish(&fixture->client, id);
+    assert_int_equal(response->grpc_status, 4);
+    assert_string_equal(response->message, "context deadline exceeded");
+    response = test_client_finish(&fixture->client, slow);
+    assert_int_equal(response->grpc_status, 4);
     assert_int_equal(atomic_load(&fixture->server.cancelled), 1);
-    assert_false(test_client_answer(&fixture->client, patient)->closed);
+    assert_false(test_client_response(&fixture->client, patient)->closed);
     test_server_release(&fixture->server);
     assert_int_equal(test_client_finish(&fixture->client, patient)->grpc_status, 0);
     test_client_close(&fixture->client);
 }
 
-/* The heap of deadlines: they pass in their order, whatever the order of the calls. */
+/* Deadlines expire in order, regardless of the order of the calls. */
 static void many_deadlines(void **state)
 {
     enum { COUNT = 200 };
@@ -118,8 +117,8 @@ static void many_deadlines(void **state)
         ids[i] = test_client_send(&fixture->client, &request);
     }
     for (unsigned i = 0; i < COUNT; i++) {
-        const struct test_answer *answer = test_client_finish(&fixture->client, ids[i]);
-        assert_int_equal(answer->grpc_status, i % 3 == 0 ? 0 : 4);
+        const struct test_response *response = test_client_finish(&fixture->client, ids[i]);
+        assert_int_equal(response->grpc_status, i % 3 == 0 ? 0 : 4);
     }
     test_client_close(&fixture->client);
 }
@@ -155,77 +154,76 @@ static void vanish(void **state)
     test_client_close(&fixture->client);
 }
 
-static int32_t ask_big(struct test_client *client, uint32_t size)
+static int32_t request_big(struct test_client *client, uint32_t size)
 {
     uint8_t message[4];
     sr_put_u32(message, size);
     return test_client_call(client, "/test.S/Big", message, sizeof(message));
 }
 
-/* A client with a window of 1,000 bytes gets 10 MB nevertheless, and others are not kept waiting.
- */
+/* A client with a 1,000-byte window still receives 10 MB, without delaying other clients. */
 static void tiny_window(void **state)
 {
     enum { SIZE = 10 * 1000 * 1000, WINDOW = 1000 };
     struct fixture *fixture = *state;
     size_t consumed = 0;
     open_client(fixture, WINDOW);
-    int32_t id = ask_big(&fixture->client, SIZE);
-    struct test_answer *answer = test_client_answer(&fixture->client, id);
-    test_wait_until((test_client_pump(&fixture->client, 1), answer->body.size == WINDOW));
+    int32_t id = request_big(&fixture->client, SIZE);
+    struct test_response *response = test_client_response(&fixture->client, id);
+    test_wait_until((test_client_pump(&fixture->client, 1), response->body.size == WINDOW));
     check_alive(&fixture->client);
-    while (!answer->closed) {
+    while (!response->closed) {
         assert_false(fixture->client.gone);
-        test_client_consume(&fixture->client, id, answer->body.size - consumed);
-        if (consumed < 4 * WINDOW && answer->body.size >= 4 * WINDOW) {
-            /* Enough of the crawl: open the window wide. */
+        test_client_consume(&fixture->client, id, response->body.size - consumed);
+        if (consumed < 4 * WINDOW && response->body.size >= 4 * WINDOW) {
+            /* Open the window, to finish quickly. */
             nghttp2_submit_window_update(fixture->client.session, 0, id, 1 << 24);
             nghttp2_submit_window_update(fixture->client.session, 0, 0, 1 << 24);
         }
-        consumed = answer->body.size;
+        consumed = response->body.size;
         test_client_pump(&fixture->client, 50);
     }
-    assert_int_equal(answer->grpc_status, 0);
-    assert_int_equal(answer->body.size, SIZE + 5);
+    assert_int_equal(response->grpc_status, 0);
+    assert_int_equal(response->body.size, SIZE + 5);
     for (size_t i = 0; i < SIZE; i++) {
-        if (answer->body.data[5 + i] != (uint8_t)(i * 31 >> 3)) {
+        if (response->body.data[5 + i] != (uint8_t)(i * 31 >> 3)) {
             fail_msg("byte %zu differs", i);
         }
     }
     test_client_close(&fixture->client);
 }
 
-/* Answers that the client does not take hold back further calls, not the connection. */
-static void waiting_answers(void **state)
+/* Unread responses delay further calls, but do not block the connection. */
+static void waiting_responses(void **state)
 {
     enum { SIZE = SR_CONNECTION_WRITE_BYTES_MAX / 2, COUNT = 10, TAKEN = 4 };
     struct fixture *fixture = *state;
     int32_t ids[COUNT];
     open_client(fixture, 10);
     for (unsigned i = 0; i < COUNT; i++) {
-        ids[i] = ask_big(&fixture->client, SIZE);
+        ids[i] = request_big(&fixture->client, SIZE);
     }
     test_wait_until((test_client_pump(&fixture->client, 1),
                      sr_gauge_read(&sr_rpc_metrics(fixture->server.rpc)->open_calls) == COUNT));
     test_wait_until((test_client_pump(&fixture->client, 1),
-                     test_client_answer(&fixture->client, ids[TAKEN - 1])->body.size == 10));
+                     test_client_response(&fixture->client, ids[TAKEN - 1])->body.size == 10));
     assert_int_equal(atomic_load(&fixture->server.calls), TAKEN);
-    /* One of those that wait goes away, the others are served as soon as there is room. */
+    /* One waiting call is canceled; the others are served once there is space. */
     nghttp2_submit_rst_stream(fixture->client.session, 0, ids[COUNT - 1], NGHTTP2_CANCEL);
     nghttp2_submit_window_update(fixture->client.session, 0, 0, 1 << 30);
     for (size_t i = 0; i < COUNT - 1; i++) {
         nghttp2_submit_window_update(fixture->client.session, 0, ids[i], 1 << 24);
     }
     for (size_t i = 0; i < COUNT - 1; i++) {
-        const struct test_answer *answer = test_client_finish(&fixture->client, ids[i]);
-        assert_int_equal(answer->body.size, SIZE + 5);
-        assert_int_equal(answer->grpc_status, 0);
+        const struct test_response *response = test_client_finish(&fixture->client, ids[i]);
+        assert_int_equal(response->body.size, SIZE + 5);
+        assert_int_equal(response->grpc_status, 0);
     }
     assert_int_equal(atomic_load(&fixture->server.calls), COUNT - 1);
     test_client_close(&fixture->client);
 }
 
-/* The window of the connection is given back whatever becomes of the calls. */
+/* The connection window is replenished regardless of the outcome of the calls. */
 static void window_does_not_leak(void **state)
 {
     enum { SIZE = 900 * 1024 };
@@ -236,7 +234,7 @@ static void window_does_not_leak(void **state)
     for (unsigned i = 0; i < 60; i++) {
         struct test_request request = {.body = body, .size = SIZE - 1, .open = i % 2 == 0};
         if (i % 3 == 0) {
-            request.content_type = "text/plain"; /* refused before its body comes */
+            request.content_type = "text/plain"; /* rejected before its body arrives */
         }
         int32_t id = test_client_send(&fixture->client, &request);
         if (request.open) {
@@ -253,8 +251,7 @@ static void window_does_not_leak(void **state)
     sr_free(body);
 }
 
-/* More large requests at once than the connection may hold: they wait their turn, none is refused.
- */
+/* Large requests beyond the connection's budget wait; none is rejected. */
 static void many_large_requests_at_once(void **state)
 {
     enum { COUNT = 100, SIZE = 1024 * 1024 };
@@ -270,9 +267,9 @@ static void many_large_requests_at_once(void **state)
         ids[i] = test_client_send(&fixture->client, &request);
     }
     for (unsigned i = 0; i < COUNT; i++) {
-        const struct test_answer *answer = test_client_finish(&fixture->client, ids[i]);
-        assert_int_equal(answer->grpc_status, 0);
-        assert_int_equal(answer->body.size, SIZE + 5);
+        const struct test_response *response = test_client_finish(&fixture->client, ids[i]);
+        assert_int_equal(response->grpc_status, 0);
+        assert_int_equal(response->body.size, SIZE + 5);
     }
     check_alive(&fixture->client);
     test_client_close(&fixture->client);
@@ -289,7 +286,7 @@ static void garbage(void **state)
     test_client_finish(&client, 0);
     test_client_close(&client);
 
-    /* A good preface, then a frame that is larger than allowed. */
+    /* A valid preface, then an oversized frame. */
     assert_true(test_client_connect(&client, fixture->server.port, fixture->server.dir));
     test_client_raw(&client, preface, strlen(preface));
     test_client_raw(&client, "\x00\x00\x00\x04\x00\x00\x00\x00\x00", 9);
@@ -327,7 +324,7 @@ static void connection_limit(void **state)
     test_server_stop(&server);
 }
 
-/* A plain TCP connection on a socket made before; whether the server has closed it again. */
+/* Connects a socket that was created earlier. Returns whether the server closed the connection. */
 static bool is_turned_away(int fd, unsigned port)
 {
     struct sockaddr_in address = {.sin_family = AF_INET,
@@ -340,7 +337,7 @@ static bool is_turned_away(int fd, unsigned port)
     return read(fd, &byte, 1) <= 0;
 }
 
-/* Out of file descriptors: clients are told at once, and all is well when there are some again. */
+/* Without file descriptors, connections are closed immediately; the server recovers afterward. */
 static void no_descriptors(void **state)
 {
     struct fixture *fixture = *state;
@@ -388,7 +385,7 @@ static void address_taken(void **state)
     assert_non_null(strstr(err.text, listen));
 }
 
-/* It once closed descriptor 0 when it failed before it had a socket. */
+/* A failure before the socket exists must not close descriptor 0. */
 static void a_failed_start_closes_nothing_else(void **state)
 {
     (void)state;
@@ -419,7 +416,7 @@ int main(void)
         TEST(cancel),
         TEST(vanish),
         TEST(tiny_window),
-        TEST(waiting_answers),
+        TEST(waiting_responses),
         TEST(garbage),
         TEST(window_does_not_leak),
         TEST(no_descriptors),

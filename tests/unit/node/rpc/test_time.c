@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a connection does as time passes, without waiting for it: the stream is a fake, and the
- * ticks are given the time.
+ * Tests the timeouts and budgets of a connection with a fake stream and simulated time.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -21,19 +20,19 @@ static const uint8_t preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0
 static struct sr_rpc rpc;
 static struct rpc_loop *const loop = &rpc.loops[0];
 
-static size_t answer_size; /* 0: no call is expected */
+static size_t response_size; /* 0: no call is expected */
 
 static void on_call(void *arg, struct sr_call *call)
 {
     struct sr_buf reply = {0};
     (void)arg;
-    assert_true(answer_size > 0);
-    memset(sr_buf_extend(&reply, answer_size), 0, answer_size);
+    assert_true(response_size > 0);
+    memset(sr_buf_extend(&reply, response_size), 0, response_size);
     sr_call_reply(call, &reply);
     sr_buf_close(&reply);
 }
 
-static void on_mail(void *arg, struct sr_msg *list)
+static void on_msg(void *arg, struct sr_msg *list)
 {
     (void)arg;
     (void)list;
@@ -49,7 +48,7 @@ static int setup(void **state)
 {
     struct sr_err err;
     (void)state;
-    answer_size = 0;
+    response_size = 0;
     memset(&rpc, 0, sizeof(rpc));
     atomic_store(&rpc.metrics.methods[0].path, "other");
     rpc.loop_count = 1;
@@ -61,7 +60,7 @@ static int setup(void **state)
     rpc.connections_max = 1;
     rpc.message_bytes_max = SR_MESSAGE_BYTES_MAX;
     loop->handler = (struct sr_rpc_handler){
-        .on_call = on_call, .on_cancel = on_call, .on_msg = on_mail, .on_tick = on_tick};
+        .on_call = on_call, .on_cancel = on_call, .on_msg = on_msg, .on_tick = on_tick};
     rpc_connection_open(loop, -1, 0);
     return 0;
 }
@@ -149,7 +148,7 @@ static void silent_client(void **state)
     uint64_t sent = fake_stream.sent;
     tick_at(start_ns + 59 * SECOND_NS);
     assert_int_equal(fake_stream.sent, sent);
-    tick_at(start_ns + 61 * SECOND_NS); /* sees that the greeting was taken */
+    tick_at(start_ns + 61 * SECOND_NS); /* notices that the initial frames were read */
     tick_at(start_ns + 122 * SECOND_NS);
     assert_int_equal(fake_stream.sent, sent + 17); /* a PING */
     tick_at(start_ns + 123 * SECOND_NS);
@@ -159,8 +158,8 @@ static void silent_client(void **state)
     assert_true(fake_stream.closed);
 }
 
-/* A client that answers the PING stays. */
-static void patient_client(void **state)
+/* A client that acknowledges the PING stays connected. */
+static void responsive_client(void **state)
 {
     static const uint8_t pong[17] = {0, 0, 8, NGHTTP2_PING, NGHTTP2_FLAG_ACK};
     (void)state;
@@ -174,7 +173,7 @@ static void patient_client(void **state)
     assert_false(fake_stream.closed);
 }
 
-/* The ping behind the notice of a drain is never answered. */
+/* The ping after the shutdown notice is never acknowledged. */
 static void drain_without_pong(void **state)
 {
     (void)state;
@@ -189,7 +188,7 @@ static void drain_without_pong(void **state)
     assert_true(fake_stream.closed);
 }
 
-/* Acknowledgements that are not taken are a known attack. */
+/* A PING flood from a client that reads no acknowledgments is a known attack. */
 static void ping_flood(void **state)
 {
     uint8_t pings[17 * 100] = {0};
@@ -207,7 +206,7 @@ static void ping_flood(void **state)
     assert_true(fake_stream.closed);
 }
 
-/* Calls that are reset as soon as they are made (CVE-2023-44487). */
+/* Calls that are reset immediately (CVE-2023-44487). */
 static void reset_flood(void **state)
 {
     /* :method POST, :scheme https, :path / */
@@ -248,8 +247,8 @@ static void reset_flood(void **state)
     assert_int_equal(loop->open_calls, 0);
 }
 
-/* A client that sends requests, bad ones at that, and does not read the answers. */
-static void deaf_client(void **state)
+/* A client that sends invalid requests and reads no responses. */
+static void client_that_does_not_read(void **state)
 {
     /* :method GET, :scheme https, :path / from HPACK's static table, and gRPC's content-type */
     static const uint8_t headers[] = "\x82\x87\x84\x0f\x10\x10"
@@ -271,7 +270,7 @@ static void deaf_client(void **state)
     assert_true(loop->open_calls <= 4096);
     assert_true(fake_stream.out.size < (size_t)512 * 1024);
 
-    /* It begins to read: everything is told, and the reading goes on. */
+    /* Once the client reads, all errors are sent and reading resumes. */
     fake_stream.stuck = false;
     for (unsigned i = 0; i < 100 && loop->open_calls > 0; i++) {
         sr_buf_clear(&fake_stream.out);
@@ -283,7 +282,7 @@ static void deaf_client(void **state)
     assert_false(fake_stream.closed);
 }
 
-/* The head of a request comes byte by byte. */
+/* The request headers arrive one byte at a time. */
 static void slow_head(void **state)
 {
     (void)state;
@@ -295,7 +294,7 @@ static void slow_head(void **state)
     assert_true(fake_stream.closed);
 }
 
-/* The same over HTTP/1.1, where the head of the next request has its own time. */
+/* The same over HTTP/1.1, where each request has its own header timeout. */
 static void slow_head_of_http1(void **state)
 {
     static const char request[] = "GET / HTTP/1.1\r\n\r\n";
@@ -314,7 +313,7 @@ static void slow_head_of_http1(void **state)
     fake_stream.is_undecided = false;
 }
 
-/* A body is given as long as the slowest line needs for it, and not for ever. */
+/* A body must arrive at the minimum rate. */
 static void slow_body(void **state)
 {
     (void)state;
@@ -329,8 +328,8 @@ static void slow_body(void **state)
     assert_int_equal(sr_gauge_read(&rpc.metrics.arriving_bytes), 0);
 }
 
-/* Bodies that do not get on take the room that others need: the slowest go first. */
-static void stuck_bodies_make_room(void **state)
+/* Under memory pressure, the slowest bodies are aborted first. */
+static void stalled_bodies_are_aborted(void **state)
 {
     (void)state;
     begin_request(true);
@@ -349,14 +348,14 @@ static void stuck_bodies_make_room(void **state)
     assert_int_equal(sr_gauge_read(&rpc.metrics.arriving_bytes), 0);
 }
 
-/* So do answers that nobody takes. */
-static void answers_that_nobody_takes_make_room(void **state)
+/* The same applies to unread responses. */
+static void unread_responses_are_aborted(void **state)
 {
     (void)state;
-    answer_size = (size_t)10 * 1024 * 1024;
+    response_size = (size_t)10 * 1024 * 1024;
     begin_request(true);
     begin_message(1, 1);
-    assert_int_equal(sr_gauge_read(&rpc.metrics.response_bytes), answer_size);
+    assert_int_equal(sr_gauge_read(&rpc.metrics.response_bytes), response_size);
     uint64_t start_ns = sr_clock_monotonic_ns();
     tick_at(start_ns + 30 * SECOND_NS);
     assert_false(fake_stream.closed);
@@ -386,7 +385,7 @@ static void unauthenticated_requests_leave_half_of_the_served_bytes(void **state
     (void)state;
     begin_request(true);
     loop->connections->is_anonymous = true;
-    answer_size = 1;
+    response_size = 1;
     sr_gauge_add(&rpc.metrics.served_bytes, (int64_t)SR_BODY_BYTES_SERVED_MAX / 2);
     begin_message(10000, 10000);
     assert_int_equal(loop->connections->ready_count, 1);
@@ -404,7 +403,7 @@ static bool is_stream_path(void *arg, const char *path)
     return opens_streams;
 }
 
-/* Begin @count more calls. Returns how many of them stay open. */
+/* Starts @count more calls. Returns how many of them stay open. */
 static size_t open_calls(uint32_t *id, size_t count)
 {
     static const uint8_t headers[] = "\x83\x87\x84\x0f\x10\x10"
@@ -452,19 +451,19 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(no_preface),
         TEST(silent_client),
-        TEST(patient_client),
+        TEST(responsive_client),
         TEST(drain_without_pong),
         TEST(ping_flood),
         TEST(reset_flood),
-        TEST(deaf_client),
+        TEST(client_that_does_not_read),
         TEST(slow_head),
         TEST(slow_head_of_http1),
         TEST(slow_body),
-        TEST(stuck_bodies_make_room),
+        TEST(stalled_bodies_are_aborted),
         TEST(bodies_have_a_hard_limit),
         TEST(unauthenticated_requests_leave_half_of_the_served_bytes),
         TEST(open_calls_are_bounded_by_memory),
-        TEST(answers_that_nobody_takes_make_room),
+        TEST(unread_responses_are_aborted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
