@@ -64,10 +64,10 @@ static struct sr_key_list *get_keys(void *arg)
     return sr_rotation_list(node->rotation);
 }
 
-static int rotate_key(void *arg, enum sr_key_kind kind, const char *actor, struct sr_err *err)
+static int rotate_key(void *arg, int kind, const char *actor, struct sr_err *err)
 {
     const struct sr_node *node = arg;
-    return sr_rotation_rotate(node->rotation, kind, actor, err);
+    return sr_rotation_rotate(node->rotation, (enum sr_key_kind)kind, actor, err);
 }
 
 static void get_overview(void *arg, struct sr_cluster_overview *ret)

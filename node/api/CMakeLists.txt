@@ -1,62 +1,21 @@
-# rpc and consensus are used through their headers; what links this brings them, or, as its tests
-# do, stands in for them.
+# The caller links rpc and consensus, so that tests can replace them.
 strongroom_library(sr_api
-    SOURCES
-        auth/access.c
-        cluster/address.c
-        auth/administrator.c
-        maintenance/alarm.c
-        core/dispatch.c
+    SOURCES services.c
+        core/admission.c core/dispatch.c core/loop.c core/pending.c
+        core/propose.c core/read.c core/request_id.c core/response.c
+        core/streams.c core/subrequest.c core/worker.c
         audit/audit.c audit/denials.c audit/service.c
-        auth/auth.c
-        auth/auth_password.c
-        cluster/drain.c
-        lock/election.c
-        erasure/erasure.c
-        core/subrequest.c
-        maintenance/etcd_snapshot.c
-        maintenance/hash.c
-        core/response.c
-        maintenance/health.c
-        watch/interval_tree.c
-        core/worker.c
-        lease/lease.c
-        lease/keepalive.c
-        lock/lock.c
-        auth/login.c
-        maintenance/maintenance.c
-        cluster/member_changes.c
-        cluster/member_list.c
-        cluster/members.c
-        cluster/members_view.c
-        core/methods.c
-        cluster/move_leader.c
-        lock/observe.c
-        auth/password_rules.c
-        auth/passwords.c
-        core/pending.c kv/pending_txn.c
-        lock/queue.c
-        kv/range_stream.c
-        kv/read.c
-        core/admission.c
-        core/request_id.c
-        maintenance/status.c
-        core/streams.c
-        core/loop.c
-        auth/sessions.c
-        encryption/rotation.c
-        cluster/status.c
-        cluster/admin.c
-        maintenance/node.c
+        auth/access.c auth/auth.c auth/login.c auth/password_rules.c
+        auth/passwords.c auth/sessions.c
         backup/backup.c
-        watch/watch.c
-        watch/watch_access.c
-        watch/watch_history.c
-        watch/watch_index.c
-        watch/watch_live.c
-        watch/watch_progress.c
-        watch/watch_send.c
-        watch/watcher.c
-        watch/watches.c
-        kv/write.c
+        cluster/admin.c cluster/member_changes.c cluster/members.c cluster/members_view.c
+        encryption/rotation.c
+        erasure/erasure.c
+        kv/kv.c kv/range_stream.c
+        lease/keepalive.c lease/lease.c
+        lock/lock.c lock/queue.c
+        maintenance/etcd_snapshot.c maintenance/hash.c maintenance/health.c maintenance/maintenance.c
+        maintenance/node.c
+        watch/interval_tree.c watch/watch.c watch/watch_history.c watch/watch_index.c
+        watch/watch_live.c watch/watcher.c
     LINK sr_archive sr_backup_policy sr_cluster sr_etcd PkgConfig::libargon2 PkgConfig::libcrypt)

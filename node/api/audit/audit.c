@@ -13,21 +13,9 @@
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
 
-void api_audit_init(struct sr_api *api)
-{
-    api->audit = sr_zalloc(sizeof(*api->audit));
-}
-
-void api_audit_close(struct sr_api *api)
-{
-    sr_audit_state_free(api->audit->state);
-    sr_audit_description_close(&api->audit->description);
-    sr_free(api->audit);
-}
-
 const Strongroom__V1__AuditState *api_audit_state(struct sr_api *api)
 {
-    struct api_audit *audit = api->audit;
+    struct api_audit *audit = api_audit(api);
     if (audit->state == NULL || audit->state->epoch != sr_store_audit_epoch(api->env->store)) {
         sr_audit_state_free(audit->state);
         audit->state = sr_store_audit(api->env->store);
@@ -42,31 +30,11 @@ bool api_audit_is_on(struct sr_api *api)
 
 /* ---- Notes ---- */
 
-/* "/etcdserverpb.Auth/UserAdd" becomes "auth.user_add". Where a command does the same under another
- * name, it gets that. */
-static void name_operation(const char *path, struct sr_buf *out)
+/* Unless the method has an audit_name, "/etcdserverpb.Auth/UserAdd" becomes "auth.user_add". */
+static void name_operation(const struct api_method *method, struct sr_buf *out)
 {
-    static const char *const aliases[][2] = {{"Watch/Watch", "watch"},
-                                             {"KV/Compact", "compaction"},
-                                             {"Auth/Authenticate", "auth.login"},
-                                             {"Auth/AuthEnable", "auth.enable"},
-                                             {"Auth/AuthDisable", "auth.disable"},
-                                             {"Auth/UserChangePassword", "auth.user_password"},
-                                             {"Auth/UserGrantRole", "auth.user_grant"},
-                                             {"Auth/UserRevokeRole", "auth.user_revoke"},
-                                             {"Auth/RoleGrantPermission", "auth.role_grant"},
-                                             {"Auth/RoleRevokePermission", "auth.role_revoke"},
-                                             {"Auth/UserUnlock", "auth.unlock"},
-                                             {"Cluster/MemberAdd", "cluster.add"},
-                                             {"Cluster/MemberRemove", "cluster.remove"},
-                                             {"Cluster/MemberUpdate", "cluster.update"},
-                                             {"Cluster/MemberPromote", "cluster.promote"},
-                                             {"Lease/LeaseGrant", "lease.grant"},
-                                             {"Lease/LeaseRevoke", "lease.revoke"}};
-    const char *name = strrchr(path, '.') + 1;
-    for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++) {
-        name = strcmp(name, aliases[i][0]) == 0 ? aliases[i][1] : name;
-    }
+    const char *name =
+        method->audit_name != NULL ? method->audit_name : strrchr(method->path, '.') + 1;
     for (name += strncmp(name, "KV/", 3) == 0 ? 3 : 0; *name != 0; name++) {
         int letter = isupper(*name) ? *name - 'A' + 'a' : *name;
         sr_buf_append_u8(out, letter == '/' ? '.' : (uint8_t)letter);
@@ -91,14 +59,14 @@ static bool lists_lease_keys(const ProtobufCMessage *message)
 const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
                                const ProtobufCMessage *message)
 {
-    struct sr_audit_description *description = &api->audit->description;
+    struct sr_audit_description *description = &api_audit(api)->description;
     Strongroom__Caller caller;
     sr_audit_description_clear(description);
-    name_operation(call->path, &description->operation);
+    name_operation(api_method_of(api, call->path), &description->operation);
     if (message != NULL && message->descriptor == &etcdserverpb__authenticate_request__descriptor) {
         /* Who does not exist may be a password in the wrong field. */
-        const Strongroom__User *user =
-            sr_access_user(api->access, ((const Etcdserverpb__AuthenticateRequest *)message)->name);
+        const Strongroom__User *user = sr_access_user(
+            api_access(api), ((const Etcdserverpb__AuthenticateRequest *)message)->name);
         return user != NULL ? user->name : "";
     }
     if (message != NULL && (reads_all_keys(message) || lists_lease_keys(message))) {
@@ -115,7 +83,7 @@ enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *ca
                                     const char *user, const char *outcome,
                                     const struct api_pending *pending)
 {
-    struct sr_audit_description *description = &api->audit->description;
+    struct sr_audit_description *description = &api_audit(api)->description;
     Strongroom__V1__AuditEvent event = STRONGROOM__V1__AUDIT_EVENT__INIT;
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
@@ -130,32 +98,19 @@ enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *ca
     change.event = &event;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
     command.audit = &change;
-    command.origin = pending != NULL ? api->origin : api->async_origin;
-    command.sequence = pending != NULL ? pending->sequence : ++api->async_sequence;
     command.actor = api_unconst(call->actor);
     command.client = (ProtobufCBinaryData){call->client.size, api_unconst(call->client.data)};
-    command.wall_ms = sr_clock_wall_ms();
-
-    struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
-    proposal->origin = command.origin;
-    proposal->sequence = command.sequence;
-    enum sr_api_error error = sr_command_pack(&command, &proposal->command);
-    if (error == SR_API_NONE && sr_consensus_propose(api->env->consensus, proposal)) {
-        return SR_API_NONE;
-    }
-    sr_proposal_free(proposal);
-    return error != SR_API_NONE ? error : SR_API_TOO_MANY_REQUESTS;
+    return api_propose_internal(api, &command, pending);
 }
 
 enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, const char *user,
-                                  api_resume_fn resume)
+                                  const struct api_pending_ops *ops)
 {
-    struct api_pending *pending = api_pending_add(api, call, API_PENDING_AUDIT);
+    struct api_pending *pending = api_pending_add(api, call, ops);
     if (pending == NULL) {
         return SR_API_TOO_MANY_REQUESTS;
     }
-    pending->resume = resume;
-    pending->tag = 1;
+
     enum sr_api_error error = api_audit_propose(api, call, user, "admitted", pending);
     if (error != SR_API_NONE) {
         api_pending_drop(api, pending);
@@ -194,7 +149,7 @@ static bool covers(struct sr_api *api, const struct sr_buf *keys)
 
 bool api_audit_covers(struct sr_api *api, const struct sr_interval *interval)
 {
-    struct sr_buf *keys = &api->audit->description.keys;
+    struct sr_buf *keys = &api_audit(api)->description.keys;
 
     sr_buf_clear(keys);
     sr_audit_keys_add(keys, SR_AUDIT_READ, interval->begin, interval->end);
@@ -211,7 +166,7 @@ static bool is_evaluated_locally(const Etcdserverpb__TxnRequest *txn)
 
 static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message)
 {
-    struct sr_buf *keys = &api->audit->description.keys;
+    struct sr_buf *keys = &api_audit(api)->description.keys;
     sr_buf_clear(keys);
     if (message->descriptor == &etcdserverpb__range_request__descriptor ||
         (message->descriptor == &etcdserverpb__txn_request__descriptor &&
@@ -229,29 +184,22 @@ static bool observes_audited_keys(struct sr_api *api, const ProtobufCMessage *me
     if (reads_all_keys(message) || is_audited_read(api, message)) {
         return true;
     }
-    struct sr_buf *keys = &api->audit->description.keys;
+    struct sr_buf *keys = &api_audit(api)->description.keys;
     sr_buf_clear(keys);
     return sr_audit_keys_of(keys, message) && covers(api, keys);
 }
 
-/* This node has applied a command that is younger than the call. So it has caught up, too. */
-static void on_recorded(struct sr_api *api, struct sr_call *call, uint64_t tag,
-                        struct sr_result *result)
+/* This node has applied a command that is newer than the call, so it is also caught up. */
+static void on_recorded(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
-    (void)tag;
-    if (result->error != SR_API_NONE) {
-        sr_call_fail_api(call, result->error);
-        return;
-    }
-    call->is_recorded = true;
-    api->is_caught_up = true;
-    api_call_retry(api, call, 0);
-    api->is_caught_up = false;
+    pending->call->is_recorded = true;
+    api_retry_caught_up(api, pending, result);
 }
 
 bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
                       unsigned flags)
 {
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_recorded};
     bool is_flagged = (flags & (AUDITED | AUDITED_ASYNC)) != 0;
     bool is_on = api_audit_is_on(api);
     /* It has not begun, or this node has not applied that again since its start. */
@@ -272,7 +220,7 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
     /* The reserve of a full disk is for those who make room. */
     enum sr_api_error error =
         (is_flagged ? api_audit_has_space(api, call) : api_audit_charge_read(api, call))
-            ? api_audit_await(api, call, user, on_recorded)
+            ? api_audit_await(api, call, user, &ops)
             : SR_API_NO_SPACE;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);

@@ -10,8 +10,10 @@
 #ifndef SR_NODE_API_AUDIT_AUDIT_H
 #define SR_NODE_API_AUDIT_AUDIT_H
 
-#include "node/api/core/method.h"
+#include "base/log_rate.h"
+#include "node/api/core/core.h"
 #include "storage/audit/describe.h"
+#include "storage/mvcc/interval.h"
 #include "storage/state/audit/audit.h"
 
 #define API_AUDIT_BUDGETS 128
@@ -26,12 +28,17 @@ struct api_audit {
         unsigned spent;
         uint64_t suppressed; /* refusals without an entry */
     } budgets[API_AUDIT_BUDGETS];
+    struct sr_log_rate denials;
 };
 
-/* ---- audit.c ---- */
+extern const struct api_service api_audit_service;
 
-void api_audit_init(struct sr_api *api);
-void api_audit_close(struct sr_api *api);
+static inline struct api_audit *api_audit(const struct sr_api *api)
+{
+    return api_state(api, &api_audit_service);
+}
+
+/* ---- audit.c ---- */
 
 /* The record, valid until the next call of any function here. */
 const Strongroom__V1__AuditState *api_audit_state(struct sr_api *api);
@@ -57,7 +64,7 @@ enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *ca
 /* Propose it, and let @call wait. @resume gets the answer, with tag 1. After an error the call is
  * as it was. */
 enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, const char *user,
-                                  api_resume_fn resume);
+                                  const struct api_pending_ops *ops);
 
 /* ---- denials.c ---- */
 
@@ -78,11 +85,5 @@ bool api_audit_charge_read(struct sr_api *api, const struct sr_call *call);
 
 /* Refill the budgets, and record what was left out. UINT64_MAX: the node stops. */
 void api_audit_tick(struct sr_api *api, uint64_t now_ns);
-
-/* ---- service.c: methods ---- */
-
-void api_audit_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-void api_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-void api_audit_apply_policy(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
 
 #endif

@@ -68,7 +68,7 @@ static const char *client_name(struct sr_api *api, const struct sr_call *call)
 /* Charge the entry of @call to its client's allowance. False: that is used up. */
 static bool charge_entry(struct sr_api *api, const struct sr_call *call, const char *kind)
 {
-    struct api_audit_budget *budget = budget_of(api->audit, client_name(api, call), kind);
+    struct api_audit_budget *budget = budget_of(api_audit(api), client_name(api, call), kind);
     size_t cost = 1 + call->message.size / DENIAL_BYTES_MAX;
     if (budget->spent + cost > BUDGET) {
         return false;
@@ -93,7 +93,7 @@ bool api_audit_charge_read(struct sr_api *api, const struct sr_call *call)
         return true;
     }
     unsigned not_logged = 0;
-    if (sr_log_rate_allows(&api->denials, &not_logged)) {
+    if (sr_log_rate_allows(&api_audit(api)->denials, &not_logged)) {
         sr_log(SR_LOG_WARN, "audit", "read rejected: the audit log exceeds audit.budget_bytes",
                "actor=\"%s\" not_logged=%u", client_name(api, call), not_logged);
     }
@@ -110,8 +110,8 @@ static bool can_record(const struct sr_api *api)
 void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const char *user,
                         const char *outcome)
 {
-    struct sr_audit_description *description = &api->audit->description;
-    struct api_audit_budget *budget = budget_of(api->audit, call->actor, kind_of(outcome));
+    struct sr_audit_description *description = &api_audit(api)->description;
+    struct api_audit_budget *budget = budget_of(api_audit(api), call->actor, kind_of(outcome));
     if (description->detail.size > DENIAL_BYTES_MAX) {
         description->detail.size = DENIAL_BYTES_MAX;
     }
@@ -150,11 +150,11 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code 
     }
     struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
-    ProtobufCMessage *message = sr_message_unpack(api_method_of(call->path)->request, &arena,
+    ProtobufCMessage *message = sr_message_unpack(api_method_of(api, call->path)->request, &arena,
                                                   call->message.data, call->message.size, NULL);
     const char *user = api_audit_describe(api, call, message);
     if (error == SR_API_NONE) {
-        sr_audit_detail(&api->audit->description, "reason", "%.200s", text);
+        sr_audit_detail(&api_audit(api)->description, "reason", "%.200s", text);
     }
     api_audit_rejected(api, call, user, error == SR_API_NONE ? "REFUSED" : sr_audit_outcome(error));
     wipe_password(message);
@@ -164,7 +164,7 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code 
 static bool record_suppressed(struct sr_api *api, const struct api_audit_budget *budget)
 {
     static const char operation[] = "audit.left_out";
-    struct sr_audit_description *description = &api->audit->description;
+    struct sr_audit_description *description = &api_audit(api)->description;
     sr_audit_description_clear(description);
     sr_buf_append(&description->operation, operation, strlen(operation));
     sr_audit_detail(description, "refusals", "%" PRIu64, budget->suppressed);
@@ -174,7 +174,7 @@ static bool record_suppressed(struct sr_api *api, const struct api_audit_budget 
 
 void api_audit_tick(struct sr_api *api, uint64_t now_ns)
 {
-    struct api_audit *audit = api->audit;
+    struct api_audit *audit = api_audit(api);
     if (now_ns - audit->refilled_ns < REFILL_NS) {
         return;
     }

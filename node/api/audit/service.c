@@ -23,7 +23,7 @@ static void reply_or_fail(struct sr_api *api, struct sr_call *call, int status,
     }
 }
 
-void api_audit_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_audit_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__V1__AuditStatusResponse response = STRONGROOM__V1__AUDIT_STATUS_RESPONSE__INIT;
     struct sr_buf checkpoint = {0};
@@ -40,7 +40,7 @@ void api_audit_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage
     sr_buf_close(&checkpoint);
 }
 
-void api_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__V1__AuditReadResponse response = STRONGROOM__V1__AUDIT_READ_RESPONSE__INIT;
     uint64_t after = ((const Strongroom__V1__AuditReadRequest *)message)->after;
@@ -62,7 +62,8 @@ void api_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
     sr_buf_wipe(&blocks);
 }
 
-void api_audit_apply_policy(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_audit_apply_policy(struct sr_api *api, struct sr_call *call,
+                                      ProtobufCMessage *message)
 {
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
@@ -74,5 +75,40 @@ void api_audit_apply_policy(struct sr_api *api, struct sr_call *call, ProtobufCM
     change.random = (ProtobufCBinaryData){sizeof(random), random};
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
     command.audit = &change;
-    (void)api_propose(api, call, &command, API_PENDING_WRITE);
+    api_propose(api, call, &command);
 }
+
+static void *open_audit(struct sr_api *api)
+{
+    (void)api;
+    return sr_zalloc(sizeof(struct api_audit));
+}
+
+static void close_audit(void *state)
+{
+    struct api_audit *audit = state;
+    sr_audit_state_free(audit->state);
+    sr_audit_description_close(&audit->description);
+    sr_free(audit);
+}
+
+static void drain_audit(struct sr_api *api)
+{
+    api_audit_tick(api, UINT64_MAX);
+}
+
+static const struct api_method methods[] = {
+    {"/strongroom.v1.Audit/Status", &strongroom__v1__audit_status_request__descriptor,
+     handle_audit_status, .flags = ON_ANY | ADMIN_ONLY},
+    {"/strongroom.v1.Audit/Read", &strongroom__v1__audit_read_request__descriptor,
+     handle_audit_read, .flags = ON_ANY | ADMIN_ONLY | AUDITED},
+    {"/strongroom.v1.Audit/ApplyPolicy", &strongroom__v1__audit_apply_policy_request__descriptor,
+     handle_audit_apply_policy, .flags = ADMIN_ONLY},
+    {0},
+};
+
+const struct api_service api_audit_service = {.methods = methods,
+                                              .open = open_audit,
+                                              .close = close_audit,
+                                              .tick = api_audit_tick,
+                                              .drain = drain_audit};

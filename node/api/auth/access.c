@@ -14,12 +14,13 @@
  * says who may change the cluster, by certificate. If it is empty, that takes the role root as soon
  * as authentication is on (docs/decisions/0046).
  */
-#include <openssl/crypto.h>
 #include <string.h>
 
+#include <openssl/crypto.h>
+
 #include "base/clock.h"
+#include "base/log.h"
 #include "node/api/auth/auth.h"
-#include "node/api/core/internal.h"
 #include "node/cluster/join_token.h"
 #include "storage/state/auth/users_command.h"
 
@@ -27,13 +28,13 @@ _Static_assert(SR_TOKEN_HASH_BYTES == SR_SESSION_TOKEN_BYTES, "both are SHA-256"
 
 const Strongroom__LoginPolicy *api_login_rules(const struct sr_api *api)
 {
-    const Strongroom__AuthState *auth_state = sr_access_auth_state(api->access);
+    const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(api));
     return auth_state->policy != NULL ? auth_state->policy : &api->env->login_rules;
 }
 
 void api_access_refresh(struct sr_api *api)
 {
-    (void)sr_access_refresh(api->access, api->env->store);
+    (void)sr_access_refresh(api_access(api), api->env->store);
 }
 
 /* ---- Who ---- */
@@ -57,7 +58,7 @@ static const char *user_of_token(struct sr_api *api, const char *token)
     uint8_t hash[SR_SESSION_TOKEN_BYTES];
     uint64_t now_ms = sr_clock_wall_ms();
     api_hash_token(api, token, hash);
-    struct sr_user_session *session = sr_access_session(api->access, hash);
+    struct sr_user_session *session = sr_access_session(api_access(api), hash);
     if (session == NULL || !api_session_is_valid(api, session, now_ms)) {
         return NULL;
     }
@@ -68,7 +69,7 @@ static const char *user_of_token(struct sr_api *api, const char *token)
 enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
                                Strongroom__Caller *ret)
 {
-    const struct sr_access *access = api->access;
+    const struct sr_access *access = api_access(api);
     strongroom__caller__init(ret);
     if (!sr_access_auth_state(access)->enabled) {
         return api->env->login_rules.required ? SR_API_AUTH_PENDING : SR_API_NONE;
@@ -91,7 +92,7 @@ enum sr_api_error api_admit_anonymous(struct sr_api *api, const struct sr_call *
     }
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);
-    if (error == SR_API_NONE && !sr_access_auth_state(api->access)->enabled) {
+    if (error == SR_API_NONE && !api_auth_is_enabled(api)) {
         error = SR_API_USER_EMPTY;
     }
     *call->has_logged_in |= error == SR_API_NONE;
@@ -105,10 +106,10 @@ enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, en
 {
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);
-    if (error != SR_API_NONE || !sr_access_auth_state(api->access)->enabled) {
+    if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
         return error;
     }
-    return sr_access_permits(api->access, caller.user, right, key, range_end)
+    return sr_access_permits(api_access(api), caller.user, right, key, range_end)
                ? SR_API_NONE
                : SR_API_PERMISSION_DENIED;
 }
@@ -158,35 +159,140 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
     if (error != SR_API_NONE && !accesses_keys(message) && api_is_listed_admin(api, call)) {
         return SR_API_NONE; /* an administrator, who asks about the cluster */
     }
-    if (error != SR_API_NONE || !sr_access_auth_state(api->access)->enabled) {
+    if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
         return error;
     }
-    return permits_keys(api->access, caller.user, message) ? SR_API_NONE : SR_API_PERMISSION_DENIED;
+    return permits_keys(api_access(api), caller.user, message) ? SR_API_NONE
+                                                               : SR_API_PERMISSION_DENIED;
 }
 
 enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *call)
 {
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);
-    if (error != SR_API_NONE || !sr_access_auth_state(api->access)->enabled) {
+    if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
         return error;
     }
-    return sr_access_is_root(api->access, caller.user) ? SR_API_NONE : SR_API_PERMISSION_DENIED;
+    return sr_access_is_root(api_access(api), caller.user) ? SR_API_NONE : SR_API_PERMISSION_DENIED;
 }
 
 enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *call)
 {
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);
-    if (error != SR_API_NONE || !sr_access_auth_state(api->access)->enabled) {
+    if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
         return error;
     }
-    return sr_access_has_role(api->access, caller.user, "export") ? SR_API_NONE
-                                                                  : SR_API_EXPORT_DENIED;
+    return sr_access_has_role(api_access(api), caller.user, "export") ? SR_API_NONE
+                                                                      : SR_API_EXPORT_DENIED;
 }
 
 void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret)
 {
     (void)api_identify(api, call, ret); /* nobody: apply says so, if it matters by then */
     ret->administrator = api_is_listed_admin(api, call);
+}
+
+/* ---- Pipeline hooks ---- */
+
+bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call)
+{
+    const struct sr_api_env *env = api->env;
+    for (size_t i = 0; i < env->administrator_count; i++) {
+        if (strcmp(env->administrators[i], call->actor) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_administrator(struct sr_api *api, const struct sr_call *call)
+{
+    if (api->env->administrator_count == 0 || api_is_listed_admin(api, call)) {
+        return true;
+    }
+    unsigned suppressed = 0;
+    if (sr_log_rate_allows(&api_auth(api)->denials, &suppressed)) {
+        sr_log(SR_LOG_WARN, "audit", "refused: not an administrator",
+               "actor=\"%s\" method=%s not_logged=%u", call->actor, call->path, suppressed);
+    }
+    return false;
+}
+
+/* Why the user of a GUARDED call may not make it, if its certificate may. */
+static enum sr_api_error authorize_admin(struct sr_api *api, const struct sr_call *call)
+{
+    static const struct sr_bytes zero = {(const uint8_t *)"", 1};
+
+    if (api->env->administrator_count == 0) {
+        return api_permits_root(api, call);
+    }
+    if ((api_method_of(api, call->path)->flags & READS_ALL_KEYS) != 0) {
+        return api_permits(api, call, SR_RIGHT_READ, zero, zero); /* all keys */
+    }
+    return SR_API_NONE;
+}
+
+/* Compact is for administrators, and for users with the role SR_ROLE_COMPACT. */
+static enum sr_api_error authorize_compaction(struct sr_api *api, const struct sr_call *call)
+{
+    Strongroom__Caller caller;
+    enum sr_api_error error = api_identify(api, call, &caller);
+    if (error == SR_API_NONE && sr_access_has_role(api_access(api), caller.user, SR_ROLE_COMPACT)) {
+        return SR_API_NONE;
+    }
+    if (is_administrator(api, call)) {
+        return authorize_admin(api, call);
+    }
+    /* A client with an expired token must be told to log in again. */
+    return error == SR_API_INVALID_TOKEN ? error : SR_API_NOT_ADMINISTRATOR;
+}
+
+enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call)
+{
+    api_access_refresh(api);
+    return is_administrator(api, call) ? authorize_admin(api, call) : SR_API_NOT_ADMINISTRATOR;
+}
+
+bool api_authorize_call(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
+                        unsigned flags)
+{
+    if ((flags & OPEN) != 0) {
+        return true;
+    }
+    /* The list of administrators is local configuration, so this denial is final. */
+    bool needs_admin =
+        (flags & (ROOT | COMPACTS)) != 0 ? !api_auth_is_enabled(api) : (flags & ADMIN_ONLY) != 0;
+    if (needs_admin && !is_administrator(api, call)) {
+        sr_call_fail_api(call, SR_API_NOT_ADMINISTRATOR);
+        return false;
+    }
+    enum sr_api_error error = (flags & COMPACTS) != 0     ? authorize_compaction(api, call)
+                              : (flags & ADMIN_ONLY) != 0 ? authorize_admin(api, call)
+                              : (flags & ROOT) != 0       ? api_permits_root(api, call)
+                                                          : api_permits_request(api, call, message);
+    if (error != SR_API_NONE) {
+        api_reject_after_catch_up(api, call, error);
+    }
+    return error == SR_API_NONE;
+}
+
+bool api_authenticate_call(struct sr_api *api, struct sr_call *call, unsigned flags)
+{
+    api_access_refresh(api);
+    enum sr_api_error error = api_admit_anonymous(api, call);
+    if (error == SR_API_NONE || (flags & LOGIN) != 0) {
+        return true;
+    }
+    if (call->token[0] == 0) {
+        call->on_fail = NULL; /* not audited, like a failed handshake */
+        sr_call_fail_api(call, error);
+    } else if ((flags & CHECKS_TOKEN) != 0) {
+        return true;
+    } else if ((flags & STREAM) != 0) {
+        sr_call_fail_api(call, error); /* its message is not kept for a retry */
+    } else {
+        api_reject_after_catch_up(api, call, error);
+    }
+    return false;
 }

@@ -3,12 +3,21 @@
  * etcd's Auth service, but for what has a password (auth_password.c, login.c). A change goes
  * through the log as the client sent it. Answers come from this node, once it is up to date.
  */
+#include "node/api/auth/auth.h"
+
 #include <string.h>
+
+#include <openssl/evp.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "node/api/auth/auth.h"
-#include "node/api/core/internal.h"
+#include "base/secret.h"
+#include "node/api/auth/password_rules.h"
+#include "node/api/auth/passwords.h"
+#include "node/api/core/request_id.h"
+#include "proto/auth.pb-c.h"
+#include "proto/message.h"
+#include "proto/strongroom.pb-c.h"
 
 /* ---- Changes ---- */
 
@@ -34,7 +43,15 @@ static const struct {
 };
 #define CHANGE_COUNT (sizeof(changes) / sizeof(changes[0]))
 
-void api_auth_change(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void auth_propose(struct sr_api *api, struct sr_call *call, Strongroom__AuthChange *change)
+{
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
+    command.auth = change;
+    api_propose(api, call, &command);
+}
+
+static void handle_auth_change(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
     for (size_t i = 0; i < CHANGE_COUNT; i++) {
@@ -44,44 +61,27 @@ void api_auth_change(struct sr_api *api, struct sr_call *call, ProtobufCMessage 
     }
     sr_check(change.change_case != STRONGROOM__AUTH_CHANGE__CHANGE__NOT_SET);
     change.enable = (Etcdserverpb__AuthEnableRequest *)message; /* all share one pointer */
-    api_auth_propose(api, call, &change);
+    auth_propose(api, call, &change);
 }
 
-void api_auth_propose(struct sr_api *api, struct sr_call *call, Strongroom__AuthChange *change)
-{
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
-    command.auth = change;
-    (void)api_propose(api, call, &command, API_PENDING_WRITE);
-}
-
-void api_user_unlock(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_user_unlock(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Strongroom__V1__UserUnlockRequest *request =
         (const Strongroom__V1__UserUnlockRequest *)message;
     if (!api_is_caught_up(api, call)) {
         return;
     }
-    if (sr_access_user(api->access, request->name) == NULL) {
+    if (sr_access_user(api_access(api), request->name) == NULL) {
         sr_call_fail_api(call, SR_API_USER_NOT_FOUND);
         return;
     }
     Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
     change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_UNLOCK;
     change.unlock = request->name;
-    api_auth_propose(api, call, &change);
+    auth_propose(api, call, &change);
 }
 
 /* ---- Answers ---- */
-
-bool api_is_caught_up(struct sr_api *api, struct sr_call *call)
-{
-    if (!api->is_caught_up) {
-        api_reject_after_catch_up(api, call, SR_API_NONE);
-        return false;
-    }
-    return true;
-}
 
 static void reply(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message)
 {
@@ -90,7 +90,7 @@ static void reply(struct sr_api *api, struct sr_call *call, const ProtobufCMessa
 
 /* As in etcd 3.7, anybody may ask whether a login is needed. A bad token is refused all the same.
  */
-void api_auth_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_auth_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     if (!api_is_caught_up(api, call)) {
@@ -101,7 +101,7 @@ void api_auth_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage 
         sr_call_fail_api(call, SR_API_INVALID_TOKEN);
         return;
     }
-    const Strongroom__AuthState *auth_state = sr_access_auth_state(api->access);
+    const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(api));
     Etcdserverpb__AuthStatusResponse response = ETCDSERVERPB__AUTH_STATUS_RESPONSE__INIT;
     response.enabled = auth_state->enabled;
     response.authrevision = auth_state->revision;
@@ -109,7 +109,7 @@ void api_auth_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage 
 }
 
 /* Users may ask what they are themselves. */
-void api_user_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_user_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Etcdserverpb__AuthUserGetRequest *request =
         (const Etcdserverpb__AuthUserGetRequest *)message;
@@ -118,7 +118,7 @@ void api_user_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *me
         return;
     }
     enum sr_api_error error = api_identify(api, call, &caller);
-    const Strongroom__User *user = sr_access_user(api->access, request->name);
+    const Strongroom__User *user = sr_access_user(api_access(api), request->name);
     if (error == SR_API_NONE && strcmp(caller.user, request->name) != 0) {
         error = api_permits_root(api, call);
     }
@@ -133,13 +133,13 @@ void api_user_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *me
     reply(api, call, &response.base);
 }
 
-void api_user_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_user_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     if (!api_is_caught_up(api, call)) {
         return;
     }
-    const Strongroom__AuthState *auth_state = sr_access_auth_state(api->access);
+    const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(api));
     Etcdserverpb__AuthUserListResponse response = ETCDSERVERPB__AUTH_USER_LIST_RESPONSE__INIT;
     response.users = sr_calloc(auth_state->n_users + 1, sizeof(char *));
     response.n_users = auth_state->n_users;
@@ -157,7 +157,7 @@ static enum sr_api_error authorize_role_get(struct sr_api *api, const struct sr_
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);
     const Strongroom__User *user =
-        error == SR_API_NONE ? sr_access_user(api->access, caller.user) : NULL;
+        error == SR_API_NONE ? sr_access_user(api_access(api), caller.user) : NULL;
     for (size_t i = 0; user != NULL && i < user->n_roles; i++) {
         if (strcmp(user->roles[i], role) == 0) {
             return SR_API_NONE;
@@ -166,7 +166,7 @@ static enum sr_api_error authorize_role_get(struct sr_api *api, const struct sr_
     return api_permits_root(api, call);
 }
 
-void api_role_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_role_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Etcdserverpb__AuthRoleGetRequest *request =
         (const Etcdserverpb__AuthRoleGetRequest *)message;
@@ -174,7 +174,7 @@ void api_role_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *me
         return;
     }
     enum sr_api_error error = authorize_role_get(api, call, request->role);
-    const Strongroom__Role *role = sr_access_role(api->access, request->role);
+    const Strongroom__Role *role = sr_access_role(api_access(api), request->role);
     error = error == SR_API_NONE && role == NULL ? SR_API_ROLE_NOT_FOUND : error;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
@@ -195,13 +195,13 @@ void api_role_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *me
     reply(api, call, &response.base);
 }
 
-void api_role_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_role_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     if (!api_is_caught_up(api, call)) {
         return;
     }
-    const Strongroom__AuthState *auth_state = sr_access_auth_state(api->access);
+    const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(api));
     Etcdserverpb__AuthRoleListResponse response = ETCDSERVERPB__AUTH_ROLE_LIST_RESPONSE__INIT;
     response.roles = sr_calloc(auth_state->n_roles + 1, sizeof(char *));
     response.n_roles = auth_state->n_roles;
@@ -211,3 +211,166 @@ void api_role_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *m
     reply(api, call, &response.base);
     sr_free(response.roles);
 }
+
+/* Users get a password. It is checked against the cluster's rules and hashed here, before there is
+ * a command. So it is in no log and on no disk. Whoever brings users from etcd has bcrypt hashes
+ * instead of passwords, and may set these (docs/decisions/0046).
+ */
+
+#define BCRYPT_BYTES 60
+
+/* Both requests have the same fields, but are of different types. */
+struct password_request {
+    const char *user;
+    char **password;
+    char **hash;
+    bool no_password; /* the user shall never have one */
+    Strongroom__AuthChange change;
+};
+
+static struct password_request read_request(ProtobufCMessage *message)
+{
+    struct password_request read = {.change = STRONGROOM__AUTH_CHANGE__INIT};
+    if (message->descriptor == &etcdserverpb__auth_user_add_request__descriptor) {
+        Etcdserverpb__AuthUserAddRequest *request = (Etcdserverpb__AuthUserAddRequest *)message;
+        read.user = request->name;
+        read.password = &request->password;
+        read.hash = &request->hashedpassword;
+        read.no_password = request->options != NULL && request->options->no_password;
+        read.change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USER_ADD;
+        read.change.user_add = request;
+    } else {
+        Etcdserverpb__AuthUserChangePasswordRequest *request =
+            (Etcdserverpb__AuthUserChangePasswordRequest *)message;
+        read.user = request->name;
+        read.password = &request->password;
+        read.hash = &request->hashedpassword;
+        read.change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_USER_PASSWORD;
+        read.change.user_password = request;
+    }
+    return read;
+}
+
+/* Propose the change with @hash instead of a password. */
+static void propose_hash(struct sr_api *api, struct sr_call *call, struct password_request *request,
+                         char *hash)
+{
+    char empty[] = "";
+    sr_secret_wipe(*request->password, strlen(*request->password));
+    *request->password = empty;
+    *request->hash = hash;
+    auth_propose(api, call, &request->change);
+}
+
+static void on_hashed(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
+{
+    struct sr_call *call = api_pending_drop(api, pending);
+
+    ProtobufCMessage *message = api_unpack_request(api, call);
+    if (message == NULL) {
+        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS); /* memory is short */
+    } else {
+        struct password_request request = read_request(message);
+        propose_hash(api, call, &request, (char *)result->body.data);
+    }
+    sr_arena_reset(&api->arena);
+}
+
+/* etcd wants the base64 of a bcrypt string. */
+static void import_bcrypt(struct sr_api *api, struct sr_call *call,
+                          struct password_request *request)
+{
+    unsigned char hash[BCRYPT_BYTES + 3] = {0};
+    const char *encoded = *request->hash;
+    size_t size = strlen(encoded);
+    if (size != BCRYPT_BYTES / 3 * 4 ||
+        EVP_DecodeBlock(hash, (const unsigned char *)encoded, (int)size) != BCRYPT_BYTES ||
+        !sr_password_is_bcrypt((const char *)hash)) {
+        sr_call_fail_api(call, SR_API_HASH_INVALID);
+        return;
+    }
+    propose_hash(api, call, request, (char *)hash);
+}
+
+static void handle_user_password(struct sr_api *api, struct sr_call *call,
+                                 ProtobufCMessage *message)
+{
+    static const struct api_pending_ops ops = {.source = API_FROM_LOCAL, .resume = on_hashed};
+    struct password_request request = read_request(message);
+    char text[SR_PASSWORD_TEXT_MAX];
+    char empty[] = "";
+    call->is_secret = true;
+    if (request.no_password) {
+        propose_hash(api, call, &request, empty);
+    } else if ((*request.password)[0] == 0 && (*request.hash)[0] != 0) {
+        import_bcrypt(api, call, &request);
+    } else if (!sr_password_validate(api_login_rules(api), request.user, *request.password, text)) {
+        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, text);
+    } else {
+        api_password_submit(api, call, request.user, *request.password, NULL, 0, &ops);
+        sr_secret_wipe(*request.password, strlen(*request.password));
+    }
+}
+
+static void *open_auth(struct sr_api *api)
+{
+    (void)api;
+    struct api_auth *auth = sr_zalloc(sizeof(*auth));
+    auth->access = sr_access_new();
+    auth->logins = api_logins_new();
+    return auth;
+}
+
+static void close_auth(void *state)
+{
+    struct api_auth *auth = state;
+    api_logins_free(auth->logins);
+    sr_access_free(auth->access);
+    sr_free(auth);
+}
+
+static const struct api_method methods[] = {
+    {"/etcdserverpb.Auth/Authenticate", &etcdserverpb__authenticate_request__descriptor,
+     api_authenticate, .flags = OPEN | LOGIN, .audit_name = "auth.login"},
+    {"/etcdserverpb.Auth/AuthEnable", &etcdserverpb__auth_enable_request__descriptor,
+     handle_auth_change, .flags = ROOT, .audit_name = "auth.enable"},
+    {"/etcdserverpb.Auth/AuthDisable", &etcdserverpb__auth_disable_request__descriptor,
+     handle_auth_change, .flags = ROOT, .audit_name = "auth.disable"},
+    {"/etcdserverpb.Auth/AuthStatus", &etcdserverpb__auth_status_request__descriptor,
+     handle_auth_status, .flags = OPEN},
+    {"/etcdserverpb.Auth/UserAdd", &etcdserverpb__auth_user_add_request__descriptor,
+     handle_user_password, .flags = ROOT},
+    {"/etcdserverpb.Auth/UserGet", &etcdserverpb__auth_user_get_request__descriptor,
+     handle_user_get, .flags = 0},
+    {"/etcdserverpb.Auth/UserList", &etcdserverpb__auth_user_list_request__descriptor,
+     handle_user_list, .flags = ROOT},
+    {"/etcdserverpb.Auth/UserDelete", &etcdserverpb__auth_user_delete_request__descriptor,
+     handle_auth_change, .flags = ROOT},
+    {"/etcdserverpb.Auth/UserChangePassword",
+     &etcdserverpb__auth_user_change_password_request__descriptor, handle_user_password,
+     .flags = ROOT, .audit_name = "auth.user_password"},
+    {"/etcdserverpb.Auth/UserGrantRole", &etcdserverpb__auth_user_grant_role_request__descriptor,
+     handle_auth_change, .flags = ROOT, .audit_name = "auth.user_grant"},
+    {"/etcdserverpb.Auth/UserRevokeRole", &etcdserverpb__auth_user_revoke_role_request__descriptor,
+     handle_auth_change, .flags = ROOT, .audit_name = "auth.user_revoke"},
+    {"/etcdserverpb.Auth/RoleAdd", &etcdserverpb__auth_role_add_request__descriptor,
+     handle_auth_change, .flags = ROOT},
+    {"/etcdserverpb.Auth/RoleGet", &etcdserverpb__auth_role_get_request__descriptor,
+     handle_role_get, .flags = 0},
+    {"/etcdserverpb.Auth/RoleList", &etcdserverpb__auth_role_list_request__descriptor,
+     handle_role_list, .flags = ROOT},
+    {"/etcdserverpb.Auth/RoleDelete", &etcdserverpb__auth_role_delete_request__descriptor,
+     handle_auth_change, .flags = ROOT},
+    {"/etcdserverpb.Auth/RoleGrantPermission",
+     &etcdserverpb__auth_role_grant_permission_request__descriptor, handle_auth_change,
+     .flags = ROOT, .audit_name = "auth.role_grant"},
+    {"/etcdserverpb.Auth/RoleRevokePermission",
+     &etcdserverpb__auth_role_revoke_permission_request__descriptor, handle_auth_change,
+     .flags = ROOT, .audit_name = "auth.role_revoke"},
+    {"/strongroom.v1.Auth/UserUnlock", &strongroom__v1__user_unlock_request__descriptor,
+     handle_user_unlock, .flags = ADMIN_ONLY, .audit_name = "auth.unlock"},
+    {0},
+};
+
+const struct api_service api_auth_service = {
+    .methods = methods, .open = open_auth, .close = close_auth, .tick = api_sessions_tick};

@@ -1,78 +1,92 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Users, as a client loop's service knows them: who asks, what they may do, and how they log in.
+ * The Auth service, and the permission checks that other services use. The api_permits functions
+ * return the reason for a denial, and SR_API_NONE for every request while authentication is
+ * disabled.
  */
 #ifndef SR_NODE_API_AUTH_AUTH_H
 #define SR_NODE_API_AUTH_AUTH_H
 
-#include "node/api/core/internal.h"
+#include "base/log_rate.h"
+#include "node/api/core/core.h"
+#include "storage/state/auth/users.h"
 
-/* access.c: who asks, and what users may do. All return the reason why not, and SR_API_NONE for
- * everything while authentication is off. */
-/* Take over users, roles and sessions as they are now. A call, a turn and an answer begin with
- * this, and nothing else does it: what was found in service->access before is gone. */
+extern const struct api_service api_auth_service;
+
+struct api_auth {
+    struct sr_access *access; /* this loop's copy of the users, roles, and sessions */
+    struct api_logins *logins;
+    uint64_t rules_checked_ns;
+    uint64_t uses_reported_ns;
+    struct sr_log_rate denials;
+};
+
+static inline struct api_auth *api_auth(const struct sr_api *api)
+{
+    return api_state(api, &api_auth_service);
+}
+
+static inline struct sr_access *api_access(const struct sr_api *api)
+{
+    return api_auth(api)->access;
+}
+
+static inline bool api_auth_is_enabled(const struct sr_api *api)
+{
+    return sr_access_auth_state(api_access(api))->enabled;
+}
+
+/* ---- access.c ---- */
+
+/* The authenticate and authorize hooks. */
+bool api_authenticate_call(struct sr_api *api, struct sr_call *call, unsigned flags);
+bool api_authorize_call(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
+                        unsigned flags);
+/* Updates api_access from the store. This invalidates all pointers obtained from it. */
 void api_access_refresh(struct sr_api *api);
-/* Who asks. @ret is empty if there is an error, or if authentication is off. Its texts live as long
- * as what sr_access_user returns. */
+/* Identifies the caller. @ret is empty after an error, and while authentication is disabled. Its
+ * strings are valid until the next api_access_refresh. */
 enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
                                Strongroom__Caller *ret);
-/* A client without a certificate needs a valid token, even while authentication is off. A valid one
- * gives its connection a regular slot. SR_API_NONE for every client that has a certificate. */
+/* Requires a valid token from a client without a certificate, even while authentication is
+ * disabled. A valid token gives its connection a regular slot. */
 enum sr_api_error api_admit_anonymous(struct sr_api *api, const struct sr_call *call);
-/* Whether the user of @call may read or write all keys from @key to @range_end. For streams, and
- * for keys that are not in the request. */
+/* Checks access to a range, for streams and for keys that are not in the request. */
 enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, enum sr_right right,
                               struct sr_bytes key, struct sr_bytes range_end);
-/* Whether it may do what @message asks for. */
 enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *call,
                                       const ProtobufCMessage *message);
 enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *call);
-/* Whether the client of @call may take the state away in the clear. With users, that takes the role
- * `export`, which not even root has by itself. */
+/* Exporting the state unencrypted requires the role `export`, which root does not imply. */
 enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *call);
-/* Who asks, as a command says it. */
+/* Authorizes a running ADMIN_ONLY call again. */
+enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call);
+/* Whether the client's certificate identity is in cluster.administrators. */
+bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call);
+/* Describes the caller for a command. */
 void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret);
-/* The rules that the cluster follows; while there are no users, those of this node. */
+/* Returns the cluster's login policy, or this node's until one is replicated. */
 const Strongroom__LoginPolicy *api_login_rules(const struct sr_api *api);
-/* Whether the token of @session is still good at @now_ms, a date. */
+/* @now_ms is wall-clock time. */
 bool api_session_is_valid(const struct sr_api *api, const struct sr_user_session *session,
                           uint64_t now_ms);
 
-/* auth.c: users, roles and permissions */
-void api_auth_change(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-/* Propose @change for @call. */
-void api_auth_propose(struct sr_api *api, struct sr_call *call, Strongroom__AuthChange *change);
-/* Whether this node has applied all that there was when @call came. False: it will do so, and the
- * call runs again then. */
-bool api_is_caught_up(struct sr_api *api, struct sr_call *call);
-void api_auth_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-void api_user_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-void api_user_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-void api_role_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-void api_role_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-/* strongroom.v1 */
-void api_user_unlock(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
+/* ---- login.c ---- */
 
-/* auth_password.c: users with a password */
-/* A new user, or a new password for one. */
-void api_user_password(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-/* Let a thread hash @password, or check it if @hash is not NULL. @resume gets @tag and the answer.
- */
+struct api_logins *api_logins_new(void);
+void api_logins_free(struct api_logins *logins);
+/* Computes the SHA-256 of @token, which identifies its session. */
+void api_hash_token(struct sr_api *api, const char *token, uint8_t ret[SR_SESSION_TOKEN_BYTES]);
+/* Suspends @call while a thread hashes @password, or verifies it if @hash is not NULL. */
 void api_password_submit(struct sr_api *api, struct sr_call *call, const char *user,
                          const char *password, const char *hash, uint64_t tag,
-                         api_resume_fn resume);
+                         const struct api_pending_ops *ops);
+api_handler api_authenticate;
 
-/* login.c */
-void api_login_init(struct sr_api *api);
-void api_login_close(struct sr_api *api);
-/* SHA-256 of @token, as sessions have it. */
-void api_hash_token(struct sr_api *api, const char *token, uint8_t ret[SR_SESSION_TOKEN_BYTES]);
-void api_authenticate(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
+/* ---- sessions.c ---- */
 
-/* sessions.c: what a node tells the others of users without being asked */
 void api_sessions_tick(struct sr_api *api, uint64_t now_ns);
-/* Propose @change on this node's own account. No call waits for its outcome. False: consensus has
- * not accepted it. */
+/* Proposes @change without waiting for its result. False: consensus did not accept it. */
 bool api_propose_auth_async(struct sr_api *api, Strongroom__AuthChange *change);
 
 #endif

@@ -19,19 +19,20 @@
  * Whoever is refused learns nothing of the reason: not by the text, and not by the time, since a
  * password is hashed also for a user who does not exist, has none, or is locked out.
  */
+#include <stdio.h>
+#include <string.h>
+
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/secret.h"
-#include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
-#include "node/api/core/internal.h"
+#include "node/api/auth/passwords.h"
+#include "node/api/core/request_id.h"
 #include "node/cluster/join_token.h"
 #include "storage/encryption/aead.h"
 
@@ -64,16 +65,17 @@ struct api_logins {
     struct cached_token cached_token[TOKEN_CACHE_SIZE];
 };
 
-void api_login_init(struct sr_api *api)
+struct api_logins *api_logins_new(void)
 {
-    api->logins = sr_secret_alloc(sizeof(*api->logins));
-    sr_random_bytes(api->logins->token_secret, SR_TOKEN_SECRET_BYTES);
-    sr_random_bytes(api->logins->password_key, KEY_BYTES);
+    struct api_logins *logins = sr_secret_alloc(sizeof(*logins));
+    sr_random_bytes(logins->token_secret, SR_TOKEN_SECRET_BYTES);
+    sr_random_bytes(logins->password_key, KEY_BYTES);
+    return logins;
 }
 
-void api_login_close(struct sr_api *api)
+void api_logins_free(struct api_logins *logins)
 {
-    sr_secret_free(api->logins, sizeof(*api->logins));
+    sr_secret_free(logins, sizeof(*logins));
 }
 
 /* ---- What is remembered ---- */
@@ -140,7 +142,7 @@ void api_hash_token(struct sr_api *api, const char *token, uint8_t ret[SR_TOKEN_
         return;
     }
     struct cached_token *cached =
-        &api->logins->cached_token[digit_of(token[0]) * 16 + digit_of(token[1])];
+        &api_auth(api)->logins->cached_token[digit_of(token[0]) * 16 + digit_of(token[1])];
     if (CRYPTO_memcmp(cached->token, token, size) != 0) {
         memcpy(cached->token, token, size);
         sr_token_hash(token, size, cached->hash);
@@ -151,7 +153,7 @@ void api_hash_token(struct sr_api *api, const char *token, uint8_t ret[SR_TOKEN_
 static void reply_token(struct sr_api *api, struct sr_call *call, uint64_t number)
 {
     char token[SR_TOKEN_TEXT_BYTES + 1];
-    sr_token_make(api->logins->token_secret, number, token);
+    sr_token_make(api_auth(api)->logins->token_secret, number, token);
     Etcdserverpb__AuthenticateResponse response = ETCDSERVERPB__AUTHENTICATE_RESPONSE__INIT;
     response.token = token;
     if (call->is_anonymous) {
@@ -164,7 +166,7 @@ static void reply_token(struct sr_api *api, struct sr_call *call, uint64_t numbe
 static void hash_token(const struct sr_api *api, uint64_t number, uint8_t ret[SR_TOKEN_HASH_BYTES])
 {
     char token[SR_TOKEN_TEXT_BYTES + 1];
-    sr_token_make(api->logins->token_secret, number, token);
+    sr_token_make(api_auth(api)->logins->token_secret, number, token);
     sr_token_hash(token, SR_TOKEN_TEXT_BYTES, ret);
     sr_secret_wipe(token, sizeof(token));
 }
@@ -175,7 +177,7 @@ static bool is_token_fresh(const struct sr_api *api, uint64_t number)
     uint8_t hash[SR_TOKEN_HASH_BYTES];
     uint64_t now_ms = sr_clock_wall_ms();
     hash_token(api, number, hash);
-    struct sr_user_session *session = sr_access_session(api->access, hash);
+    struct sr_user_session *session = sr_access_session(api_access(api), hash);
     if (session == NULL || !api_session_is_valid(api, session, now_ms) ||
         now_ms > session->record->login_ms + api_login_rules(api)->token_max_age_ms / 2) {
         return false;
@@ -184,15 +186,17 @@ static bool is_token_fresh(const struct sr_api *api, uint64_t number)
     return true;
 }
 
-static void on_session(struct sr_api *api, struct sr_call *call, uint64_t number,
-                       struct sr_result *result)
+static void on_session(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
+    uint64_t number = pending->tag;
+    struct sr_call *call = api_pending_drop(api, pending);
+
     const Etcdserverpb__AuthenticateRequest *request =
         (const Etcdserverpb__AuthenticateRequest *)api_unpack_request(api, call);
     if (result->error != SR_API_NONE || request == NULL) {
         sr_call_fail_api(call, request == NULL ? SR_API_TOO_MANY_REQUESTS : result->error);
     } else {
-        struct cached_login *cached = find_cached(api->logins, request->name);
+        struct cached_login *cached = find_cached(api_auth(api)->logins, request->name);
         if (cached != NULL) {
             cached->number = number;
         }
@@ -205,7 +209,7 @@ static void on_session(struct sr_api *api, struct sr_call *call, uint64_t number
 static void start_session(struct sr_api *api, struct sr_call *call, char *user, uint64_t since)
 {
     uint8_t hash[SR_TOKEN_HASH_BYTES];
-    uint64_t number = ++api->logins->last_number;
+    uint64_t number = ++api_auth(api)->logins->last_number;
     Strongroom__Login login = STRONGROOM__LOGIN__INIT;
     Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
@@ -219,20 +223,43 @@ static void start_session(struct sr_api *api, struct sr_call *call, char *user, 
     change.login = &login;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
     command.auth = &change;
-    struct api_pending *pending = api_propose(api, call, &command, API_PENDING_WRITE);
+    static const struct api_pending_ops ops = {
+        .source = API_FROM_APPLY, .handles_errors = true, .resume = on_session};
+    struct api_pending *pending = api_propose_with(api, call, &command, &ops);
     if (pending != NULL) {
-        pending->resume = on_session;
+
         pending->tag = number;
     }
 }
 
 /* ---- Passwords ---- */
 
+void api_password_submit(struct sr_api *api, struct sr_call *call, const char *user,
+                         const char *password, const char *hash, uint64_t tag,
+                         const struct api_pending_ops *ops)
+{
+    struct api_pending *pending = api_suspend(api, call, ops);
+    if (pending == NULL) {
+
+        return;
+    }
+    struct sr_passwords *passwords = api->env->passwords;
+    struct sr_password_call caller = {
+        .origin = api->origin, .sequence = pending->sequence, .actor = call->actor};
+    api_request_salt(call, user, caller.salt);
+
+    pending->tag = tag;
+    if (!(hash == NULL ? sr_passwords_hash(passwords, &caller, password)
+                       : sr_passwords_check(passwords, &caller, password, hash))) {
+        api_pending_fail(api, pending, SR_API_LOGINS_BUSY);
+    }
+}
+
 /* Propose the failure that is not counted yet, if any. False: consensus is busy, and no password
  * may be compared. */
 static bool flush_failure(struct sr_api *api)
 {
-    char *user = api->logins->uncounted;
+    char *user = api_auth(api)->logins->uncounted;
     Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
     change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN;
     change.failed_login = user;
@@ -253,7 +280,7 @@ static bool count_failure(struct sr_api *api, const Etcdserverpb__AuthenticateRe
     }
     /* A user with a longer name has no password. */
     if (api_login_rules(api)->max_login_attempts > 0 && strlen(user) <= SR_USER_NAME_BYTES_MAX) {
-        memcpy(api->logins->uncounted, user, strlen(user) + 1);
+        memcpy(api_auth(api)->logins->uncounted, user, strlen(user) + 1);
         (void)flush_failure(api);
     }
     return true;
@@ -262,16 +289,16 @@ static bool count_failure(struct sr_api *api, const Etcdserverpb__AuthenticateRe
 /* NULL: the user does not exist, or is locked out. */
 static const Strongroom__User *unlocked_user(struct sr_api *api, const char *name)
 {
-    return sr_access_is_locked(api->access, name, sr_clock_wall_ms())
+    return sr_access_is_locked(api_access(api), name, sr_clock_wall_ms())
                ? NULL
-               : sr_access_user(api->access, name);
+               : sr_access_user(api_access(api), name);
 }
 
 static void deny_login(struct sr_api *api, struct sr_call *call, const char *user)
 {
     unsigned suppressed = 0;
-    bool exists = sr_access_user(api->access, user) != NULL;
-    if (sr_log_rate_allows(&api->denials, &suppressed)) {
+    bool exists = sr_access_user(api_access(api), user) != NULL;
+    if (sr_log_rate_allows(&api_auth(api)->denials, &suppressed)) {
         /* Who does not exist may be a password in the wrong field. */
         sr_log(SR_LOG_WARN, "audit", "login refused", "user=\"%s\" actor=\"%s\" not_logged=%u",
                exists ? user : "", call->actor, suppressed);
@@ -280,9 +307,11 @@ static void deny_login(struct sr_api *api, struct sr_call *call, const char *use
 }
 
 /* @since: of the user whose hash was checked, as another password may count by now. */
-static void on_checked(struct sr_api *api, struct sr_call *call, uint64_t since,
-                       struct sr_result *result)
+static void on_checked(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
+    uint64_t since = pending->tag;
+    struct sr_call *call = api_pending_drop(api, pending);
+
     const Etcdserverpb__AuthenticateRequest *request =
         (const Etcdserverpb__AuthenticateRequest *)api_unpack_request(api, call);
     api_access_refresh(api);
@@ -294,7 +323,7 @@ static void on_checked(struct sr_api *api, struct sr_call *call, uint64_t since,
         (void)count_failure(api, request, since);
         deny_login(api, call, request->name);
     } else {
-        cache_login(api->logins, request->name, since, request->password);
+        cache_login(api_auth(api)->logins, request->name, since, request->password);
         start_session(api, call, request->name, since);
     }
     if (request != NULL) {
@@ -311,7 +340,7 @@ void api_authenticate(struct sr_api *api, struct sr_call *call, ProtobufCMessage
     if (!api_is_caught_up(api, call)) {
         return;
     }
-    if (!sr_access_auth_state(api->access)->enabled) {
+    if (!api_auth_is_enabled(api)) {
         sr_call_fail_api(call, api->env->login_rules.required ? SR_API_AUTH_PENDING
                                                               : SR_API_AUTH_NOT_ENABLED);
         return;
@@ -322,20 +351,22 @@ void api_authenticate(struct sr_api *api, struct sr_call *call, ProtobufCMessage
         return;
     }
     const Strongroom__User *user = unlocked_user(api, request->name);
-    struct cached_login *cached = user == NULL ? NULL : lookup_cache(api->logins, user);
-    if (cached != NULL && !matches(api->logins, cached, request->password)) {
+    struct cached_login *cached = user == NULL ? NULL : lookup_cache(api_auth(api)->logins, user);
+    if (cached != NULL && !matches(api_auth(api)->logins, cached, request->password)) {
         if (count_failure(api, request, user->password_revision)) {
             sr_secret_wipe(cached, sizeof(*cached));
         }
         user = NULL;
     }
     if (user == NULL || cached == NULL) {
+        static const struct api_pending_ops ops = {
+            .source = API_FROM_LOCAL, .handles_errors = true, .resume = on_checked};
         api_password_submit(api, call, request->name, request->password,
                             user == NULL ? "" : user->hash,
-                            user == NULL ? NO_USER : user->password_revision, on_checked);
-    } else if (cached->number != 0 && !sr_access_has_failed(api->access, user->name) &&
+                            user == NULL ? NO_USER : user->password_revision, &ops);
+    } else if (cached->number != 0 && !sr_access_has_failed(api_access(api), user->name) &&
                is_token_fresh(api, cached->number)) {
-        if (api_audit_admits(api, call, message, AUDITED)) {
+        if (api->hooks->audit(api, call, message, AUDITED)) {
             reply_token(api, call, cached->number);
         }
     } else {

@@ -6,10 +6,11 @@
 
 #include <argon2.h>
 #include <crypt.h>
-#include <openssl/crypto.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+
+#include <openssl/crypto.h>
 
 #include "base/alloc.h"
 #include "base/check.h"

@@ -5,10 +5,9 @@
  */
 #include "base/alloc.h"
 #include "base/clock.h"
-#include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
-#include "node/api/core/internal.h"
 #include "proto/command.h"
+#include "storage/state/audit/audit.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 /* How often uses are told, at most. */
@@ -16,33 +15,23 @@
 
 bool api_propose_auth_async(struct sr_api *api, Strongroom__AuthChange *change)
 {
-    char no_actor[] = "";
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.origin = api->async_origin; /* nobody has it: there will be no answer */
-    command.sequence = ++api->async_sequence;
-    command.actor = no_actor;
-    command.wall_ms = sr_clock_wall_ms();
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
     command.auth = change;
-    struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
-    proposal->origin = command.origin;
-    proposal->sequence = command.sequence;
-    if (sr_command_pack(&command, &proposal->command) != SR_API_NONE ||
-        !sr_consensus_propose(api->env->consensus, proposal)) {
-        sr_proposal_free(proposal);
-        return false;
-    }
-    return true;
+    return api_propose_internal(api, &command, NULL) == SR_API_NONE;
 }
 
 /* Whether the leader should replicate its rules. With auth.required they open the cluster to
  * clients, so they wait for the audit log if that is configured. */
 static bool should_propose_rules(struct sr_api *api)
 {
-    const Strongroom__AuthState *auth_state = sr_access_auth_state(api->access);
+    const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(api));
     const Strongroom__LoginPolicy *rules = &api->env->login_rules;
     if (rules->required && !auth_state->enabled) {
-        return !api->env->audit.enabled || api_audit_is_on(api);
+        Strongroom__V1__AuditState *audit = sr_store_audit(api->env->store);
+        bool is_ready = !api->env->audit.enabled || audit->policy->enabled;
+        sr_audit_state_free(audit);
+        return is_ready;
     }
     return auth_state->epoch > 0 && !sr_login_rules_equal(auth_state->policy, rules);
 }
@@ -69,7 +58,7 @@ static uint64_t lag_max_ms(const struct sr_api *api)
 static void report_uses(struct sr_api *api)
 {
     size_t count = 0;
-    const struct sr_user_session *sessions = sr_access_sessions(api->access, &count);
+    const struct sr_user_session *sessions = sr_access_sessions(api_access(api), &count);
     Strongroom__SessionUse *uses = sr_calloc(count + 1, sizeof(*uses));
     Strongroom__SessionUse **pointers = sr_calloc(count + 1, sizeof(Strongroom__SessionUse *));
     Strongroom__SessionUses all = STRONGROOM__SESSION_USES__INIT;
@@ -96,14 +85,14 @@ static void report_uses(struct sr_api *api)
 
 void api_sessions_tick(struct sr_api *api, uint64_t now_ns)
 {
-    if (now_ns < api->rules_checked_ns + SECOND_NS) {
+    if (now_ns < api_auth(api)->rules_checked_ns + SECOND_NS) {
         return;
     }
     api_access_refresh(api);
-    api->rules_checked_ns = now_ns;
+    api_auth(api)->rules_checked_ns = now_ns;
     propose_rules(api);
-    if (now_ns >= api->uses_reported_ns + lag_max_ms(api) * (SECOND_NS / 1000)) {
-        api->uses_reported_ns = now_ns;
+    if (now_ns >= api_auth(api)->uses_reported_ns + lag_max_ms(api) * (SECOND_NS / 1000)) {
+        api_auth(api)->uses_reported_ns = now_ns;
         report_uses(api);
     }
 }

@@ -3,13 +3,14 @@
  * strongroom.v1.Cluster's calls about backups. BackupStatus tells which there are, BackupCreate
  * asks for a full one at once, and BackupRemoveTarget removes a target from the catalogue.
  */
+#include "node/api/backup/backup.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/log.h"
-#include "node/api/cluster/v1.h"
-#include "node/api/core/internal.h"
+#include "node/backup/scheduler.h"
 #include "proto/backup_service.pb-c.h"
 #include "storage/state/backup/backups.h"
 
@@ -54,7 +55,8 @@ static void fill_target(const struct sr_api *api, const Strongroom__BackupCatalo
     }
 }
 
-void api_backup_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_backup_status(struct sr_api *api, struct sr_call *call,
+                                 ProtobufCMessage *message)
 {
     (void)message;
     Strongroom__V1__BackupStatusResponse response = STRONGROOM__V1__BACKUP_STATUS_RESPONSE__INIT;
@@ -83,7 +85,8 @@ void api_backup_status(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
 }
 
-void api_backup_create(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_backup_create(struct sr_api *api, struct sr_call *call,
+                                 ProtobufCMessage *message)
 {
     (void)message;
     const struct sr_api_env *env = api->env;
@@ -137,7 +140,8 @@ static bool is_in_use(const struct sr_api *api, struct sr_call *call, const char
     return false;
 }
 
-void api_backup_remove_target(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_backup_remove_target(struct sr_api *api, struct sr_call *call,
+                                        ProtobufCMessage *message)
 {
     const Strongroom__V1__BackupRemoveTargetRequest *request =
         (const Strongroom__V1__BackupRemoveTargetRequest *)message;
@@ -166,5 +170,18 @@ void api_backup_remove_target(struct sr_api *api, struct sr_call *call, Protobuf
     command.backup = &change;
     sr_log(SR_LOG_INFO, "audit", "asked to forget a target", "actor=\"%s\" target=%s", call->actor,
            request->target);
-    (void)api_propose(api, call, &command, API_PENDING_WRITE);
+    api_propose(api, call, &command);
 }
+
+static const struct api_method methods[] = {
+    {"/strongroom.v1.Backup/Status", &strongroom__v1__backup_status_request__descriptor,
+     handle_backup_status, .flags = ON_ANY},
+    {"/strongroom.v1.Backup/Create", &strongroom__v1__backup_create_request__descriptor,
+     handle_backup_create, .flags = ADMIN_ONLY | AUDITED},
+    {"/strongroom.v1.Backup/RemoveTarget",
+     &strongroom__v1__backup_remove_target_request__descriptor, handle_backup_remove_target,
+     .flags = ADMIN_ONLY},
+    {0},
+};
+
+const struct api_service api_backup_service = {.methods = methods};

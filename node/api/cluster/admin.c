@@ -6,14 +6,180 @@
  * A token is made from the member's id and a secret of this client loop. So it can be made again
  * for the answer, and need not be kept while the call waits. Only its hash goes into the record.
  */
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
+#include "base/log.h"
 #include "base/secret.h"
-#include "node/api/cluster/v1.h"
-#include "node/api/core/internal.h"
+#include "node/api/cluster/cluster.h"
 #include "node/cluster/join_token.h"
+#include "node/cluster/member_health.h"
+#include "node/cluster/restart_lock.h"
+#include "node/net/certificates.h"
+#include "node/peer/peers.h"
+#include "proto/level.h"
 #include "proto/member.h"
 #include "proto/strongroom.pb-c.h"
+#include "storage/encryption/aead.h"
+
+/* strongroom.v1.Cluster/MemberStatus tells what this node knows of the members. Who they are comes
+ * from the cluster record, how far they are from what the leader last told.
+ */
+
+/* A response, and what it points to. */
+struct view {
+    Strongroom__V1__MemberStatusResponse response;
+    Strongroom__V1__Member members[SR_MEMBERS_MAX];
+    Strongroom__V1__Member *member_pointers[SR_MEMBERS_MAX];
+    char versions[SR_MEMBERS_MAX][SR_VERSION_BYTES];
+    Strongroom__V1__Alarm alarms[SR_ALARMS_MAX];
+    Strongroom__V1__Alarm *alarm_pointers[SR_ALARMS_MAX];
+    char warnings[SR_CERTIFICATE_EXPIRIES_MAX][SR_CERTIFICATE_WARNING_BYTES];
+    char *warning_pointers[SR_CERTIFICATE_EXPIRIES_MAX];
+};
+
+static void describe_member(const Strongroom__MemberInfo *from, Strongroom__V1__Member *to)
+{
+    to->id = from->id;
+    to->name = from->name;
+    to->zone = from->zone;
+    to->peer_address = from->peer_address;
+    to->client_urls = from->client_urls;
+    to->n_client_urls = from->n_client_urls;
+    to->desired_role = from->voter ? STRONGROOM__V1__ROLE__VOTER : STRONGROOM__V1__ROLE__LEARNER;
+    to->started = from->feature_level != 0;
+    to->feature_level = from->feature_level;
+}
+
+static void add_members(struct view *view, const Strongroom__Membership *membership)
+{
+    sr_check(membership->n_members <= SR_MEMBERS_MAX);
+    view->response.members = view->member_pointers;
+    view->response.n_members = membership->n_members;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        strongroom__v1__member__init(&view->members[i]);
+        describe_member(membership->members[i], &view->members[i]);
+        view->member_pointers[i] = &view->members[i];
+    }
+}
+
+static void add_versions(struct view *view, const struct sr_api_env *env)
+{
+    for (size_t i = 0; env->version != NULL && i < view->response.n_members; i++) {
+        env->version(env->arg, view->members[i].id, view->versions[i]);
+        view->members[i].version = view->versions[i];
+    }
+}
+
+static void add_alarms(struct view *view, const Strongroom__Membership *membership)
+{
+    sr_check(membership->n_alarms <= SR_ALARMS_MAX);
+    view->response.alarms = view->alarm_pointers;
+    view->response.n_alarms = membership->n_alarms;
+    for (size_t i = 0; i < membership->n_alarms; i++) {
+        strongroom__v1__alarm__init(&view->alarms[i]);
+        view->alarms[i].member_id = membership->alarms[i]->member_id;
+        view->alarms[i].alarm = (Etcdserverpb__AlarmType)membership->alarms[i]->alarm;
+        view->alarms[i].index = membership->alarms[i]->index;
+        view->alarm_pointers[i] = &view->alarms[i];
+    }
+}
+
+static void add_warnings(struct view *view, const struct sr_certificates *certificates)
+{
+    struct sr_certificate_expiry expiries[SR_CERTIFICATE_EXPIRIES_MAX];
+    size_t count = certificates == NULL ? 0 : sr_certificates_expiries(certificates, expiries);
+    size_t used = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (sr_certificate_warning(&expiries[i], view->warnings[used])) {
+            view->warning_pointers[used] = view->warnings[used];
+            used++;
+        }
+    }
+    view->response.warnings = view->warning_pointers;
+    view->response.n_warnings = used;
+}
+
+static Strongroom__V1__Role role_of(enum sr_role role)
+{
+    switch (role) {
+    case SR_ROLE_VOTER:
+        return STRONGROOM__V1__ROLE__VOTER;
+    case SR_ROLE_LEARNER:
+        return STRONGROOM__V1__ROLE__LEARNER;
+    default:
+        return STRONGROOM__V1__ROLE__NONE;
+    }
+}
+
+static void add_progress(struct view *view, const struct sr_api *api,
+                         const Strongroom__Membership *membership)
+{
+    const struct sr_api_env *env = api->env;
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = env->progress == NULL
+                       ? 0
+                       : env->progress(env->arg, progress, &view->response.progress_age_ms);
+    count = view->response.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX ? count : 0;
+    view->response.has_progress = count > 0;
+    for (size_t i = 0; i < view->response.n_members; i++) {
+        Strongroom__V1__Member *member = &view->members[i];
+        const struct sr_member_progress *one = api_progress_find(progress, count, member->id);
+        if (one != NULL) {
+            member->role = role_of(one->role);
+            member->up = one->up;
+            member->caught_up = one->caught_up && member->id != membership->restarting;
+            member->rolled_back = one->rolled_back;
+            member->match_index = one->match_index;
+            int64_t lag = sr_member_lag(progress, count, one);
+            member->lag_entries = lag < 0 ? 0 : (uint64_t)lag;
+            member->snapshot_bytes = one->snapshot_bytes;
+            member->snapshot_total_bytes = one->snapshot_total;
+        } else if (count == 0) { /* the record is all that is known */
+            member->role = member->desired_role;
+        }
+    }
+    struct sr_zone_member zones[SR_MEMBERS_MAX];
+    if (api_zone_members(api, membership, zones)) {
+        view->response.zone_failure_tolerance = sr_zones_survivable(zones, membership->n_members);
+    }
+}
+
+static Strongroom__V1__Scrub scrub_of(const struct sr_store *store)
+{
+    const struct sr_store_metrics *metrics = sr_store_metrics(store);
+    Strongroom__V1__Scrub scrub = STRONGROOM__V1__SCRUB__INIT;
+    scrub.percent = (uint32_t)sr_gauge_read(&metrics->scrub_percent);
+    scrub.completed_ms = (uint64_t)sr_gauge_read(&metrics->scrub_completed_s) * 1000;
+    return scrub;
+}
+
+static void handle_member_status(struct sr_api *api, struct sr_call *call,
+                                 ProtobufCMessage *message)
+{
+    (void)message;
+    const struct sr_api_env *env = api->env;
+    struct sr_consensus_info info;
+    sr_consensus_info(env->consensus, &info);
+    Strongroom__Membership *membership = api_membership(api);
+    struct view view = {.response = STRONGROOM__V1__MEMBER_STATUS_RESPONSE__INIT};
+    Strongroom__V1__Scrub scrub = scrub_of(env->store);
+    view.response.scrub = &scrub;
+    view.response.version = (char[]){STRONGROOM_VERSION};
+    view.response.leader = info.leader;
+    view.response.epoch = membership->epoch;
+    view.response.feature_level =
+        env->feature_level == NULL ? SR_FEATURE_LEVEL : env->feature_level(env->arg);
+    add_members(&view, membership);
+    add_versions(&view, env);
+    add_alarms(&view, membership);
+    add_progress(&view, api, membership);
+    add_warnings(&view, env->certificates);
+    api_reply(api, call, sr_store_revision(api->env->store), &view.response.base);
+    strongroom__membership__free_unpacked(membership, NULL);
+}
 
 /* ---- Shared parts ---- */
 
@@ -27,7 +193,7 @@ static void reply_member(struct sr_api *api, struct sr_call *call, uint64_t memb
     strongroom__v1__member__init(&described);
     described.id = member;
     if (known != NULL) {
-        api_describe_member(known, &described);
+        describe_member(known, &described);
     }
     *slot = &described;
     api_reply(api, call, 0, response);
@@ -67,7 +233,7 @@ static void reply_added(struct sr_api *api, struct sr_call *call, uint64_t membe
 {
     (void)result;
     char token[SR_TOKEN_TEXT_BYTES + 1];
-    sr_token_make(api->token_secret, member, token);
+    sr_token_make(api_state(api, &api_cluster_admin_service), member, token);
     Strongroom__V1__MemberAddResponse response = STRONGROOM__V1__MEMBER_ADD_RESPONSE__INIT;
     response.token = token;
     reply_member(api, call, member, &response.base, &response.member);
@@ -94,7 +260,7 @@ static void propose_add(struct sr_api *api, struct sr_call *call,
     member.voter = !request->learner;
     char token[SR_TOKEN_TEXT_BYTES + 1];
     uint8_t hash[SR_TOKEN_HASH_BYTES];
-    sr_token_make(api->token_secret, member.id, token);
+    sr_token_make(api_state(api, &api_cluster_admin_service), member.id, token);
     sr_token_hash(token, SR_TOKEN_TEXT_BYTES, hash);
     sr_secret_wipe(token, sizeof(token));
     member.token_hash = (ProtobufCBinaryData){.data = hash, .len = sizeof(hash)};
@@ -111,7 +277,7 @@ static void propose_add(struct sr_api *api, struct sr_call *call,
     }
 }
 
-void api_v1_member_add(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_member_add(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__Membership *membership = api_change_open(api, call);
     if (membership != NULL) {
@@ -130,7 +296,8 @@ static void reply_removed(struct sr_api *api, struct sr_call *call, uint64_t mem
     reply_member(api, call, member, &response.base, &response.member);
 }
 
-void api_v1_member_remove(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_member_remove(struct sr_api *api, struct sr_call *call,
+                                 ProtobufCMessage *message)
 {
     const Strongroom__V1__MemberRemoveRequest *request =
         (const Strongroom__V1__MemberRemoveRequest *)message;
@@ -162,7 +329,8 @@ static void reply_updated(struct sr_api *api, struct sr_call *call, uint64_t mem
     reply_member(api, call, member, &response.base, &response.member);
 }
 
-void api_v1_member_update(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_member_update(struct sr_api *api, struct sr_call *call,
+                                 ProtobufCMessage *message)
 {
     const Strongroom__V1__MemberUpdateRequest *request =
         (const Strongroom__V1__MemberUpdateRequest *)message;
@@ -194,7 +362,8 @@ static void reply_promoted(struct sr_api *api, struct sr_call *call, uint64_t me
     reply_member(api, call, member, &response.base, &response.member);
 }
 
-void api_v1_member_promote(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_member_promote(struct sr_api *api, struct sr_call *call,
+                                  ProtobufCMessage *message)
 {
     const Strongroom__V1__MemberPromoteRequest *request =
         (const Strongroom__V1__MemberPromoteRequest *)message;
@@ -219,3 +388,128 @@ void api_v1_member_promote(struct sr_api *api, struct sr_call *call, ProtobufCMe
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }
+
+/* strongroom.v1.Cluster/Drain: this node stops as it does at SIGTERM. The answer only says that
+ * this has begun, and it is sent before the client port drains. A voter first acquires the restart
+ * lock. A forced drain does not, because it must work without a quorum.
+ */
+
+static void start_drain(struct sr_api *api, struct sr_call *call, bool forced)
+{
+    sr_log(SR_LOG_INFO, "audit", "asked to drain", "actor=\"%s\" forced=%d", call->actor, forced);
+    Strongroom__V1__DrainResponse response = STRONGROOM__V1__DRAIN_RESPONSE__INIT;
+    api_reply(api, call, 0, &response.base);
+    api->env->request_stop(api->env->arg);
+}
+
+static void on_lock_acquired(struct sr_api *api, struct sr_call *call, uint64_t member,
+                             const struct sr_result *result)
+{
+    (void)result;
+    Strongroom__Membership *membership = api_membership(api);
+    if (membership->restarting == member) {
+        start_drain(api, call, false);
+    } else { /* the result was a replayed one, or the lock was released or taken over since */
+        sr_call_fail_api(call, SR_API_MEMBERSHIP_CHANGED);
+    }
+    strongroom__membership__free_unpacked(membership, NULL);
+}
+
+/* False: another member holds the lock, and @call is rejected or will run again. Once the leader
+ * reports that the holder is stopping or down, the rules account for it, and the lock can be taken
+ * over. */
+static bool is_lock_available(struct sr_api *api, struct sr_call *call,
+                              const Strongroom__Membership *membership)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = 0;
+    const Strongroom__MemberInfo *holder = sr_restart_lock_holder(membership, api->env->member_id);
+    const struct sr_member_progress *one = holder != NULL && api_progress(api, progress, &count)
+                                               ? api_progress_find(progress, count, holder->id)
+                                               : NULL;
+    if (one == NULL || !one->caught_up) {
+        return true;
+    }
+    if (api_is_caught_up(api, call)) { /* the release may not be applied here yet */
+        char text[256];
+        (void)snprintf(text, sizeof(text),
+                       "strongroom: %s holds the restart lock for a planned stop: try again later",
+                       holder->name);
+        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
+    }
+    return false;
+}
+
+static void drain_member(struct sr_api *api, struct sr_call *call,
+                         const Strongroom__Membership *membership, bool forced)
+{
+    uint64_t self = api->env->member_id;
+    const Strongroom__MemberInfo *member = api_membership_find(membership, self);
+    bool needs_lock = member != NULL && member->voter && !forced && membership->epoch > 0;
+    if (needs_lock && !is_lock_available(api, call, membership)) {
+        return;
+    }
+    /* No rule holds back a member that was removed. */
+    if (member != NULL &&
+        !api_change_validate(api, call, membership, SR_ACTION_DRAIN, self, "", forced)) {
+        return;
+    }
+    if (!needs_lock) {
+        start_drain(api, call, forced);
+        return;
+    }
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
+    change.restarting = self;
+    api_change(api, call, membership, &change,
+               &(struct api_change){.finish = on_lock_acquired, .member = self});
+}
+
+static void handle_drain(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Strongroom__V1__DrainRequest *request = (const Strongroom__V1__DrainRequest *)message;
+    const struct sr_api_env *env = api->env;
+    if (request->member_id != 0 && request->member_id != env->member_id) {
+        char text[128];
+        snprintf(text, sizeof(text), "strongroom: this is member %" PRIx64 ", not %" PRIx64,
+                 env->member_id, request->member_id);
+        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
+        return;
+    }
+    Strongroom__Membership *membership = api_membership(api);
+    drain_member(api, call, membership, request->force);
+    strongroom__membership__free_unpacked(membership, NULL);
+}
+
+/* The state is the secret from which join tokens are derived. */
+static void *open_admin(struct sr_api *api)
+{
+    (void)api;
+    void *secret = sr_secret_alloc(SR_TOKEN_SECRET_BYTES);
+    sr_random_bytes(secret, SR_TOKEN_SECRET_BYTES);
+    return secret;
+}
+
+static void close_admin(void *secret)
+{
+    sr_secret_free(secret, SR_TOKEN_SECRET_BYTES);
+}
+
+static const struct api_method methods[] = {
+    {"/strongroom.v1.Cluster/MemberStatus", &strongroom__v1__member_status_request__descriptor,
+     handle_member_status, .flags = ON_ANY},
+    {"/strongroom.v1.Cluster/MemberAdd", &strongroom__v1__member_add_request__descriptor,
+     handle_member_add, .flags = ADMIN_ONLY, .audit_name = "cluster.add"},
+    {"/strongroom.v1.Cluster/MemberRemove", &strongroom__v1__member_remove_request__descriptor,
+     handle_member_remove, .flags = ADMIN_ONLY, .audit_name = "cluster.remove"},
+    {"/strongroom.v1.Cluster/MemberUpdate", &strongroom__v1__member_update_request__descriptor,
+     handle_member_update, .flags = ADMIN_ONLY, .audit_name = "cluster.update"},
+    {"/strongroom.v1.Cluster/MemberPromote", &strongroom__v1__member_promote_request__descriptor,
+     handle_member_promote, .flags = ADMIN_ONLY, .audit_name = "cluster.promote"},
+    {"/strongroom.v1.Cluster/Drain", &strongroom__v1__drain_request__descriptor, handle_drain,
+     .flags = ON_ANY | ADMIN_ONLY | AUDITED_ASYNC},
+    {0},
+};
+
+const struct api_service api_cluster_admin_service = {
+    .methods = methods, .open = open_admin, .close = close_admin};

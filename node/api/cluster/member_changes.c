@@ -12,12 +12,15 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "node/api/core/internal.h"
+#include "node/api/cluster/cluster.h"
+#include "node/cluster/probe.h"
 #include "node/cluster/restart_lock.h"
+#include "proto/member.h"
 
 #define TRIES_MAX 5
 /* How long an applied change may take to settle before it is answered. */
@@ -32,18 +35,6 @@ Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call
         return NULL;
     }
     return membership;
-}
-
-void api_reject_after_catch_up(struct sr_api *api, struct sr_call *call, enum sr_api_error error)
-{
-    struct api_pending *pending =
-        api->is_caught_up ? NULL : api_pending_add(api, call, API_PENDING_CATCH_UP);
-    if (pending == NULL) {
-        sr_call_fail_api(call, api->is_caught_up ? error : SR_API_TOO_MANY_REQUESTS);
-        return;
-    }
-    pending->change.tries = api->tries;
-    api_read_index(api, pending);
 }
 
 #define ETCD_SERVICE "/etcdserverpb."
@@ -128,35 +119,24 @@ static const char *name_of(const Strongroom__ClusterChange *change)
     }
 }
 
-void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Membership *membership,
-                Strongroom__ClusterChange *change, const struct api_change *params)
+/* ---- Answers ---- */
+
+static struct api_change *change_of(struct api_pending *pending)
 {
-    sr_check(params->finish != NULL && params->saved_result == NULL);
-    change->expected_epoch = membership->epoch;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
-    command.cluster = change;
-    struct api_pending *pending = api_propose(api, call, &command, API_PENDING_CHANGE);
-    if (pending == NULL) {
-        return;
-    }
-    pending->change = *params;
-    pending->change.tries = api->tries;
-    sr_log(SR_LOG_INFO, "audit", "change of the cluster",
-           "actor=\"%s\" action=\"%s\" member=%016" PRIx64 " forced=%d epoch=%" PRIu64, call->actor,
-           name_of(change), params->member, change->forced, membership->epoch);
+    return API_PENDING_STATE(pending, struct api_change);
 }
 
-/* ---- Answers ---- */
+static void destroy_change(struct api_pending *pending)
+{
+    sr_result_free(change_of(pending)->saved_result);
+}
 
 static void finish_change(struct sr_api *api, struct api_pending *pending,
                           const struct sr_result *result)
 {
-    struct api_change change = pending->change;
-    struct sr_call *call = pending->call;
-    pending->change.saved_result = NULL;
-    api_pending_drop(api, pending);
-    change.finish(api, call, change.member, result);
+    struct api_change change = *change_of(pending);
+    change_of(pending)->saved_result = NULL;
+    change.finish(api, api_pending_drop(api, pending), change.member, result);
     sr_result_free(change.saved_result);
 }
 
@@ -181,43 +161,128 @@ static bool has_taken_effect(const struct sr_api *api, const struct api_change *
     return (one == NULL ? SR_ROLE_NONE : one->role) == change->role;
 }
 
-void api_change_on_result(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
+static void on_applied(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
-    sr_check(pending->kind == API_PENDING_CHANGE);
-    struct api_change *change = &pending->change;
-    if (result->error == SR_API_MEMBERSHIP_CHANGED && change->tries < TRIES_MAX) {
-        struct sr_call *call = pending->call;
-        unsigned tries = change->tries + 1;
-        api_pending_drop(api, pending);
-        api_call_retry(api, call, tries);
+    struct api_change *change = change_of(pending);
+    if (result->error == SR_API_MEMBERSHIP_CHANGED && pending->tries < TRIES_MAX) {
+        unsigned tries = pending->tries + 1;
+        api_dispatch(api, api_pending_drop(api, pending), tries);
     } else if (result->error != SR_API_NONE) {
         api_pending_fail(api, pending, result->error);
     } else if (!change->waits_for_role || has_taken_effect(api, change)) {
         finish_change(api, pending, result);
     } else {
+        static const struct api_pending_ops saved = {.source = API_FROM_APPLY,
+                                                     .destroy = destroy_change};
+        pending->ops = &saved; /* the state now holds an allocation */
         change->saved_result = copy_result(result);
         change->reply_by_ns = sr_clock_monotonic_ns() + ROLE_WAIT_NS;
         if (change->reply_by_ns > pending->expires_ns) {
             change->reply_by_ns = pending->expires_ns;
         }
-        sr_list_append(&api->awaiting_role, &pending->poll);
+        sr_list_append(&api_cluster(api)->awaiting_role, &pending->link);
     }
 }
 
 void api_changes_check(struct sr_api *api, uint64_t now_ns)
 {
-    struct sr_list *at = api->awaiting_role.next;
-    while (at != &api->awaiting_role) {
-        struct api_pending *pending = sr_container(at, struct api_pending, poll);
+    struct sr_list *at = api_cluster(api)->awaiting_role.next;
+    while (at != &api_cluster(api)->awaiting_role) {
+        struct api_pending *pending = sr_container(at, struct api_pending, link);
         at = at->next;
-        if (now_ns >= pending->change.reply_by_ns || has_taken_effect(api, &pending->change)) {
-            finish_change(api, pending, pending->change.saved_result);
+        if (now_ns >= change_of(pending)->reply_by_ns ||
+            has_taken_effect(api, change_of(pending))) {
+            finish_change(api, pending, change_of(pending)->saved_result);
         }
     }
 }
 
-void api_change_clear(struct api_pending *pending)
+void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Membership *membership,
+                Strongroom__ClusterChange *change, const struct api_change *params)
 {
-    sr_result_free(pending->change.saved_result);
-    pending->change = (struct api_change){0};
+    sr_check(params->finish != NULL && params->saved_result == NULL);
+    change->expected_epoch = membership->epoch;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
+    command.cluster = change;
+    static const struct api_pending_ops ops = {
+        .source = API_FROM_APPLY, .handles_errors = true, .resume = on_applied};
+    struct api_pending *pending = api_propose_with(api, call, &command, &ops);
+    if (pending == NULL) {
+        return;
+    }
+    *change_of(pending) = *params;
+    sr_log(SR_LOG_INFO, "audit", "change of the cluster",
+           "actor=\"%s\" action=\"%s\" member=%016" PRIx64 " forced=%d epoch=%" PRIu64, call->actor,
+           name_of(change), params->member, change->forced, membership->epoch);
+}
+
+/* Checks a member's new address before it is proposed. A wrong address would cut the member off.
+ * Two of them would cost a cluster of three its majority, and then nothing could be put right
+ * (decision 0033). So two things must hold: the rules allow the member to stop, and it answers at
+ * the new address. Once it has answered, the client's call runs again from its start and proposes
+ * the change.
+ */
+
+/* Whether the change needs no check: it will fail anyway, changes nothing, or is about a place that
+ * no node has taken yet, or there is no other member. */
+static bool needs_no_probe(const Strongroom__Membership *membership,
+                           const Strongroom__MemberInfo *known, const char *address)
+{
+    return known == NULL || known->feature_level == 0 || membership->n_members == 1 ||
+           !sr_is_address(address) || strcmp(known->peer_address, address) == 0;
+}
+
+static void on_probed(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
+{
+    (void)result;
+    api_dispatch(api, api_pending_drop(api, pending), 1);
+}
+
+bool api_address_check(struct sr_api *api, struct sr_call *call,
+                       const Strongroom__Membership *membership, uint64_t member,
+                       const char *address, bool forced)
+{
+    const struct sr_api_env *env = api->env;
+    const Strongroom__MemberInfo *known = api_membership_find(membership, member);
+    if (needs_no_probe(membership, known, address)) {
+        return true;
+    }
+    if (!api_change_validate(api, call, membership, SR_ACTION_MOVE, member, "", forced)) {
+        return false;
+    }
+    if (forced || api->tries > 0 || env->probes == NULL) {
+        return true; /* tries > 0: this is the second run, after the member has answered */
+    }
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .timeout_error = SR_API_MEMBER_UNREACHABLE,
+                                               .resume = on_probed};
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending != NULL && !sr_probes_start(env->probes, api->origin, pending->sequence, member,
+                                            known->name, address)) {
+        api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
+    }
+    return false;
+}
+
+enum sr_api_error api_check_promotion(const struct sr_api *api,
+                                      const Strongroom__Membership *membership, uint64_t id)
+{
+    const Strongroom__MemberInfo *member = api_membership_find(membership, id);
+    if (member == NULL) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    if (member->voter) {
+        return SR_API_NOT_A_LEARNER;
+    }
+    if (api->env->progress == NULL) {
+        return SR_API_NONE;
+    }
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = 0;
+    if (!api_progress(api, progress, &count)) {
+        return SR_API_UNHEALTHY;
+    }
+    const struct sr_member_progress *one = api_progress_find(progress, count, id);
+    return one != NULL && one->up && one->caught_up ? SR_API_NONE : SR_API_LEARNER_NOT_READY;
 }

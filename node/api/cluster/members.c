@@ -4,7 +4,10 @@
  * becomes a voter once it has caught up, unless it was added as a learner. So a new member never
  * weakens the majority (decision 0010).
  */
-#include "node/api/core/internal.h"
+#include <stdio.h>
+
+#include "base/check.h"
+#include "node/api/cluster/cluster.h"
 #include "proto/member.h"
 #include "storage/encryption/aead.h"
 
@@ -24,16 +27,7 @@ static const char *only_address(size_t count, char **urls)
     return count == 1 ? sr_peer_url_address(urls[0]) : NULL;
 }
 
-uint64_t api_generate_id(void)
-{
-    uint64_t id = 0;
-    while (id == 0) {
-        sr_random_bytes(&id, sizeof(id));
-    }
-    return id;
-}
-
-void api_member_add(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_member_add(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberAddRequest *request = (const Etcdserverpb__MemberAddRequest *)message;
     const char *address = only_address(request->n_peerurls, request->peerurls);
@@ -57,7 +51,8 @@ void api_member_add(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-void api_member_remove(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_member_remove(struct sr_api *api, struct sr_call *call,
+                                 ProtobufCMessage *message)
 {
     uint64_t id = ((const Etcdserverpb__MemberRemoveRequest *)message)->id;
     Strongroom__Membership *membership = api_change_open(api, call);
@@ -79,7 +74,8 @@ void api_member_remove(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-void api_member_update(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_member_update(struct sr_api *api, struct sr_call *call,
+                                 ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberUpdateRequest *request =
         (const Etcdserverpb__MemberUpdateRequest *)message;
@@ -105,29 +101,8 @@ void api_member_update(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-enum sr_api_error api_check_promotion(const struct sr_api *api,
-                                      const Strongroom__Membership *membership, uint64_t id)
-{
-    const Strongroom__MemberInfo *member = api_membership_find(membership, id);
-    if (member == NULL) {
-        return SR_API_MEMBER_NOT_FOUND;
-    }
-    if (member->voter) {
-        return SR_API_NOT_A_LEARNER;
-    }
-    if (api->env->progress == NULL) {
-        return SR_API_NONE;
-    }
-    struct sr_member_progress progress[SR_MEMBERS_MAX];
-    size_t count = 0;
-    if (!api_progress(api, progress, &count)) {
-        return SR_API_UNHEALTHY;
-    }
-    const struct sr_member_progress *one = api_progress_find(progress, count, id);
-    return one != NULL && one->up && one->caught_up ? SR_API_NONE : SR_API_LEARNER_NOT_READY;
-}
-
-void api_member_promote(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_member_promote(struct sr_api *api, struct sr_call *call,
+                                  ProtobufCMessage *message)
 {
     uint64_t id = ((const Etcdserverpb__MemberPromoteRequest *)message)->id;
     Strongroom__Membership *membership = api_change_open(api, call);
@@ -149,3 +124,184 @@ void api_member_promote(struct sr_api *api, struct sr_call *call, ProtobufCMessa
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }
+
+/* The Cluster service's MemberList. The record says who the members are. Who is a learner comes
+ * from libraft's configuration if the leader has told it lately, and from the record otherwise. As
+ * in etcd, all answers of this service have revision 0 in their header.
+ */
+
+/* The message about a member, and what it points to. */
+struct entry {
+    Etcdserverpb__Member member;
+    char peer_url[SR_URL_BYTES_MAX + 1];
+    char *peer_urls[1];
+};
+
+/* Clients see no name and no URLs of a place that no node has taken yet. */
+static void describe_member(const Strongroom__MemberInfo *from, bool is_learner, struct entry *to)
+{
+    etcdserverpb__member__init(&to->member);
+    (void)snprintf(to->peer_url, sizeof(to->peer_url), "https://%s", from->peer_address);
+    to->peer_urls[0] = to->peer_url;
+    to->member.id = from->id;
+    to->member.peerurls = to->peer_urls;
+    to->member.n_peerurls = 1;
+    to->member.islearner = is_learner;
+    if (from->feature_level > 0) {
+        to->member.name = from->name;
+        to->member.clienturls = from->client_urls;
+        to->member.n_clienturls = from->n_client_urls;
+    }
+}
+
+static void reply_members(struct sr_api *api, struct sr_call *call)
+{
+    struct entry entry[SR_MEMBERS_MAX];
+    Etcdserverpb__Member *pointers[SR_MEMBERS_MAX];
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = 0;
+    bool has_progress = api_progress(api, progress, &count);
+    Strongroom__Membership *membership = api_membership(api);
+    sr_check(membership->n_members <= SR_MEMBERS_MAX);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        const struct sr_member_progress *one =
+            has_progress ? api_progress_find(progress, count, member->id) : NULL;
+        bool is_voter = has_progress ? one != NULL && one->role == SR_ROLE_VOTER : member->voter;
+        describe_member(member, !is_voter, &entry[i]);
+        pointers[i] = &entry[i].member;
+    }
+    Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
+    response.n_members = membership->n_members;
+    response.members = pointers;
+    api_reply(api, call, 0, &response.base);
+    strongroom__membership__free_unpacked(membership, NULL);
+}
+
+static void on_read_index(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
+{
+    (void)result;
+    reply_members(api, api_pending_drop(api, pending));
+}
+
+static void handle_member_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Etcdserverpb__MemberListRequest *request = (Etcdserverpb__MemberListRequest *)message;
+    if (!request->linearizable) {
+        reply_members(api, call);
+        return;
+    }
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_read_index};
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending != NULL) {
+        (void)api_read_index(api, pending);
+    }
+}
+
+/* Maintenance.MoveLeader transfers leadership to a voter. Every tick looks who leads, and answers
+ * the calls whose member does.
+ */
+
+/* Whether member @id votes. Without recent news from the leader, the record decides. */
+static bool is_voter(const struct sr_api *api, uint64_t id)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = 0;
+    if (api_progress(api, progress, &count)) {
+        const struct sr_member_progress *one = api_progress_find(progress, count, id);
+        return one != NULL && one->role == SR_ROLE_VOTER;
+    }
+    Strongroom__Membership *membership = api_membership(api);
+    const Strongroom__MemberInfo *member = api_membership_find(membership, id);
+    bool voter = member != NULL && member->voter;
+    strongroom__membership__free_unpacked(membership, NULL);
+    return voter;
+}
+
+/* As in etcd, the answer has no header, though its message has a field for one. */
+static void reply_empty(struct sr_api *api, struct sr_call *call)
+{
+    sr_call_reply(call, api_reply_buffer(api));
+}
+
+static void handle_move_leader(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const struct sr_api_env *env = api->env;
+    uint64_t target = ((const Etcdserverpb__MoveLeaderRequest *)message)->targetid;
+    struct sr_consensus_info info;
+    sr_consensus_info(env->consensus, &info);
+    if (!info.is_leader) {
+        sr_call_fail_api(call, SR_API_NOT_LEADER);
+        return;
+    }
+    if (!is_voter(api, target)) {
+        sr_call_fail_api(call, SR_API_BAD_TRANSFEREE);
+        return;
+    }
+    if (target == env->member_id) {
+        reply_empty(api, call);
+        return;
+    }
+    static const struct api_pending_ops ops = {.source = API_FROM_NONE,
+                                               .timeout_error = SR_API_TRANSFER_TIMED_OUT};
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending == NULL) {
+        return;
+    }
+    pending->tag = target;
+    sr_list_append(&api_cluster(api)->transfers, &pending->link);
+    sr_consensus_move_leader(env->consensus, target);
+}
+
+static void leader_transfers_check(struct sr_api *api)
+{
+    if (sr_list_is_empty(&api_cluster(api)->transfers)) {
+        return;
+    }
+    struct sr_consensus_info info;
+    sr_consensus_info(api->env->consensus, &info);
+    struct sr_list *at = api_cluster(api)->transfers.next;
+    while (at != &api_cluster(api)->transfers) {
+        struct api_pending *pending = sr_container(at, struct api_pending, link);
+        at = at->next;
+        if (pending->tag == info.leader) {
+            struct sr_call *call = api_pending_drop(api, pending);
+            reply_empty(api, call);
+        }
+    }
+}
+
+static void *open_cluster(struct sr_api *api)
+{
+    (void)api;
+    struct api_cluster *cluster = sr_zalloc(sizeof(*cluster));
+    sr_list_init(&cluster->transfers);
+    sr_list_init(&cluster->awaiting_role);
+    return cluster;
+}
+
+static void tick_cluster(struct sr_api *api, uint64_t now_ns)
+{
+    leader_transfers_check(api);
+    api_changes_check(api, now_ns);
+}
+
+static const struct api_method methods[] = {
+    /* Patroni lists members before it logs in. */
+    {"/etcdserverpb.Cluster/MemberList", &etcdserverpb__member_list_request__descriptor,
+     handle_member_list, .flags = OPEN},
+    {"/etcdserverpb.Cluster/MemberAdd", &etcdserverpb__member_add_request__descriptor,
+     handle_member_add, .flags = ADMIN_ONLY, .audit_name = "cluster.add"},
+    {"/etcdserverpb.Cluster/MemberRemove", &etcdserverpb__member_remove_request__descriptor,
+     handle_member_remove, .flags = ADMIN_ONLY, .audit_name = "cluster.remove"},
+    {"/etcdserverpb.Cluster/MemberUpdate", &etcdserverpb__member_update_request__descriptor,
+     handle_member_update, .flags = ADMIN_ONLY, .audit_name = "cluster.update"},
+    {"/etcdserverpb.Cluster/MemberPromote", &etcdserverpb__member_promote_request__descriptor,
+     handle_member_promote, .flags = ADMIN_ONLY, .audit_name = "cluster.promote"},
+    {"/etcdserverpb.Maintenance/MoveLeader", &etcdserverpb__move_leader_request__descriptor,
+     handle_move_leader, .flags = ADMIN_ONLY | AUDITED_ASYNC},
+    {0},
+};
+
+const struct api_service api_cluster_service = {
+    .methods = methods, .open = open_cluster, .close = sr_free, .tick = tick_cluster};

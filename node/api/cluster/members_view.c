@@ -4,7 +4,8 @@
  * configuration while there is none. The second is what the leader has told lately.
  */
 #include "base/check.h"
-#include "node/api/core/internal.h"
+#include "node/api/cluster/cluster.h"
+#include "node/cluster/initial_members.h"
 #include "node/cluster/restart_lock.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -12,20 +13,20 @@
 
 static Strongroom__MemberInfo *initial_member(const struct sr_initial_member *from)
 {
-    Strongroom__MemberInfo *membership = sr_alloc(sizeof(*membership));
-    strongroom__member_info__init(membership);
-    membership->id = from->id;
-    membership->name = sr_strdup(from->name);
-    membership->zone = sr_strdup(from->zone);
-    membership->peer_address = sr_strdup(from->peer_url + sizeof("https://") - 1);
-    membership->n_client_urls = from->client_url_count;
-    membership->client_urls = sr_calloc(from->client_url_count, sizeof(char *));
+    Strongroom__MemberInfo *member = sr_alloc(sizeof(*member));
+    strongroom__member_info__init(member);
+    member->id = from->id;
+    member->name = sr_strdup(from->name);
+    member->zone = sr_strdup(from->zone);
+    member->peer_address = sr_strdup(from->peer_url + sizeof("https://") - 1);
+    member->n_client_urls = from->client_url_count;
+    member->client_urls = sr_calloc(from->client_url_count, sizeof(char *));
     for (size_t i = 0; i < from->client_url_count; i++) {
-        membership->client_urls[i] = sr_strdup(from->client_urls[i]);
+        member->client_urls[i] = sr_strdup(from->client_urls[i]);
     }
-    membership->voter = true;
-    membership->feature_level = 1;
-    return membership;
+    member->voter = true;
+    member->feature_level = 1;
+    return member;
 }
 
 static void add_initial_members(const struct sr_api_env *env, Strongroom__Membership *membership)
@@ -95,13 +96,4 @@ bool api_zone_members(const struct sr_api *api, const Strongroom__Membership *me
     }
     sr_restart_lock_health(membership, progress, count, 0, out);
     return true;
-}
-
-/* A joining member has no role at first, then is a learner, and then a voter. It counts as a
- * learner from the start, so that it does not stop serving after it has begun. */
-void api_members_view_tick(struct sr_api *api)
-{
-    struct sr_consensus_info info;
-    sr_consensus_info(api->env->consensus, &info);
-    api->is_learner = info.role != SR_ROLE_VOTER;
 }

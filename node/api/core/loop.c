@@ -1,80 +1,224 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a service does when mail or a tick wakes its loop. Answers in the mail find their calls by
- * sequence. Then reads and watches get their turn.
+ * Connects the API to its event loop. Results are matched to pending calls by sequence number; then
+ * subrequests, reads, and services run.
  */
-#include "node/api/audit/audit.h"
-#include "node/api/auth/auth.h"
 #include "node/api/core/internal.h"
-#include "node/api/maintenance/node.h"
+#include "proto/message.h"
+#include "storage/encryption/aead.h"
 
 static void handle_result(struct sr_api *api, struct sr_result *result)
 {
     struct api_pending *pending = api_pending_find(api, result->sequence);
     if (pending == NULL) {
-        return; /* the call has ended: its client is gone, or its time was up */
+        return; /* the call was canceled or has timed out */
     }
-    if (pending->has_result) {
-        return; /* a member that leads and lies can commit a command with any sequence */
-    }
-    if (result->is_local != (pending->kind == API_PENDING_PASSWORD)) {
-        return; /* likewise: it must not say that a password is right */
+    /* A malicious leader can commit a command with any sequence number. It must not resume a call
+     * twice, or forge a local result such as that of a password check. */
+    if (pending->has_result || pending->ops->source == API_FROM_NONE ||
+        result->is_local != (pending->ops->source == API_FROM_LOCAL)) {
+        return;
     }
     pending->has_result = true;
-    if (pending->resume != NULL) {
-        api_pending_resume(api, pending, result);
-    } else if (pending->kind == API_PENDING_WRITE) {
-        api_write_on_result(api, pending, result);
-    } else if (pending->kind == API_PENDING_CHANGE) {
-        api_change_on_result(api, pending, result);
-    } else if (pending->kind == API_PENDING_PROBE) {
-        api_address_on_result(api, pending, result);
+    if (result->error != SR_API_NONE && !pending->ops->handles_errors) {
+        api_pending_fail(api, pending, result->error);
+    } else if (pending->ops->resume != NULL) {
+        pending->ops->resume(api, pending, result);
     } else {
-        api_read_on_result(api, pending, result);
+        api_schedule_read(api, pending);
     }
 }
 
-void api_on_msg(void *arg, struct sr_msg *list)
+static void handle_msg(struct sr_api *api, struct sr_msg *msg)
 {
-    struct sr_api *api = arg;
+    if (msg == &api->wakeup) {
+        api->wakeup_posted = false;
+        return;
+    }
+    for (const struct api_service *const *at = api->services; *at != NULL; at++) {
+        if ((*at)->on_msg != NULL && (*at)->on_msg(api, msg)) {
+            return;
+        }
+    }
+    struct sr_result *result = sr_container(msg, struct sr_result, msg);
+    handle_result(api, result);
+    sr_result_free(result);
+}
+
+static void poll_services(struct sr_api *api)
+{
+    api_reads_poll(api);
+    for (const struct api_service *const *at = api->services; *at != NULL; at++) {
+        if ((*at)->poll != NULL) {
+            (*at)->poll(api);
+        }
+    }
+}
+
+static void on_msg(void *arg, struct sr_msg *list)
+{
     while (list != NULL) {
         struct sr_msg *msg = list;
         list = list->next;
-        if (msg == &api->wakeup) {
-            api->wakeup_posted = false;
-            continue;
-        }
-        if (api_watches_on_msg(api, msg)) {
-            continue;
-        }
-        struct sr_result *result = sr_container(msg, struct sr_result, msg);
-        handle_result(api, result);
-        sr_result_free(result);
+        handle_msg(arg, msg);
     }
-    api_subrequests_poll(api);
-    api_reads_poll(api);
-    api_watches_poll(api);
+    api_subrequests_poll(arg);
+    poll_services(arg);
 }
 
-void api_on_tick(void *arg, uint64_t now_ns)
+/* Switches to the newest environment. Runs between calls, so that each sees one configuration. */
+static void refresh_env(struct sr_api *api)
+{
+    while (api->env->next != NULL) {
+        api->env = api->env->next;
+    }
+}
+
+/* A joining member has no role at first. It counts as a learner from the start, so that it does not
+ * serve calls and then reject them. */
+static void refresh_role(struct sr_api *api)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(api->env->consensus, &info);
+    api->is_learner = info.role != SR_ROLE_VOTER;
+}
+
+static void on_tick(void *arg, uint64_t now_ns)
 {
     struct sr_api *api = arg;
-    api_refresh_env(api);
+    refresh_env(api);
     if (api_store_failed(api)) {
         api_pending_fail_all(api, SR_API_STORE_FAILED);
         api_streams_fail_all(api, SR_API_STORE_FAILED);
         api_streams_tick(api, now_ns);
         return;
     }
-    api_members_view_tick(api);
-    api_leader_transfers_check(api);
-    api_changes_check(api, now_ns);
+    refresh_role(api);
+    for (const struct api_service *const *at = api->services; *at != NULL; at++) {
+        if ((*at)->tick != NULL) {
+            (*at)->tick(api, now_ns);
+        }
+    }
     api_pending_expire(api, now_ns);
     api_streams_tick(api, now_ns);
     api_workers_reap(api, false);
-    api_sessions_tick(api, now_ns);
-    api_audit_tick(api, now_ns);
     api->responses_full = false;
-    api_reads_poll(api);
-    api_watches_poll(api);
+    poll_services(api);
+}
+
+static void on_wake(void *arg)
+{
+    struct sr_api *api = arg;
+    api_streams_poll(api);
+    for (const struct api_service *const *at = api->services; *at != NULL; at++) {
+        if ((*at)->wake != NULL) {
+            (*at)->wake(api);
+        }
+    }
+}
+
+static void on_drain(void *arg)
+{
+    struct sr_api *api = arg;
+    api->is_draining = true;
+    for (const struct api_service *const *at = api->services; *at != NULL; at++) {
+        if ((*at)->drain != NULL) {
+            (*at)->drain(api);
+        }
+    }
+    api_streams_fail_all(api, SR_API_STOPPED);
+}
+
+static void on_call(void *arg, struct sr_call *call)
+{
+    refresh_env(arg);
+    api_dispatch(arg, call, 0);
+}
+
+static bool is_stream(void *arg, const char *path)
+{
+    const struct api_method *method = api_method_of(arg, path);
+    return method != NULL && (method->flags & STREAM) != 0;
+}
+
+static void on_half_close(void *arg, struct sr_call *call)
+{
+    struct api_stream *stream = call->stream;
+    if (stream != NULL && stream->kind->half_close != NULL) {
+        stream->kind->half_close(arg, stream);
+    }
+}
+
+static void on_cancel(void *arg, struct sr_call *call)
+{
+    api_call_cancel(arg, call);
+}
+
+static bool on_page(void *arg, struct sr_rpc_page *page)
+{
+    const struct sr_api *api = arg;
+    return api->env->page != NULL && api->env->page(api->env->arg, page);
+}
+
+struct sr_rpc_handler api_rpc_handler(struct sr_api *api)
+{
+    return (struct sr_rpc_handler){.on_call = on_call,
+                                   .is_stream = is_stream,
+                                   .on_idle_stream = api_stream_leader_error,
+                                   .on_message = api_dispatch_message,
+                                   .on_half_close = on_half_close,
+                                   .on_drain = on_drain,
+                                   .on_cancel = on_cancel,
+                                   .on_page = on_page,
+                                   .on_msg = on_msg,
+                                   .on_wake = on_wake,
+                                   .on_tick = on_tick,
+                                   .arg = api};
+}
+
+struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr_mailbox *mailbox,
+                        const struct api_service *const *services, const struct api_hooks *hooks)
+{
+    sr_check(hooks->authenticate && hooks->authorize && hooks->audit && hooks->rejected &&
+             hooks->prepare && hooks->encrypt && hooks->is_stale);
+    struct sr_api *api = sr_zalloc(sizeof(*api));
+    *api = (struct sr_api){
+        .env = env, .hooks = hooks, .services = services, .origin = origin, .mailbox = mailbox};
+    struct sr_list *lists[] = {&api->unused,  &api->waiting,     &api->reading,
+                               &api->ready,   &api->running,     &api->stalled,
+                               &api->streams, &api->pollers,     &api->readers,
+                               &api->workers, &api->subrequests, &api->ready_subrequests};
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+        sr_list_init(lists[i]);
+    }
+    sr_arena_init(&api->arena, (size_t)SR_UNPACK_BYTES_MAX);
+    sr_random_bytes(&api->async_origin, sizeof(api->async_origin));
+    refresh_role(api);
+    api_header_init(api);
+    size_t methods = 0;
+    for (size_t i = 0; services[i] != NULL; i++) {
+        sr_check(i < API_SERVICES_MAX);
+        api->states[i] = services[i]->open != NULL ? services[i]->open(api) : NULL;
+        for (const struct api_method *method = services[i]->methods; method->path != NULL;
+             method++) {
+            methods++;
+        }
+    }
+    sr_check(methods < SR_RPC_METHODS_MAX); /* each needs a slot for its metrics */
+    return api;
+}
+
+void api_close(struct sr_api *api)
+{
+    api_subrequests_close(api);
+    api_workers_reap(api, true);
+    api_pending_close(api);
+    for (size_t i = API_SERVICES_MAX; i-- > 0;) {
+        if (api->states[i] != NULL) {
+            api->services[i]->close(api->states[i]);
+        }
+    }
+    sr_arena_close(&api->arena);
+    sr_buf_close(&api->reply);
+    sr_free(api);
 }

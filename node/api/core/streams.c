@@ -16,10 +16,11 @@ void api_stream_open(struct sr_api *api, struct api_stream *stream, struct sr_ca
     sr_check(call->stream == NULL && call->state == NULL);
     *stream = (struct api_stream){.kind = kind, .call = call};
     sr_list_init(&stream->all);
-    sr_list_init(&stream->pollers);
+    sr_list_init(&stream->poller_link);
+    sr_list_init(&stream->reader_link);
     sr_list_append(&api->streams, &stream->all);
     if (kind->poll != NULL) {
-        sr_list_append(&api->pollers, &stream->pollers);
+        sr_list_append(&api->pollers, &stream->poller_link);
     }
     call->stream = stream;
 }
@@ -27,7 +28,8 @@ void api_stream_open(struct sr_api *api, struct api_stream *stream, struct sr_ca
 void api_stream_cancel(struct sr_api *api, struct api_stream *stream)
 {
     sr_list_remove(&stream->all);
-    sr_list_remove(&stream->pollers);
+    sr_list_remove(&stream->poller_link);
+    sr_list_remove(&stream->reader_link);
     if (stream->call->state != NULL) {
         api_pending_drop(api, stream->call->state); /* it waits for consensus, too */
     }
@@ -88,6 +90,8 @@ void api_streams_tick(struct sr_api *api, uint64_t now_ns)
             api_stream_fail(api, stream, SR_API_NO_LEADER);
         } else if (stream->kind->tick != NULL) {
             stream->kind->tick(api, stream, now_ns);
+        } else if (stream->kind->poll != NULL) {
+            stream->kind->poll(api, stream);
         }
     }
 }
@@ -97,7 +101,7 @@ void api_streams_poll(struct sr_api *api)
     struct sr_list *next = NULL;
     for (struct sr_list *at = api->pollers.next; at != &api->pollers; at = next) {
         next = at->next;
-        struct api_stream *stream = sr_container(at, struct api_stream, pollers);
+        struct api_stream *stream = sr_container(at, struct api_stream, poller_link);
         stream->kind->poll(api, stream);
     }
 }

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/secret.h"
+#include "node/api/core/internal.h"
 
 /* Messages of a stream that wait for a step. A step takes them all, so it is never reached unless
  * the loop has no turn for long. */
@@ -203,7 +204,7 @@ void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
                          .token = subrequest->token,
                          .started_ns = sr_clock_monotonic_ns(),
                          .deadline_ns = UINT64_MAX};
-    api_call_retry(subrequest->api, &subrequest->call, 0);
+    api_dispatch(subrequest->api, &subrequest->call, 0);
 }
 
 void api_subrequest_cancel(struct api_subrequest *subrequest)

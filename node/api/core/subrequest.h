@@ -12,7 +12,7 @@
 #ifndef SR_NODE_API_CORE_SUBREQUEST_H
 #define SR_NODE_API_CORE_SUBREQUEST_H
 
-#include "node/api/core/internal.h"
+#include "node/api/core/core.h"
 
 struct api_subrequest;
 typedef void api_subrequest_step(struct api_subrequest *subrequest);

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "node/api/core/internal.h"
 
 /* How often to look whether all that is applied is on the disk, too. */
 #define FLUSH_POLL_MS 5
@@ -75,4 +76,10 @@ void api_workers_reap(struct sr_api *api, bool all)
             worker->kind->free(worker);
         }
     }
+}
+
+void api_worker_cancel(struct sr_api *api, struct api_stream *stream)
+{
+    (void)api;
+    atomic_store(&sr_container(stream, struct api_worker, stream)->stopping, true);
 }

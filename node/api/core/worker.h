@@ -8,7 +8,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "node/api/core/internal.h"
+#include "node/api/core/core.h"
 
 /* Its owner puts this first into an object of its own, which starts as zeros. */
 struct api_worker {
@@ -40,5 +40,7 @@ bool api_worker_start(struct sr_api *api, struct api_worker *worker, struct sr_c
 int api_worker_wait_flushed(struct api_worker *worker, struct sr_err *err);
 /* What a client is told when its job has ended with @status. */
 enum sr_api_error api_worker_error(int status);
+/* The default kind->stream.free: sets stopping. The worker is freed after its thread exits. */
+void api_worker_cancel(struct sr_api *api, struct api_stream *stream);
 
 #endif

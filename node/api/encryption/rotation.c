@@ -6,8 +6,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/api/cluster/v1.h"
 #include "node/api/core/worker.h"
+#include "node/api/encryption/encryption.h"
+#include "node/encryption/key_list.h"
+#include "proto/encryption.pb-c.h"
 
 static void describe(const struct sr_key_info *from, Strongroom__V1__Key *key)
 {
@@ -24,7 +26,7 @@ static void describe(const struct sr_key_info *from, Strongroom__V1__Key *key)
     key->blocked_reason = api_unconst(from->blocker == NULL ? "" : from->blocker);
 }
 
-void api_key_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_key_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     struct sr_key_list *list = api->env->list_keys(api->env->arg);
@@ -55,7 +57,7 @@ struct rotation {
 static void run_rotation(struct api_worker *worker)
 {
     struct rotation *rotation = sr_container(worker, struct rotation, worker);
-    rotation->status = rotation->env->rotate_key(rotation->env->arg, rotation->kind,
+    rotation->status = rotation->env->rotate_key(rotation->env->arg, (int)rotation->kind,
                                                  rotation->actor, &rotation->err);
 }
 
@@ -68,19 +70,13 @@ static void poll_rotation(struct sr_api *api, struct api_stream *stream)
     }
     api_stream_cancel(api, stream);
     if (rotation->status == SR_OK) {
-        api_key_list(api, call, NULL);
+        handle_key_list(api, call, NULL);
         return;
     }
     sr_err_prefix(&rotation->err, "strongroom");
     sr_call_fail(call,
                  rotation->status == SR_AGAIN ? SR_GRPC_UNAVAILABLE : SR_GRPC_FAILED_PRECONDITION,
                  rotation->err.text);
-}
-
-static void cancel_rotation(struct sr_api *api, struct api_stream *stream)
-{
-    (void)api;
-    atomic_store(&sr_container(stream, struct api_worker, stream)->stopping, true);
 }
 
 static void free_rotation(struct api_worker *worker)
@@ -93,7 +89,7 @@ static void free_rotation(struct api_worker *worker)
 static void start_rotation(struct sr_api *api, struct sr_call *call, enum sr_key_kind kind)
 {
     static const struct api_worker_kind worker_kind = {
-        .stream = {.poll = poll_rotation, .free = cancel_rotation, .ignores_node_state = true},
+        .stream = {.poll = poll_rotation, .free = api_worker_cancel, .ignores_node_state = true},
         .name = "sr-key-change",
         .run = run_rotation,
         .free = free_rotation};
@@ -106,7 +102,7 @@ static void start_rotation(struct sr_api *api, struct sr_call *call, enum sr_key
     }
 }
 
-void api_key_rotate(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_key_rotate(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const char *kind = ((const Strongroom__V1__KeyRotateRequest *)message)->kind;
     if (strcmp(kind, "data") == 0) {
@@ -118,8 +114,20 @@ void api_key_rotate(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
     }
 }
 
-void api_key_rewrap(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_key_rewrap(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     start_rotation(api, call, SR_MASTER_KEY);
 }
+
+static const struct api_method methods[] = {
+    {"/strongroom.v1.Encryption/List", &strongroom__v1__key_list_request__descriptor,
+     handle_key_list, .flags = ON_ANY | ADMIN_ONLY},
+    {"/strongroom.v1.Encryption/Rotate", &strongroom__v1__key_rotate_request__descriptor,
+     handle_key_rotate, .flags = ON_LEARNER | ADMIN_ONLY | AUDITED},
+    {"/strongroom.v1.Encryption/Rewrap", &strongroom__v1__key_rewrap_request__descriptor,
+     handle_key_rewrap, .flags = ON_ANY | ADMIN_ONLY | AUDITED},
+    {0},
+};
+
+const struct api_service api_encryption_service = {.methods = methods};

@@ -11,12 +11,14 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/secret.h"
+#include "node/api/auth/auth.h"
 #include "node/backup/erasure/readable.h"
+#include "node/config/config.h"
 #include "storage/encryption/aead.h"
+#include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/backup/backups.h"
-
-/* A write runs again only if yet another erasure has overtaken it. */
-#define ENCRYPT_TRIES_MAX 64
+#include "storage/state/erasure/erasure.h"
+#include "storage/state/erasure/subject_command.h"
 
 static const struct sr_config *config_of(const struct sr_api *api)
 {
@@ -29,9 +31,10 @@ bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,
 {
     const struct sr_config *config = config_of(api);
     struct sr_call *call = pending->call;
-    enum sr_api_error error = sr_subject_command_encrypt(
-        api->encryptor, command, config->erasure.subjects, config->erasure.subjects_count);
-    pending->change.tries = api->tries;
+    enum sr_api_error error =
+        sr_subject_command_encrypt(api_state(api, &api_erasure_service), command,
+                                   config->erasure.subjects, config->erasure.subjects_count);
+
     if (error == SR_API_SUBJECTS_UNKNOWN &&
         command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
         api_pending_drop(api, pending);
@@ -40,18 +43,6 @@ bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,
         api_pending_fail(api, pending, error);
     }
     return error == SR_API_NONE;
-}
-
-void api_retry_encryption(struct sr_api *api, struct api_pending *pending)
-{
-    struct sr_call *call = pending->call;
-    unsigned tries = pending->change.tries + 1;
-    api_pending_drop(api, pending);
-    if (tries < ENCRYPT_TRIES_MAX) {
-        api_call_retry(api, call, tries);
-    } else {
-        sr_call_fail_api(call, SR_API_SUBJECT_KEY_CHANGED);
-    }
 }
 
 static void propose_step(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
@@ -92,22 +83,24 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
     command.erasure = &change;
-    (void)api_propose(api, call, &command, API_PENDING_WRITE);
+    api_propose(api, call, &command);
     sr_secret_wipe(random, sizeof(random));
 }
 
-void api_erase(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_erase(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE);
 }
 
-void api_erasure_cancel(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_erasure_cancel(struct sr_api *api, struct sr_call *call,
+                                  ProtobufCMessage *message)
 {
     propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL);
 }
 
 /* The role root is not enough, since the requester can grant it. */
-void api_erasure_confirm(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_erasure_confirm(struct sr_api *api, struct sr_call *call,
+                                   ProtobufCMessage *message)
 {
     if (api_is_listed_admin(api, call)) {
         propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM);
@@ -116,7 +109,8 @@ void api_erasure_confirm(struct sr_api *api, struct sr_call *call, ProtobufCMess
     }
 }
 
-void api_erasure_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
+                                  ProtobufCMessage *message)
 {
     (void)message;
     struct sr_store *store = api->env->store;
@@ -153,3 +147,28 @@ void api_erasure_status(struct sr_api *api, struct sr_call *call, ProtobufCMessa
     strongroom__backup_catalog__free_unpacked(catalog, NULL);
     sr_erasure_free(response.state);
 }
+
+static void *open_erasure(struct sr_api *api)
+{
+    return sr_subject_encryptor_new(api->env->store);
+}
+
+static void close_erasure(void *state)
+{
+    sr_subject_encryptor_free(state);
+}
+
+static const struct api_method methods[] = {
+    {"/strongroom.v1.Erasure/Erase", &strongroom__v1__erase_request__descriptor, handle_erase,
+     .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Erasure/Cancel", &strongroom__v1__erase_request__descriptor,
+     handle_erasure_cancel, .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Erasure/Confirm", &strongroom__v1__erase_request__descriptor,
+     handle_erasure_confirm, .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Erasure/Status", &strongroom__v1__erasure_status_request__descriptor,
+     handle_erasure_status, .flags = ADMIN_ONLY},
+    {0},
+};
+
+const struct api_service api_erasure_service = {
+    .methods = methods, .open = open_erasure, .close = close_erasure};

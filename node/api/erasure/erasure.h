@@ -1,25 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom.v1.Erasure, and the values of subjects in writes. On a client loop.
+ * The Erasure service, and the encryption of values that belong to subjects.
  */
 #ifndef SR_NODE_API_ERASURE_ERASURE_H
 #define SR_NODE_API_ERASURE_ERASURE_H
 
-#include "node/api/core/internal.h"
-#include "proto/erasure.pb-c.h"
-#include "storage/state/erasure/subject_command.h"
+#include "node/api/core/core.h"
 
-void api_erase(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-void api_erasure_cancel(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-void api_erasure_confirm(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
-void api_erasure_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
+extern const struct api_service api_erasure_service;
 
-/* Seal the values of @command, which @pending is about to propose. False: the slot is free, and the
- * call has been answered or will run again. */
+/* The encrypt hook. */
 bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,
                         Strongroom__Command *command);
-/* Apply has refused the write of @pending, since a key has changed on its way: run the call again.
- */
-void api_retry_encryption(struct sr_api *api, struct api_pending *pending);
 
 #endif

@@ -17,13 +17,12 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/api/auth/auth.h"
-#include "node/api/core/internal.h"
+#include "node/api/kv/kv.h"
 #include "proto/message.h"
 #include "proto/validate.h"
 
 struct range_stream {
     struct api_stream stream;
-    struct sr_list link; /* in service.ranges, or in no list: the client has no room */
     struct sr_arena arena;
     const Etcdserverpb__RangeRequest *request; /* in `arena` */
     struct sr_range *range;
@@ -46,31 +45,12 @@ static enum sr_api_error validate_request(const Etcdserverpb__RangeRequest *requ
                                 : SR_API_NONE;
 }
 
-void api_range_stream(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
-{
-    const Etcdserverpb__RangeRequest *request = (Etcdserverpb__RangeRequest *)message;
-    enum sr_api_error error = validate_request(request);
-    if (error != SR_API_NONE) {
-        sr_call_fail_api(call, error);
-        return;
-    }
-    struct api_pending *pending = api_pending_add(api, call, API_PENDING_RANGE_STREAM);
-    if (pending == NULL) {
-        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
-    } else if (request->serializable) {
-        api_range_stream_start(api, pending);
-    } else {
-        api_read_index(api, pending);
-    }
-}
-
 /* ---- Reading ---- */
 
 static void range_free(struct sr_api *api, struct api_stream *stream)
 {
     (void)api;
     struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
-    sr_list_remove(&range_stream->link);
     sr_range_free(range_stream->range);
     sr_buf_close(&range_stream->message);
     sr_arena_close(&range_stream->arena);
@@ -80,50 +60,10 @@ static void range_free(struct sr_api *api, struct api_stream *stream)
 /* Let @stream read in the next turn, if its client takes more. */
 static void poll_range(struct sr_api *api, struct api_stream *stream)
 {
-    struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
-    if (sr_list_is_empty(&range_stream->link) && sr_call_has_space(stream->call)) {
-        sr_list_append(&api->ranges, &range_stream->link);
+    if (sr_list_is_empty(&stream->reader_link) && sr_call_has_space(stream->call)) {
+        sr_list_append(&api->readers, &stream->reader_link);
         api_schedule_poll(api);
     }
-}
-
-/* Room for all answers together comes without a word. */
-static void range_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
-{
-    (void)now_ns;
-    poll_range(api, stream);
-}
-
-void api_range_stream_start(struct sr_api *api, struct api_pending *pending)
-{
-    static const struct api_stream_kind kind = {
-        .tick = range_tick, .poll = poll_range, .free = range_free};
-    struct sr_call *call = pending->call;
-    api_pending_drop(api, pending);
-    if (api->is_draining) {
-        sr_call_fail_api(call, SR_API_STOPPED);
-        return;
-    }
-    struct range_stream *range_stream = sr_zalloc(sizeof(*range_stream));
-    sr_list_init(&range_stream->link);
-    sr_arena_init(&range_stream->arena, SR_UNPACK_BYTES_MAX);
-    const Etcdserverpb__RangeRequest *request =
-        (const Etcdserverpb__RangeRequest *)sr_message_unpack(
-            &etcdserverpb__range_request__descriptor, &range_stream->arena, call->message.data,
-            call->message.size, NULL);
-    sr_check(request != NULL); /* it was unpacked before */
-    api_access_refresh(api);
-    enum sr_api_error error = api_permits_request(api, call, &request->base);
-    if (error != SR_API_NONE) { /* it was permitted when the call came */
-        sr_arena_close(&range_stream->arena);
-        sr_free(range_stream);
-        sr_call_fail_api(call, error);
-        return;
-    }
-    range_stream->request = request;
-    range_stream->range = sr_range_new_chunked(request);
-    api_stream_open(api, &range_stream->stream, call, &kind);
-    poll_range(api, &range_stream->stream);
 }
 
 /* Make a message of @content, which is a part of the answer. */
@@ -172,32 +112,73 @@ static void send_message(struct sr_api *api, struct range_stream *range_stream)
         api->responses_full = true; /* all answers together are too many: until the next tick */
         return;
     }
-    sr_list_remove(&range_stream->link);
+    sr_list_remove(&range_stream->stream.reader_link);
     if (range_stream->is_last) {
         api_stream_end(api, &range_stream->stream);
     } else if (sr_call_has_space(range_stream->stream.call)) {
-        sr_list_append(&api->ranges, &range_stream->link);
+        sr_list_append(&api->readers, &range_stream->stream.reader_link);
     }
 }
 
-bool api_range_streams_ready(const struct sr_api *api)
+static void read_stream(struct sr_api *api, struct api_stream *stream, struct sr_view *view,
+                        uint64_t term)
 {
-    return !sr_list_is_empty(&api->ranges) && !api->responses_full;
+    struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
+    api_access_refresh(api);
+    enum sr_api_error error = api_permits_request(api, stream->call, &range_stream->request->base);
+    if (error != SR_API_NONE) {
+        api_stream_fail(api, stream, error);
+    } else if ((range_stream->message.size > 0 || read_batch(api, range_stream, view, term)) &&
+               range_stream->message.size > 0) {
+        send_message(api, range_stream);
+    }
 }
 
-void api_range_streams_read(struct sr_api *api, struct sr_view *view, uint64_t term)
+static void start_stream(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
-    struct sr_list *at = api->ranges.next;
-    for (unsigned i = 0; i < SR_LONG_READS_MAX && at != &api->ranges; i++) {
-        struct range_stream *range_stream = sr_container(at, struct range_stream, link);
-        at = at->next;
-        enum sr_api_error error =
-            api_permits_request(api, range_stream->stream.call, &range_stream->request->base);
-        if (error != SR_API_NONE) {
-            api_stream_fail(api, &range_stream->stream, error);
-        } else if ((range_stream->message.size > 0 || read_batch(api, range_stream, view, term)) &&
-                   range_stream->message.size > 0) {
-            send_message(api, range_stream);
-        }
+    (void)result;
+    static const struct api_stream_kind kind = {
+        .poll = poll_range, .read = read_stream, .free = range_free};
+    struct sr_call *call = api_pending_drop(api, pending);
+    if (api->is_draining) {
+        sr_call_fail_api(call, SR_API_STOPPED);
+        return;
+    }
+    struct range_stream *range_stream = sr_zalloc(sizeof(*range_stream));
+
+    sr_arena_init(&range_stream->arena, SR_UNPACK_BYTES_MAX);
+    const Etcdserverpb__RangeRequest *request =
+        (const Etcdserverpb__RangeRequest *)sr_message_unpack(
+            &etcdserverpb__range_request__descriptor, &range_stream->arena, call->message.data,
+            call->message.size, NULL);
+    sr_check(request != NULL); /* it was unpacked before */
+    api_access_refresh(api);
+    enum sr_api_error error = api_permits_request(api, call, &request->base);
+    if (error != SR_API_NONE) { /* it was permitted when the call came */
+        sr_arena_close(&range_stream->arena);
+        sr_free(range_stream);
+        sr_call_fail_api(call, error);
+        return;
+    }
+    range_stream->request = request;
+    range_stream->range = sr_range_new_chunked(request);
+    api_stream_open(api, &range_stream->stream, call, &kind);
+    poll_range(api, &range_stream->stream);
+}
+
+void api_range_stream(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Etcdserverpb__RangeRequest *request = (Etcdserverpb__RangeRequest *)message;
+    enum sr_api_error error = validate_request(request);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+        return;
+    }
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = start_stream};
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending != NULL && request->serializable) {
+        start_stream(api, pending, NULL);
+    } else if (pending != NULL) {
+        (void)api_read_index(api, pending);
     }
 }

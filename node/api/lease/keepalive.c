@@ -8,7 +8,8 @@
  *                  ▲───────────── has run out, but is not gone yet: ask again
  */
 #include "base/clock.h"
-#include "node/api/core/internal.h"
+#include "node/api/auth/auth.h"
+#include "node/api/lease/lease.h"
 #include "storage/mvcc/lease/leases.h"
 
 struct renewals {
@@ -19,6 +20,8 @@ struct renewals {
     bool is_closing;     /* the client sends no more */
     uint64_t stalled_ns; /* since when the oldest has made no progress; 0: it has not been asked */
 };
+
+static void on_renewed(struct sr_api *api, struct api_pending *pending, struct sr_result *result);
 
 static size_t count_of(const struct renewals *renewals)
 {
@@ -32,20 +35,28 @@ static bool submit_renewals(struct sr_api *api, struct renewals *renewals)
     if (call->state != NULL || count_of(renewals) == 0) {
         return true;
     }
-    struct api_pending *pending = api_pending_add(api, call, API_PENDING_KEEPALIVE);
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_renewed};
+    struct api_pending *pending = api_suspend(api, call, &ops);
     if (pending == NULL) {
-        api_stream_fail(api, &renewals->stream, SR_API_TOO_MANY_REQUESTS);
         return false;
     }
     renewals->in_flight = count_of(renewals);
-    return api_leases_read_index(api, pending, (const int64_t *)(void *)renewals->ids.data,
-                                 renewals->in_flight, true);
+    return api_read_index_with_leases(api, pending, (const int64_t *)(void *)renewals->ids.data,
+                                      renewals->in_flight, true);
 }
 
 static bool on_message(struct sr_api *api, struct api_stream *stream, ProtobufCMessage *message)
 {
     struct renewals *renewals = sr_container(stream, struct renewals, stream);
     int64_t id = ((const Etcdserverpb__LeaseKeepAliveRequest *)message)->id;
+    if (stream->call->is_anonymous) { /* its token may have expired */
+        api_access_refresh(api);
+        enum sr_api_error error = api_admit_anonymous(api, stream->call);
+        if (error != SR_API_NONE) {
+            api_stream_fail(api, stream, error);
+            return true;
+        }
+    }
     renewals->is_full = count_of(renewals) == SR_RENEWALS_WAITING_MAX;
     if (renewals->is_full) {
         return false;
@@ -89,16 +100,12 @@ static void resume_stream(struct sr_api *api, struct renewals *renewals)
     }
 }
 
-void api_keepalive_on_result(struct sr_api *api, struct api_pending *pending,
-                             const struct sr_result *result)
+static void on_renewed(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
     struct sr_call *call = pending->call;
     struct renewals *renewals =
         sr_container((struct api_stream *)call->stream, struct renewals, stream);
-    if (result->error != SR_API_NONE) {
-        api_pending_fail(api, pending, result->error);
-        return;
-    }
+
     api_pending_drop(api, pending);
     struct sr_consensus_info info;
     sr_consensus_info(api->env->consensus, &info);
@@ -147,9 +154,7 @@ static void tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 static void free_renewals(struct sr_api *api, struct api_stream *stream)
 {
     struct renewals *renewals = sr_container(stream, struct renewals, stream);
-    if (stream->call->state != NULL) {
-        api_pending_drop(api, stream->call->state);
-    }
+    (void)api;
     sr_buf_close(&renewals->ids);
     sr_free(renewals);
 }

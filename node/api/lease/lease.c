@@ -3,11 +3,22 @@
  * etcd's Lease service, without the renewals (keepalive.c). Grants and revokes go through the
  * log. How long a lease still lives, only the leader knows: a read index brings that along.
  */
-#include "base/clock.h"
-#include "node/api/core/internal.h"
-#include "storage/mvcc/lease/leases.h"
+#include "node/api/lease/lease.h"
 
-void api_lease_grant(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+#include "base/clock.h"
+#include "node/api/auth/auth.h"
+#include "storage/mvcc/lease/leases.h"
+#include "storage/state/lease/lease_read.h"
+
+static void propose_lease(struct sr_api *api, struct sr_call *call, Strongroom__LeaseChange *change)
+{
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_LEASE;
+    command.lease = change;
+    api_propose(api, call, &command);
+}
+
+static void handle_lease_grant(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Etcdserverpb__LeaseGrantRequest *request = (Etcdserverpb__LeaseGrantRequest *)message;
     if (!api_accepts_puts(api) || request->ttl > SR_LEASE_TTL_MAX) {
@@ -18,68 +29,108 @@ void api_lease_grant(struct sr_api *api, struct sr_call *call, ProtobufCMessage 
     while (request->id == 0) {
         request->id = (int64_t)(api_generate_id() & INT64_MAX);
     }
-    api_propose_lease(api, call,
-                      &(Strongroom__LeaseChange){
-                          PROTOBUF_C_MESSAGE_INIT(&strongroom__lease_change__descriptor),
-                          .change_case = STRONGROOM__LEASE_CHANGE__CHANGE_GRANT, .grant = request});
+    propose_lease(api, call,
+                  &(Strongroom__LeaseChange){
+                      PROTOBUF_C_MESSAGE_INIT(&strongroom__lease_change__descriptor),
+                      .change_case = STRONGROOM__LEASE_CHANGE__CHANGE_GRANT, .grant = request});
 }
 
-void api_lease_revoke(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_lease_revoke(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    api_propose_lease(
+    propose_lease(
         api, call,
         &(Strongroom__LeaseChange){PROTOBUF_C_MESSAGE_INIT(&strongroom__lease_change__descriptor),
                                    .change_case = STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE,
                                    .revoke = (Etcdserverpb__LeaseRevokeRequest *)message});
 }
 
-void api_propose_lease(struct sr_api *api, struct sr_call *call, Strongroom__LeaseChange *change)
-{
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_LEASE;
-    command.lease = change;
-    (void)api_propose(api, call, &command, API_PENDING_WRITE);
-}
-
 /* ---- How long, and which keys ---- */
 
-void api_lease_time_to_live(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+struct ttl_read {
+    int64_t lease;
+    bool with_keys;
+    uint64_t remaining_ms;
+    struct sr_lease_read *read;
+};
+
+static struct ttl_read *ttl_of(struct api_pending *pending)
 {
-    const Etcdserverpb__LeaseTimeToLiveRequest *request =
-        (Etcdserverpb__LeaseTimeToLiveRequest *)message;
-    struct api_pending *pending = api_pending_add(api, call, API_PENDING_LEASE);
-    if (pending == NULL) {
-        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
-        return;
-    }
-    pending->lease = request->id;
-    pending->with_keys = request->keys;
-    (void)api_leases_read_index(api, pending, &request->id, 1, false);
+    return API_PENDING_STATE(pending, struct ttl_read);
 }
 
-bool api_leases_read_index(struct sr_api *api, struct api_pending *pending, const int64_t *ids,
-                           size_t count, bool renews)
+static void on_ttl(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
-    struct sr_read *read = sr_zalloc(sizeof(*read));
-    read->origin = api->origin;
-    read->sequence = pending->sequence;
-    read->renews = renews;
-    read->leases = sr_calloc(count, sizeof(*read->leases));
-    for (size_t i = 0; i < count; i++) {
-        read->leases[i] = (struct sr_read_lease){.id = ids[i], .left_ms = SR_LEASE_UNKNOWN};
+    ttl_of(pending)->remaining_ms =
+        result->lease_count > 0 ? result->leases[0].left_ms : SR_LEASE_UNKNOWN;
+    api_schedule_read(api, pending);
+}
+
+static int read_ttl(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                    struct api_batch *batch)
+{
+    (void)api;
+    struct ttl_read *ttl = ttl_of(pending);
+    if (ttl->read == NULL) {
+        ttl->read = sr_lease_read_new(ttl->lease, ttl->with_keys, ttl->remaining_ms);
     }
-    read->lease_count = count;
-    if (sr_consensus_read(api->env->consensus, read)) {
-        return true;
+    int status = sr_lease_read_step(ttl->read, view, SR_READ_BATCH_KEYS, &batch->err);
+    batch->held_bytes = sr_lease_read_held_bytes(ttl->read);
+    return status;
+}
+
+/* Checks that the caller may read the keys of the lease, which are known only now. */
+static enum sr_api_error authorize_keys(struct sr_api *api, struct api_pending *pending)
+{
+    Strongroom__Caller caller;
+    api_access_refresh(api);
+    enum sr_api_error error = api_identify(api, pending->call, &caller);
+    return error == SR_API_NONE && api_auth_is_enabled(api) &&
+                   !sr_lease_read_permitted(ttl_of(pending)->read, api_access(api), caller.user)
+               ? SR_API_PERMISSION_DENIED
+               : error;
+}
+
+static void finish_ttl(struct sr_api *api, struct api_pending *pending, uint64_t term)
+{
+    enum sr_api_error error =
+        ttl_of(pending)->with_keys ? authorize_keys(api, pending) : SR_API_NONE;
+    if (error != SR_API_NONE) {
+        api_pending_fail(api, pending, error);
+        return;
     }
-    sr_read_free(read);
-    api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
-    return false;
+    struct sr_buf body = {0};
+    int64_t revision = sr_lease_read_revision(ttl_of(pending)->read);
+    sr_lease_read_pack(ttl_of(pending)->read, &body);
+    api_reply_with(api, api_pending_drop(api, pending), revision, term, &body);
+    sr_buf_close(&body);
+}
+
+static void reset_ttl(struct api_pending *pending)
+{
+    sr_lease_read_free(ttl_of(pending)->read);
+    ttl_of(pending)->read = NULL;
+}
+
+static void handle_lease_time_to_live(struct sr_api *api, struct sr_call *call,
+                                      ProtobufCMessage *message)
+{
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .resume = on_ttl,
+                                               .read = read_ttl,
+                                               .finish = finish_ttl,
+                                               .reset = reset_ttl};
+    const Etcdserverpb__LeaseTimeToLiveRequest *request =
+        (Etcdserverpb__LeaseTimeToLiveRequest *)message;
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending != NULL) {
+        *ttl_of(pending) = (struct ttl_read){.lease = request->id, .with_keys = request->keys};
+        (void)api_read_index_with_leases(api, pending, &request->id, 1, false);
+    }
 }
 
 /* ---- All of them ---- */
 
-void api_lease_leases(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_lease_leases(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     struct sr_store *store = api->env->store;
@@ -100,3 +151,20 @@ void api_lease_leases(struct sr_api *api, struct sr_call *call, ProtobufCMessage
     sr_free(leases);
     sr_free(ids);
 }
+
+static const struct api_method methods[] = {
+    /* Patroni does not log in again for keepalives. */
+    {"/etcdserverpb.Lease/LeaseKeepAlive", &etcdserverpb__lease_keep_alive_request__descriptor,
+     api_lease_keep_alive, .flags = STREAM | OPEN},
+    {"/etcdserverpb.Lease/LeaseGrant", &etcdserverpb__lease_grant_request__descriptor,
+     handle_lease_grant, .flags = 0, .audit_name = "lease.grant"},
+    {"/etcdserverpb.Lease/LeaseRevoke", &etcdserverpb__lease_revoke_request__descriptor,
+     handle_lease_revoke, .flags = 0, .audit_name = "lease.revoke"},
+    {"/etcdserverpb.Lease/LeaseTimeToLive", &etcdserverpb__lease_time_to_live_request__descriptor,
+     handle_lease_time_to_live, .flags = 0},
+    {"/etcdserverpb.Lease/LeaseLeases", &etcdserverpb__lease_leases_request__descriptor,
+     handle_lease_leases, .flags = 0},
+    {0},
+};
+
+const struct api_service api_lease_service = {.methods = methods};

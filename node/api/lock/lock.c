@@ -2,8 +2,14 @@
  *
  * etcd's Lock service, for clients that have no library for locks.
  */
+#include "node/api/lock/lock.h"
+
+#include <string.h>
+
 #include "node/api/lock/queue.h"
+#include "proto/election.pb-c.h"
 #include "proto/lock.pb-c.h"
+#include "proto/watch.pb-c.h"
 
 static void on_locked(struct api_waiter *waiter, int64_t revision)
 {
@@ -15,7 +21,7 @@ static void on_locked(struct api_waiter *waiter, int64_t revision)
     sr_buf_close(&key);
 }
 
-void api_lock(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_lock(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const V3lockpb__LockRequest *request = (V3lockpb__LockRequest *)message;
     struct api_waiter *waiter = sr_zalloc(sizeof(*waiter));
@@ -35,7 +41,7 @@ static void on_unlocked(struct api_waiter *waiter, int64_t revision)
     api_subrequest_reply(&waiter->subrequest, revision, &response.base);
 }
 
-void api_unlock(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_unlock(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const V3lockpb__UnlockRequest *request = (V3lockpb__UnlockRequest *)message;
     struct api_waiter *waiter = sr_zalloc(sizeof(*waiter));
@@ -46,3 +52,317 @@ void api_unlock(struct sr_api *api, struct sr_call *call, ProtobufCMessage *mess
     waiter->subrequest.is_short_lived = true;
     api_subrequest_start(api, &waiter->subrequest, call, api_queue_release);
 }
+
+/* etcd's Election service: the oldest key of a queue is the leader's, and its value says what he
+ * proclaims.
+ */
+
+#define TXN "/etcdserverpb.KV/Txn"
+
+static void free_message(void *message)
+{
+    protobuf_c_message_free_unpacked(message, NULL);
+}
+
+/* ---- Campaign ---- */
+
+struct campaign {
+    struct api_waiter waiter;
+    struct sr_buf name;
+};
+
+static struct campaign *campaign_of(struct api_subrequest *subrequest)
+{
+    return sr_container(subrequest, struct campaign, waiter.subrequest);
+}
+
+static void on_elected(struct api_waiter *waiter, int64_t revision)
+{
+    struct campaign *campaign = campaign_of(&waiter->subrequest);
+    V3electionpb__CampaignResponse response = V3ELECTIONPB__CAMPAIGN_RESPONSE__INIT;
+    V3electionpb__LeaderKey leader = V3ELECTIONPB__LEADER_KEY__INIT;
+    struct sr_buf name = campaign->name;
+    struct sr_buf key = campaign->waiter.key;
+    campaign->name = campaign->waiter.key = (struct sr_buf){0}; /* they outlive the errand */
+    leader.name = api_binary_data(&name);
+    leader.key = api_binary_data(&key);
+    leader.rev = campaign->waiter.revision;
+    leader.lease = campaign->waiter.lease;
+    response.leader = &leader;
+    api_subrequest_reply(&campaign->waiter.subrequest, revision, &response.base);
+    sr_buf_close(&name);
+    sr_buf_close(&key);
+}
+
+/* Make a transaction that puts @value if the leader's key still is his. */
+static void build_put(struct api_conditional_txn *conditional, Etcdserverpb__RequestOp *op,
+                      Etcdserverpb__PutRequest *put, const struct api_waiter *waiter)
+{
+    etcdserverpb__request_op__init(op);
+    etcdserverpb__put_request__init(put);
+    put->key = api_binary_data(&waiter->key);
+    put->value = api_binary_data(&waiter->value);
+    put->lease = waiter->lease;
+    op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    op->request_put = put;
+    api_conditional_txn_init(conditional, put->key, waiter->revision, op);
+}
+
+/* The revision of a guarded change. 0: it failed, and so has the errand. */
+static int64_t txn_revision(struct api_subrequest *subrequest, bool *ret_succeeded)
+{
+    Etcdserverpb__TxnResponse *response =
+        api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
+    if (response == NULL) {
+        return 0;
+    }
+    int64_t revision = response->header->revision;
+    *ret_succeeded = response->succeeded;
+    free_message(response);
+    return revision;
+}
+
+static void close_campaign(struct api_subrequest *subrequest)
+{
+    sr_buf_close(&campaign_of(subrequest)->name);
+    api_queue_close(subrequest);
+}
+
+static void handle_campaign(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const V3electionpb__CampaignRequest *request = (V3electionpb__CampaignRequest *)message;
+    struct campaign *campaign = sr_zalloc(sizeof(*campaign));
+    struct api_waiter *waiter = &campaign->waiter;
+    sr_buf_append(&campaign->name, request->name.data, request->name.len);
+    api_queue_prefix(&waiter->prefix, request->name);
+    sr_buf_append(&waiter->value, request->value.data, request->value.len);
+    waiter->lease = request->lease;
+    waiter->expired_text = "election: not leader";
+    waiter->on_done = on_elected;
+    waiter->subrequest.close = close_campaign;
+    api_queue_enter(api, waiter, call);
+}
+
+/* ---- Proclaim and Resign: by who leads, as his key says ---- */
+
+static const char no_leader_field[] = "\"leader\" field must be provided";
+
+static struct api_waiter *waiter_of(struct api_subrequest *subrequest)
+{
+    return sr_container(subrequest, struct api_waiter, subrequest);
+}
+
+static void start_as_leader(struct sr_api *api, struct sr_call *call,
+                            const V3electionpb__LeaderKey *leader, ProtobufCBinaryData value,
+                            api_subrequest_step *step)
+{
+    if (leader == NULL) {
+        sr_call_fail(call, SR_GRPC_UNKNOWN, no_leader_field);
+        return;
+    }
+    struct api_waiter *waiter = sr_zalloc(sizeof(*waiter));
+    sr_buf_append(&waiter->key, leader->key.data, leader->key.len);
+    sr_buf_append(&waiter->value, value.data, value.len);
+    waiter->revision = leader->rev;
+    waiter->lease = leader->lease;
+    waiter->subrequest.close = api_queue_close;
+    waiter->subrequest.is_short_lived = true;
+    api_subrequest_start(api, &waiter->subrequest, call, step);
+}
+
+static void on_proclaimed(struct api_subrequest *subrequest)
+{
+    V3electionpb__ProclaimResponse response = V3ELECTIONPB__PROCLAIM_RESPONSE__INIT;
+    bool succeeded = false;
+    int64_t revision = txn_revision(subrequest, &succeeded);
+    if (revision != 0 && succeeded) {
+        api_subrequest_reply(subrequest, revision, &response.base);
+    } else if (revision != 0) {
+        api_subrequest_fail(subrequest, "election: not leader");
+    }
+}
+
+static void proclaim(struct api_subrequest *subrequest)
+{
+    struct api_conditional_txn conditional;
+    Etcdserverpb__RequestOp op;
+    Etcdserverpb__PutRequest put;
+    build_put(&conditional, &op, &put, waiter_of(subrequest));
+    api_subrequest_send(subrequest, TXN, &conditional.txn.base, on_proclaimed);
+}
+
+static void handle_proclaim(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const V3electionpb__ProclaimRequest *request = (V3electionpb__ProclaimRequest *)message;
+    start_as_leader(api, call, request->leader, request->value, proclaim);
+}
+
+static void on_resigned(struct api_waiter *waiter, int64_t revision)
+{
+    V3electionpb__ResignResponse response = V3ELECTIONPB__RESIGN_RESPONSE__INIT;
+    api_subrequest_reply(&waiter->subrequest, revision, &response.base);
+}
+
+static void resign(struct api_subrequest *subrequest)
+{
+    struct api_waiter *waiter = waiter_of(subrequest);
+    waiter->revision = waiter->revision > 0 ? waiter->revision : 0; /* never API_ANY_REVISION */
+    waiter->on_done = on_resigned;
+    api_queue_release(subrequest);
+}
+
+static void handle_resign(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const V3electionpb__ResignRequest *request = (V3electionpb__ResignRequest *)message;
+    start_as_leader(api, call, request->leader, (ProtobufCBinaryData){0}, resign);
+}
+
+/* etcd's Election/Leader, who leads now, and Observe, who leads from now on:
+ *
+ *   look for the oldest key ──► tell ──► watch it ──put──► tell
+ *        ▲        └─none─► watch for the first one    └─deleted─► look again
+ *        └────────────────────────┘
+ */
+
+struct observer {
+    struct api_subrequest subrequest;
+    struct sr_buf prefix;
+    struct sr_buf unsent; /* an answer that the client does not take yet */
+    bool is_stream;       /* Observe */
+    bool has_leader;      /* it watches his key, or else for any key */
+};
+
+static struct observer *observer_of(struct api_subrequest *subrequest)
+{
+    return sr_container(subrequest, struct observer, subrequest);
+}
+
+static void find_leader(struct api_subrequest *subrequest);
+
+/* Send what waits, if the client takes it. */
+static bool flush_unsent(struct api_subrequest *subrequest)
+{
+    struct observer *observer = observer_of(subrequest);
+    subrequest->wants_tick =
+        observer->unsent.size > 0 && !sr_call_send(subrequest->stream.call, &observer->unsent);
+    return !subrequest->wants_tick;
+}
+
+/* A client that is slow hears only the newest. */
+static void send_leader(struct observer *observer, int64_t revision, Mvccpb__KeyValue *leader)
+{
+    V3electionpb__LeaderResponse response = V3ELECTIONPB__LEADER_RESPONSE__INIT;
+    response.kv = leader;
+    sr_buf_clear(&observer->unsent);
+    sr_buf_trim(&observer->unsent);
+    api_pack(observer->subrequest.api, &observer->unsent, revision, &response.base);
+    (void)flush_unsent(&observer->subrequest);
+}
+
+/* Take the events of @message. True: somebody else leads now. */
+static bool on_events(struct api_subrequest *subrequest, const Etcdserverpb__WatchResponse *message)
+{
+    struct observer *observer = observer_of(subrequest);
+    for (size_t i = 0; i < message->n_events; i++) {
+        if (!observer->has_leader ||
+            message->events[i]->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
+            return true;
+        }
+        send_leader(observer, message->header->revision, message->events[i]->kv);
+    }
+    return false;
+}
+
+static void on_watch_response(struct api_subrequest *subrequest)
+{
+    static const struct api_watch_reader reader = {
+        .is_ready = flush_unsent, .on_events = on_events, .then = find_leader};
+    api_queue_read_watch(subrequest, &reader);
+}
+
+/* ---- Who leads ---- */
+
+static void on_leader_read(struct api_subrequest *subrequest)
+{
+    struct observer *observer = observer_of(subrequest);
+    Etcdserverpb__RangeResponse *found =
+        api_subrequest_response(subrequest, &etcdserverpb__range_response__descriptor);
+    if (found == NULL) {
+        return;
+    }
+    V3electionpb__LeaderResponse response = V3ELECTIONPB__LEADER_RESPONSE__INIT;
+    int64_t revision = found->header->revision;
+    observer->has_leader = found->n_kvs == 1;
+    if (observer->is_stream) {
+        struct sr_buf end = {0};
+        Etcdserverpb__RangeRequest all = api_queue_range(
+            &observer->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
+        if (observer->has_leader) {
+            send_leader(observer, revision, found->kvs[0]);
+            all.key = found->kvs[0]->key;
+            all.range_end = (ProtobufCBinaryData){0};
+        }
+        api_queue_watch(subrequest, all.key, all.range_end, revision + 1, on_watch_response);
+        sr_buf_close(&end);
+    } else if (observer->has_leader) {
+        response.kv = found->kvs[0];
+        api_subrequest_reply(subrequest, revision, &response.base);
+    } else {
+        api_subrequest_fail(subrequest, "election: no leader");
+    }
+    free_message(found);
+}
+
+static void find_leader(struct api_subrequest *subrequest)
+{
+    struct sr_buf end = {0};
+    Etcdserverpb__RangeRequest request = api_queue_range(
+        &observer_of(subrequest)->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND);
+    api_subrequest_send(subrequest, "/etcdserverpb.KV/Range", &request.base, on_leader_read);
+    sr_buf_close(&end);
+}
+
+static void close_observer(struct api_subrequest *subrequest)
+{
+    sr_buf_close(&observer_of(subrequest)->prefix);
+    sr_buf_close(&observer_of(subrequest)->unsent);
+}
+
+static void start_observer(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message,
+                           bool is_stream)
+{
+    struct observer *observer = sr_zalloc(sizeof(*observer));
+    api_queue_prefix(&observer->prefix, ((V3electionpb__LeaderRequest *)message)->name);
+    observer->is_stream = is_stream;
+    observer->subrequest.close = close_observer;
+    observer->subrequest.is_short_lived = !is_stream;
+    api_subrequest_start(api, &observer->subrequest, call, find_leader);
+}
+
+static void handle_leader(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    start_observer(api, call, message, false);
+}
+
+static void handle_observe(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    start_observer(api, call, message, true);
+}
+
+static const struct api_method methods[] = {
+    {"/v3lockpb.Lock/Lock", &v3lockpb__lock_request__descriptor, handle_lock, .flags = 0},
+    {"/v3lockpb.Lock/Unlock", &v3lockpb__unlock_request__descriptor, handle_unlock, .flags = 0},
+    {"/v3electionpb.Election/Campaign", &v3electionpb__campaign_request__descriptor,
+     handle_campaign, .flags = 0},
+    {"/v3electionpb.Election/Proclaim", &v3electionpb__proclaim_request__descriptor,
+     handle_proclaim, .flags = 0},
+    {"/v3electionpb.Election/Leader", &v3electionpb__leader_request__descriptor, handle_leader,
+     .flags = 0},
+    {"/v3electionpb.Election/Observe", &v3electionpb__leader_request__descriptor, handle_observe,
+     .flags = 0},
+    {"/v3electionpb.Election/Resign", &v3electionpb__resign_request__descriptor, handle_resign,
+     .flags = 0},
+    {0},
+};
+
+const struct api_service api_lock_service = {.methods = methods};

@@ -6,9 +6,10 @@
  *
  * The thread waits while the client does not take what is ready.
  */
+#include "base/log.h"
 #include "node/api/auth/auth.h"
-#include "node/api/core/method.h"
 #include "node/api/core/worker.h"
+#include "node/api/maintenance/maintenance.h"
 #include "proto/gateway.h"
 #include "storage/etcd/export.h"
 
@@ -140,12 +141,6 @@ static void poll_export(struct sr_api *api, struct api_stream *stream)
     }
 }
 
-static void export_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
-{
-    (void)now_ns;
-    poll_export(api, stream);
-}
-
 /* The thread still uses the export. */
 static void cancel_export(struct sr_api *api, struct api_stream *stream)
 {
@@ -169,7 +164,7 @@ static void free_export(struct api_worker *worker)
 void api_etcd_snapshot(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_worker_kind kind = {
-        .stream = {.poll = poll_export, .tick = export_tick, .free = cancel_export},
+        .stream = {.poll = poll_export, .free = cancel_export},
         .name = "sr-export",
         .run = run_export,
         .free = free_export};

@@ -7,8 +7,10 @@
  * Both reveal values to a client that can guess them, so they count as reads of all keys.
  */
 #include "storage/etcd/hash.h"
-#include "node/api/core/method.h"
+#include "base/log.h"
+#include "node/api/auth/auth.h"
 #include "node/api/core/worker.h"
+#include "node/api/maintenance/maintenance.h"
 
 struct hash_worker {
     struct api_worker worker;
@@ -69,19 +71,6 @@ static void poll_hash(struct sr_api *api, struct api_stream *stream)
     api_reply(api, call, sr_store_revision(api->env->store), &response.base);
 }
 
-static void hash_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
-{
-    (void)now_ns;
-    poll_hash(api, stream);
-}
-
-/* The thread still uses the job. */
-static void cancel_hash(struct sr_api *api, struct api_stream *stream)
-{
-    (void)api;
-    atomic_store(&sr_container(stream, struct hash_worker, worker.stream)->worker.stopping, true);
-}
-
 static void free_hash(struct api_worker *worker)
 {
     sr_free(sr_container(worker, struct hash_worker, worker));
@@ -90,7 +79,7 @@ static void free_hash(struct api_worker *worker)
 void api_hash_kv(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_worker_kind kind = {
-        .stream = {.poll = poll_hash, .tick = hash_tick, .free = cancel_hash},
+        .stream = {.poll = poll_hash, .free = api_worker_cancel},
         .name = "sr-hash",
         .run = run_hash,
         .free = free_hash};

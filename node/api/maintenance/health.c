@@ -4,7 +4,7 @@
  * this: it says that it does not serve.
  */
 #include "base/alloc.h"
-#include "node/api/core/internal.h"
+#include "node/api/maintenance/maintenance.h"
 #include "proto/health.pb-c.h"
 
 typedef Grpc__Health__V1__HealthCheckResponse__ServingStatus serving_status;
@@ -27,7 +27,7 @@ static struct sr_buf *pack_status(struct sr_api *api, serving_status status)
     return reply;
 }
 
-void api_health(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_health(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Grpc__Health__V1__HealthCheckRequest *request =
         (Grpc__Health__V1__HealthCheckRequest *)message;
@@ -66,7 +66,7 @@ static void health_free(struct sr_api *api, struct api_stream *stream)
     sr_free(sr_container(stream, struct health_watch, stream));
 }
 
-void api_health_watch(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_health_watch(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_stream_kind kind = {
         .tick = health_tick, .free = health_free, .ignores_node_state = true};
@@ -77,3 +77,13 @@ void api_health_watch(struct sr_api *api, struct sr_call *call, ProtobufCMessage
     api_stream_open(api, &watch->stream, call, &kind);
     health_tick(api, &watch->stream, 0);
 }
+
+static const struct api_method methods[] = {
+    {"/grpc.health.v1.Health/Check", &grpc__health__v1__health_check_request__descriptor,
+     handle_health, .flags = ON_ANY | OPEN | ON_FAILED_STORE},
+    {"/grpc.health.v1.Health/Watch", &grpc__health__v1__health_check_request__descriptor,
+     handle_health_watch, .flags = ON_ANY | STREAM | OPEN | ON_FAILED_STORE},
+    {0},
+};
+
+const struct api_service api_health_service = {.methods = methods};

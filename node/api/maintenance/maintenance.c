@@ -3,10 +3,19 @@
  * Defragment and Downgrade. Defragment is answered when the compact copy of the state is complete
  * and this node holds the restart lock, since the restart that installs the copy closes the call.
  */
+#include "node/api/maintenance/maintenance.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/alloc.h"
+#include "base/check.h"
 #include "base/log.h"
-#include "node/api/core/internal.h"
+#include "node/api/cluster/cluster.h"
 #include "node/cluster/defragment_queue.h"
+#include "proto/gateway.h"
+#include "proto/member.h"
+#include "storage/state/cluster/cluster.h"
 
 struct defragment_call {
     struct api_stream stream;
@@ -38,7 +47,7 @@ static void free_call(struct sr_api *api, struct api_stream *stream)
     sr_free(sr_container(stream, struct defragment_call, stream));
 }
 
-void api_defragment(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_defragment(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_stream_kind kind = {
         .tick = poll_result, .free = free_call, .ignores_node_state = true};
@@ -49,9 +58,207 @@ void api_defragment(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
     api_stream_open(api, &waiter->stream, call, &kind);
 }
 
-void api_downgrade(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_downgrade(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)api;
     (void)message;
     sr_call_fail_api(call, SR_API_NO_DOWNGRADE);
 }
+
+/* The Maintenance service's Alarm. The cluster record holds the alarms of all members. Most are
+ * raised by the replica check or by hand, and stay until somebody clears them. But each member
+ * raises and clears NOSPACE for itself, as space comes and goes on its disk (decision 0015). This
+ * node shows its own NOSPACE even before the record has it.
+ */
+
+/* The replicated alarms, and this member's own NOSPACE. */
+#define API_ALARMS_MAX (SR_ALARMS_MAX + 1)
+
+static void fill_alarm(Etcdserverpb__AlarmMember *out, uint64_t member,
+                       Etcdserverpb__AlarmType type)
+{
+    etcdserverpb__alarm_member__init(out);
+    out->memberid = member;
+    out->alarm = type;
+}
+
+static bool matches_type(Etcdserverpb__AlarmType requested, uint32_t type)
+{
+    return requested == ETCDSERVERPB__ALARM_TYPE__NONE || (uint32_t)requested == type;
+}
+
+static size_t list_alarms(const struct sr_api *api, Etcdserverpb__AlarmType type,
+                          Etcdserverpb__AlarmMember out[API_ALARMS_MAX])
+{
+    const struct sr_api_env *env = api->env;
+    bool own = matches_type(type, ETCDSERVERPB__ALARM_TYPE__NOSPACE) && !api_has_space(env);
+    size_t count = 0;
+    if (sr_store_alarms(env->store) != 0) {
+        Strongroom__Membership *membership = api_membership(api);
+        sr_check(membership->n_alarms <= SR_ALARMS_MAX);
+        for (size_t i = 0; i < membership->n_alarms; i++) {
+            const Strongroom__AlarmInfo *alarm = membership->alarms[i];
+            if (matches_type(type, alarm->alarm)) {
+                fill_alarm(&out[count++], alarm->member_id, (Etcdserverpb__AlarmType)alarm->alarm);
+                own = own && (alarm->member_id != env->member_id ||
+                              alarm->alarm != ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+            }
+        }
+        strongroom__membership__free_unpacked(membership, NULL);
+    }
+    if (own) {
+        fill_alarm(&out[count++], env->member_id, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    }
+    return count;
+}
+
+static void reply_alarms(struct sr_api *api, struct sr_call *call, Etcdserverpb__AlarmType type)
+{
+    Etcdserverpb__AlarmMember alarms[API_ALARMS_MAX];
+    Etcdserverpb__AlarmMember *pointers[API_ALARMS_MAX];
+    Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
+    response.n_alarms = list_alarms(api, type, alarms);
+    response.alarms = pointers;
+    for (size_t i = 0; i < response.n_alarms; i++) {
+        pointers[i] = &alarms[i];
+    }
+    api_reply(api, call, sr_store_revision(api->env->store), &response.base);
+}
+
+static void reply_empty(struct sr_api *api, struct sr_call *call)
+{
+    Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
+    api_reply(api, call, sr_store_revision(api->env->store), &response.base);
+}
+
+static void reply_change(struct sr_api *api, struct sr_call *call, uint64_t member,
+                         const struct sr_result *result)
+{
+    (void)member;
+    api_reply_body(api, call, result->revision, result->term,
+                   (struct sr_bytes){result->body.data, result->body.size});
+}
+
+static void change_alarm(struct sr_api *api, struct sr_call *call,
+                         const Etcdserverpb__AlarmRequest *request, bool raise)
+{
+    Strongroom__Membership *membership = api_change_open(api, call);
+    if (membership == NULL) {
+        return;
+    }
+    Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
+    alarm.member_id = request->memberid;
+    alarm.alarm = (uint32_t)request->alarm;
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    if (raise) {
+        change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE;
+        change.raise = &alarm;
+    } else {
+        change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR;
+        change.clear = &alarm;
+    }
+    api_change(api, call, membership, &change,
+               &(struct api_change){.finish = reply_change, .member = request->memberid});
+    strongroom__membership__free_unpacked(membership, NULL);
+}
+
+static void handle_alarm(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Etcdserverpb__AlarmRequest *request = (Etcdserverpb__AlarmRequest *)message;
+    bool raise = request->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
+    if (request->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET) {
+        reply_alarms(api, call, request->alarm);
+    } else if (!raise && request->action != ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE) {
+        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: unknown alarm action");
+    } else if (request->alarm == ETCDSERVERPB__ALARM_TYPE__NONE) {
+        reply_empty(api, call); /* etcd does the same */
+    } else {
+        change_alarm(api, call, request, raise);
+    }
+}
+
+/* Listing alarms does not require an administrator. */
+static unsigned alarm_flags(unsigned flags, const ProtobufCMessage *message)
+{
+    return ((const Etcdserverpb__AlarmRequest *)message)->action ==
+                   ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET
+               ? flags & ~(unsigned)ADMIN_ONLY
+               : flags;
+}
+
+/* The Maintenance service's Status. It tells what this node knows itself, and asks no other one.
+ */
+
+/* The errors in a Status: no leader, and each alarm. The texts are etcd's. */
+struct status_errors {
+    char texts[SR_ALARMS_MAX + 2][64];
+    char *pointers[SR_ALARMS_MAX + 2];
+    size_t count;
+};
+
+static char *add_error(struct status_errors *errors)
+{
+    sr_check(errors->count < sizeof(errors->texts) / sizeof(errors->texts[0]));
+    errors->pointers[errors->count] = errors->texts[errors->count];
+    return errors->texts[errors->count++];
+}
+
+static void list_errors(const struct sr_api *api, struct status_errors *errors, bool has_leader)
+{
+    Etcdserverpb__AlarmMember alarms[API_ALARMS_MAX];
+    size_t count = list_alarms(api, ETCDSERVERPB__ALARM_TYPE__NONE, alarms);
+    if (!has_leader) {
+        snprintf(add_error(errors), sizeof(errors->texts[0]), "etcdserver: no leader");
+    }
+    for (size_t i = 0; i < count; i++) {
+        snprintf(add_error(errors), sizeof(errors->texts[0]), "memberID:%" PRIu64 " alarm:%s ",
+                 alarms[i].memberid, sr_alarm_name(alarms[i].alarm));
+    }
+}
+
+static void handle_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    (void)message;
+    const struct sr_api_env *env = api->env;
+    const struct sr_store_metrics *metrics = sr_store_metrics(env->store);
+    struct sr_consensus_info info;
+    sr_consensus_info(env->consensus, &info);
+
+    char version[] = SR_ETCD_VERSION;
+    struct status_errors errors = {0};
+    Etcdserverpb__StatusResponse response = ETCDSERVERPB__STATUS_RESPONSE__INIT;
+    list_errors(api, &errors, info.leader != 0);
+    response.errors = errors.pointers;
+    response.n_errors = errors.count;
+    response.islearner = api->is_learner;
+    response.version = version;
+    response.dbsize = sr_gauge_read(&metrics->database_bytes);
+    response.dbsizeinuse = sr_gauge_read(&metrics->in_use_bytes);
+    response.storageversion = version;
+    response.dbsizequota = sr_gauge_read(&metrics->limit_bytes);
+    response.leader = info.leader;
+    response.raftindex = info.commit_index;
+    response.raftterm = info.term;
+    response.raftappliedindex = info.applied_index;
+    api_reply(api, call, sr_store_revision(env->store), &response.base);
+}
+
+static const struct api_method methods[] = {
+    {"/etcdserverpb.Maintenance/Status", &etcdserverpb__status_request__descriptor, handle_status,
+     .flags = ON_ANY},
+    {"/etcdserverpb.Maintenance/Alarm", &etcdserverpb__alarm_request__descriptor, handle_alarm,
+     .flags = ON_QUARANTINED | ADMIN_ONLY, .flags_for = alarm_flags},
+    {"/etcdserverpb.Maintenance/Hash", &etcdserverpb__hash_request__descriptor, api_hash,
+     .flags = ON_QUARANTINED | ADMIN_ONLY | AUDITED | READS_ALL_KEYS},
+    {"/etcdserverpb.Maintenance/HashKV", &etcdserverpb__hash_kvrequest__descriptor, api_hash_kv,
+     .flags = ON_QUARANTINED | ADMIN_ONLY | AUDITED | READS_ALL_KEYS},
+    {"/etcdserverpb.Maintenance/Defragment", &etcdserverpb__defragment_request__descriptor,
+     handle_defragment, .flags = ON_QUARANTINED | ADMIN_ONLY | AUDITED_ASYNC},
+    {"/etcdserverpb.Maintenance/Downgrade", &etcdserverpb__downgrade_request__descriptor,
+     handle_downgrade, .flags = ADMIN_ONLY},
+    {"/etcdserverpb.Maintenance/Snapshot", &etcdserverpb__snapshot_request__descriptor,
+     api_etcd_snapshot, .flags = ON_LEARNER | ADMIN_ONLY | STREAM | AUDITED},
+    {0},
+};
+
+const struct api_service api_maintenance_service = {.methods = methods};

@@ -2,18 +2,18 @@
  *
  * strongroom.v1.Node: what this node does by itself, also without a leader.
  */
-#include "node/api/maintenance/node.h"
-
 #include <string.h>
 
-#include "node/api/audit/audit.h"
-#include "node/api/core/method.h"
+#include "node/api/auth/auth.h"
+#include "node/api/cluster/cluster.h"
 #include "node/api/core/worker.h"
+#include "node/api/maintenance/maintenance.h"
+#include "node/config/merge.h"
 #include "node/net/certificates.h"
 
 #define REASON_BYTES_MAX 200
 
-void api_tls_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_tls_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const struct sr_config *config = api->env->config;
     char *listen[SR_PORT_COUNT] = {config->client.listen, config->peer.listen,
@@ -79,7 +79,7 @@ static bool can_seal(const struct sr_api *api, const struct sr_call *call)
     return config->cluster.sealers_count == 0 && api_is_listed_admin(api, call);
 }
 
-void api_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const char *reason = ((const Strongroom__V1__SealRequest *)message)->reason;
     if (!can_seal(api, call)) {
@@ -93,7 +93,7 @@ void api_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessage *messag
         return;
     }
     if (!atomic_load(api->env->sealing)) { /* the command asks until the port is closed */
-        (void)api_audit_admits(api, call, message, AUDITED_ASYNC);
+        (void)api->hooks->audit(api, call, message, AUDITED_ASYNC);
     }
     api->env->seal(api->env->arg, call->actor, reason);
     Strongroom__V1__SealResponse response = STRONGROOM__V1__SEAL_RESPONSE__INIT;
@@ -113,13 +113,6 @@ struct reload_worker {
     struct sr_config_changes changes; /* these two: once the thread has ended */
     struct sr_err err;
 };
-
-void api_refresh_env(struct sr_api *api)
-{
-    while (api->env->next != NULL) {
-        api->env = api->env->next;
-    }
-}
 
 static void run_reload(struct api_worker *worker)
 {
@@ -160,28 +153,15 @@ static void poll_reload(struct sr_api *api, struct api_stream *stream)
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-static void reload_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
-{
-    (void)now_ns;
-    poll_reload(api, stream);
-}
-
-/* The thread still uses the job. */
-static void cancel_reload(struct sr_api *api, struct api_stream *stream)
-{
-    (void)api;
-    atomic_store(&sr_container(stream, struct api_worker, stream)->stopping, true);
-}
-
 static void free_reload(struct api_worker *worker)
 {
     sr_free(sr_container(worker, struct reload_worker, worker));
 }
 
-void api_reload(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_reload(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_worker_kind kind = {
-        .stream = {.poll = poll_reload, .tick = reload_tick, .free = cancel_reload},
+        .stream = {.poll = poll_reload, .free = api_worker_cancel},
         .name = "sr-reload",
         .run = run_reload,
         .free = free_reload};
@@ -192,3 +172,15 @@ void api_reload(struct sr_api *api, struct sr_call *call, ProtobufCMessage *mess
         sr_free(task);
     }
 }
+
+static const struct api_method methods[] = {
+    {"/strongroom.v1.Node/Seal", &strongroom__v1__seal_request__descriptor, handle_seal,
+     .flags = OPEN | ALWAYS},
+    {"/strongroom.v1.Node/Reload", &strongroom__v1__reload_request__descriptor, handle_reload,
+     .flags = ON_ANY | ADMIN_ONLY | AUDITED_ASYNC},
+    {"/strongroom.v1.Node/TlsStatus", &strongroom__v1__tls_status_request__descriptor,
+     handle_tls_status, .flags = ON_ANY | ADMIN_ONLY},
+    {0},
+};
+
+const struct api_service api_node_service = {.methods = methods};

@@ -3,11 +3,413 @@
  * etcd's Watch: one call has many watchers. Its client creates and cancels them, and asks how far
  * they are. A request whose answer the client does not take now has no effect. It comes again.
  */
+#include "node/api/watch/watch.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/log.h"
 #include "node/api/audit/audit.h"
+#include "node/api/auth/auth.h"
 #include "node/api/watch/watch_internal.h"
 #include "proto/budgets.h"
 #include "proto/message.h"
+#include "storage/audit/key_list.h"
 #include "storage/encryption/aead.h"
+
+/* What users may watch. It is asked when a watcher is created, and again whenever users, roles or
+ * permissions have changed: a watcher that is not permitted any more gets no event from then on.
+ *
+ * A call cannot change its token. When that is no longer valid, the whole call ends, so that its
+ * client resumes on a new one (decision 0077). An open call counts as a use of its token.
+ *
+ * This node may not have heard yet of a login or a permission. So before it refuses a watcher, it
+ * catches up, and the request comes again.
+ */
+
+/* As etcd gives it, and as clients look for it: the text of an error of Go's gRPC. */
+static void format_rejection(enum sr_api_error error, char out[WATCH_REJECTION_MAX])
+{
+    const char *code = error == SR_API_INVALID_TOKEN ? "Unauthenticated"
+                       : error == SR_API_USER_EMPTY  ? "InvalidArgument"
+                                                     : "PermissionDenied";
+    (void)snprintf(out, WATCH_REJECTION_MAX, "rpc error: code = %s desc = %s", code,
+                   sr_api_error_text(error));
+}
+
+static struct api_watches *watches_of(const struct sr_api *api)
+{
+    return api_state(api, &api_watch_service);
+}
+
+enum watch_permission { WATCH_PERMITTED, WATCH_REJECTED, WATCH_DEFERRED };
+
+/* The node has caught up: the client's request comes again, and now a refusal counts. */
+static void resume_request(struct sr_api *api, struct api_pending *pending,
+                           struct sr_result *result);
+static void handle_first(struct api_watches *watches, struct watch_stream *watch);
+
+/* False: too many calls wait already. */
+static bool catch_up(struct sr_api *api, struct watch_stream *stream)
+{
+    struct sr_call *call = stream->stream.call;
+    if (call->state != NULL) {
+        return true; /* it does so already */
+    }
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .resume = resume_request};
+    struct api_pending *pending = api_pending_add(api, call, &ops);
+    if (pending == NULL) {
+        return false;
+    }
+    (void)api_read_index(api, pending);
+    return true;
+}
+
+/* Requires a valid token from a client without a certificate. False: the stream is denied, or waits
+ * for a read index. */
+static bool watch_admits(struct api_watches *watches, struct watch_stream *stream)
+{
+    if (!stream->stream.call->is_anonymous || stream->was_admitted) {
+        return true;
+    }
+    enum sr_api_error error = api_admit_anonymous(watches->api, stream->stream.call);
+    stream->was_admitted = error == SR_API_NONE;
+    if (error != SR_API_NONE && (stream->is_caught_up || !catch_up(watches->api, stream))) {
+        stream->denied = error;
+    }
+    return stream->was_admitted;
+}
+
+/* Handles the deferred request again. This node has caught up, so a denial is now final. */
+static void resume_request(struct sr_api *api, struct api_pending *pending,
+                           struct sr_result *result)
+{
+    (void)result;
+    struct sr_call *call = pending->call;
+    struct watch_stream *watch =
+        sr_container((struct api_stream *)call->stream, struct watch_stream, stream);
+    watch->is_caught_up = true;
+    api_pending_drop(api, pending);
+    if (watch->first.size > 0) {
+        handle_first(watches_of(api), watch);
+    } else {
+        (void)watch_admits(watches_of(api), watch); /* the first request may have been empty */
+        sr_call_resume(call);
+    }
+}
+
+static void on_recorded(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
+{
+    struct api_stream *stream = pending->call->stream;
+    sr_container(stream, struct watch_stream, stream)->is_recorded = true;
+    resume_request(api, pending, result);
+}
+
+/* Begin a note for the audit log. Returns the user. */
+static const char *describe_watcher(struct sr_api *api, const struct sr_call *call,
+                                    const struct sr_interval *interval, int64_t start_revision)
+{
+    const char *user = api_audit_describe(api, call, NULL);
+    sr_audit_keys_add(&api_audit(api)->description.keys, SR_AUDIT_READ, interval->begin,
+                      interval->end);
+    sr_audit_detail(&api_audit(api)->description, "start_revision", "%lld",
+                    (long long)start_revision);
+    return user;
+}
+
+static enum watch_permission record_watcher(struct sr_api *api, struct sr_call *call,
+                                            const struct sr_interval *interval,
+                                            int64_t start_revision, const char **ret_reason)
+{
+    if (call->state != NULL) {
+        return WATCH_DEFERRED;
+    }
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_recorded};
+    const char *user = describe_watcher(api, call, interval, start_revision);
+    enum sr_api_error error =
+        api_audit_charge_read(api, call) ? api_audit_await(api, call, user, &ops) : SR_API_NO_SPACE;
+    *ret_reason = sr_api_error_text(error);
+    return error == SR_API_NONE ? WATCH_DEFERRED : WATCH_REJECTED;
+}
+
+/* Checks that the user may watch @interval. A deferred request is handled again later. After a
+ * rejection, *ret_reason is for the client, and valid until the next call. */
+static enum watch_permission watch_authorize(struct api_watches *watches,
+                                             struct watch_stream *stream,
+                                             const struct sr_interval *interval,
+                                             int64_t start_revision, const char **ret_reason)
+{
+    struct sr_api *api = watches->api;
+    api_access_refresh(api);
+    enum sr_api_error error =
+        api_permits(api, stream->stream.call, SR_RIGHT_READ, interval->begin, interval->end);
+    if (error == SR_API_AUTH_PENDING || (error == SR_API_INVALID_TOKEN && stream->was_admitted)) {
+        stream->denied = error;
+        return WATCH_DEFERRED;
+    }
+    stream->was_admitted |= error == SR_API_NONE || error == SR_API_PERMISSION_DENIED;
+    bool is_final = stream->is_caught_up;
+    bool is_recorded = stream->is_recorded;
+    stream->is_caught_up = false;
+    stream->is_recorded = false;
+    if (error != SR_API_NONE && !is_final && catch_up(api, stream)) {
+        return WATCH_DEFERRED;
+    }
+    struct sr_call *call = stream->stream.call;
+    if (error == SR_API_NONE && !is_recorded && api_audit_covers(api, interval)) {
+        if (!api_audit_is_on(api)) {
+            stream->denied = SR_API_MEMBERSHIP_UNKNOWN; /* the client tries again */
+            return WATCH_DEFERRED;
+        }
+        return record_watcher(api, call, interval, start_revision, ret_reason);
+    }
+    if (error != SR_API_NONE && api_audit_is_on(api)) {
+        api_audit_rejected(api, call, describe_watcher(api, call, interval, start_revision),
+                           sr_audit_outcome(error));
+    }
+    if (error != SR_API_NONE) {
+        format_rejection(error, watches->rejection);
+        *ret_reason = watches->rejection;
+        return WATCH_REJECTED;
+    }
+    return WATCH_PERMITTED;
+}
+
+/* ---- Later ---- */
+
+static void watch_check_token(struct api_watches *watches, struct watch_stream *stream)
+{
+    Strongroom__Caller caller;
+    const struct sr_call *call = stream->stream.call;
+    api_access_refresh(watches->api);
+    if (stream->was_admitted && call->token[0] != 0 &&
+        api_identify(watches->api, call, &caller) == SR_API_INVALID_TOKEN) {
+        stream->denied = SR_API_INVALID_TOKEN;
+    }
+}
+
+/* Cancel what the user of @stream may not watch any more. */
+static void check_stream(struct api_watches *watches, struct watch_stream *stream)
+{
+    struct sr_api *api = watches->api;
+    Strongroom__Caller caller;
+    enum sr_api_error auth_error = api_identify(api, stream->stream.call, &caller);
+    if (auth_error == SR_API_INVALID_TOKEN && stream->was_admitted) {
+        stream->denied = auth_error;
+        return;
+    }
+    struct sr_list *next = NULL;
+    for (struct sr_list *at = stream->watchers.next; at != &stream->watchers; at = next) {
+        struct watcher *watcher = sr_container(at, struct watcher, stream_link);
+        const struct sr_interval interval = watch_set_interval(watcher->set);
+        next = at->next;
+        if (watcher->state == WATCHER_ABORTED ||
+            (auth_error == SR_API_NONE &&
+             sr_access_permits(api_access(api), caller.user, SR_RIGHT_READ, interval.begin,
+                               interval.end))) {
+            continue;
+        }
+        enum sr_api_error error = auth_error != SR_API_NONE ? auth_error : SR_API_PERMISSION_DENIED;
+        format_rejection(error, watches->rejection);
+        watcher_abort(watches, watcher, 0, watches->rejection);
+        if (watcher->state != WATCHER_ABORTED) { /* its client does not take the message */
+            stream->denied = error;
+            return;
+        }
+    }
+}
+
+/* Cancels the watchers that are no longer permitted. Must run after a view is opened and before its
+ * events are sent. */
+static void watch_check_users(struct api_watches *watches)
+{
+    api_access_refresh(watches->api);
+    const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(watches->api));
+    if (auth_state->epoch == watches->users_epoch) {
+        return;
+    }
+    watches->users_epoch = auth_state->epoch;
+    struct sr_list *next = NULL;
+    for (struct sr_list *at = watches->streams.next; auth_state->enabled && at != &watches->streams;
+         at = next) {
+        next = at->next;
+        check_stream(watches, sr_container(at, struct watch_stream, all));
+    }
+}
+
+/* Whether a new audit policy covers keys that @stream watches. Its client must then watch again. */
+static bool watch_needs_audit(struct api_watches *watches, struct watch_stream *stream)
+{
+    uint64_t epoch = api_audit_state(watches->api)->policy_epoch;
+    bool needs_audit = false;
+    for (struct sr_list *at = stream->watchers.next;
+         !needs_audit && stream->audit_epoch != epoch && at != &stream->watchers; at = at->next) {
+        const struct watcher *watcher = sr_container(at, struct watcher, stream_link);
+        const struct sr_interval interval = watch_set_interval(watcher->set);
+        needs_audit = api_audit_covers(watches->api, &interval);
+    }
+    stream->audit_epoch = epoch;
+    return needs_audit;
+}
+
+/* The turns of a loop in which its watchers get events. All in one turn read through one view.
+ */
+
+/* How long the loop reads events before it looks at its sockets again. */
+#define POLL_BUDGET_NS UINT64_C(4000000)
+/* How many blocked calls are looked at each time. A tick looks at all. */
+#define UNBLOCKED_MAX 16
+
+static void *open_watches(struct sr_api *api)
+{
+    struct api_watches *watches = sr_zalloc(sizeof(*watches));
+    watches->api = api;
+    watch_index_init(&watches->index);
+    sr_list_init(&watches->streams);
+    sr_list_init(&watches->blocked);
+    sr_list_init(&watches->unsynced);
+    sr_list_init(&watches->stalled);
+    watches->next.revision = 1;
+    watches->notifier.mailbox = api->mailbox;
+    sr_store_add_notifier(api->env->store, &watches->notifier);
+    return watches;
+}
+
+static void close_watches(void *state)
+{
+    struct api_watches *watches = state;
+    sr_check(sr_list_is_empty(&watches->streams));
+    watch_index_close(&watches->index);
+    sr_hashmap_close(&watches->by_id);
+    sr_buf_close(&watches->packed);
+    sr_buf_close(&watches->long_read.body);
+    sr_free(watches->events);
+    sr_free(watches->matches);
+    sr_free(watches);
+}
+
+static bool watches_on_msg(struct sr_api *api, const struct sr_msg *msg)
+{
+    struct api_watches *watches = watches_of(api);
+    if (msg != &watches->notifier.msg) {
+        return false;
+    }
+    watches->notifier_armed = false;
+    watches->has_new_events = true;
+    return true;
+}
+
+static void watches_unblock(struct sr_api *api)
+{
+    struct api_watches *watches = watches_of(api);
+    for (int i = 0; i < UNBLOCKED_MAX && !sr_list_is_empty(&watches->blocked); i++) {
+        struct sr_list *item = watches->blocked.next;
+        sr_list_remove(item);
+        sr_list_append(&watches->blocked, item);
+        watch_unblock(watches, sr_container(item, struct watch_stream, blocked));
+    }
+}
+
+/* What comes after this rings the bell, and all that came before is in the next view. */
+static void arm_notifier(struct api_watches *watches)
+{
+    if (!watches->notifier_armed && watches->live_count > 0) {
+        watches->notifier_armed = true;
+        sr_store_notifier_arm(&watches->notifier);
+    }
+}
+
+static void read_with(struct api_watches *watches, struct sr_view *view)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(watches->api->env->consensus, &info);
+    watches->term = info.term;
+    uint64_t started_ns = sr_clock_monotonic_ns();
+    watch_live_read(watches, view, started_ns + POLL_BUDGET_NS / 2);
+    while (!sr_list_is_empty(&watches->unsynced) &&
+           sr_clock_monotonic_ns() < started_ns + POLL_BUDGET_NS) {
+        watch_history_read(watches, view);
+    }
+}
+
+static void watches_poll(struct sr_api *api)
+{
+    struct api_watches *watches = watches_of(api);
+    watch_check_users(watches);
+    if (!watches->has_new_events && sr_list_is_empty(&watches->unsynced)) {
+        return;
+    }
+    arm_notifier(watches);
+    struct sr_view *view = NULL;
+    struct sr_err err = {0};
+    int status = sr_view_open(api->env->store, &view, &err);
+    if (status == SR_LIMIT) {
+        return; /* all views are in use: the next tick tries again */
+    }
+    if (status != SR_OK) {
+        sr_log(SR_LOG_ERROR, "service", "reading events failed", "reason=\"%s\"", err.text);
+        return; /* the next tick ends all calls */
+    }
+    watches->has_new_events = false;
+    watch_check_users(watches);
+    read_with(watches, view);
+    sr_view_close(view);
+    if (watches->has_new_events || !sr_list_is_empty(&watches->unsynced)) {
+        api_schedule_poll(api);
+    }
+}
+
+/* Sends progress notifications. A client resumes a watch after the last revision that it received.
+ * If that revision is compacted, the watch fails although it missed nothing. So notifications are
+ * sent periodically, with each compaction, and before the node closes its streams.
+ */
+
+static void notify(struct api_watches *watches, struct watch_stream *stream, bool only_idle)
+{
+    int64_t revision = watch_live_revision(watches);
+    for (struct sr_list *at = stream->watchers.next; at != &stream->watchers; at = at->next) {
+        struct watcher *watcher = sr_container(at, struct watcher, stream_link);
+        Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
+        response.watch_id = watcher->id;
+        if (watcher->progress_notify && (watcher->was_idle || !only_idle) &&
+            watcher_is_synced(watcher, revision) && !watch_is_blocked(stream, NULL)) {
+            (void)watch_send(watches, stream, revision, &response);
+        }
+        watcher->was_idle |= only_idle;
+    }
+}
+
+static void watch_progress_periodic(struct api_watches *watches, struct watch_stream *stream)
+{
+    notify(watches, stream, true);
+}
+
+static void watch_progress_compacted(struct api_watches *watches, struct watch_stream *stream)
+{
+    int64_t compacted = sr_store_compact_revision(watches->api->env->store);
+    if (compacted <= stream->compacted || watch_live_revision(watches) < compacted) {
+        return;
+    }
+    notify(watches, stream, false);
+    if (!watch_is_blocked(stream, NULL)) { /* otherwise the next tick tries again */
+        stream->compacted = compacted;
+    }
+}
+
+static void watches_drain(struct sr_api *api)
+{
+    struct api_watches *watches = watches_of(api);
+    if (api_store_failed(api)) {
+        return;
+    }
+    watches->has_new_events = true;
+    watches_poll(api);
+    for (struct sr_list *at = watches->streams.next; at != &watches->streams; at = at->next) {
+        notify(watches, sr_container(at, struct watch_stream, all), false);
+    }
+}
 
 /* How long a call stays open when nothing can come any more. Who is refused may ask again at once.
  */
@@ -124,7 +526,7 @@ static bool cancel_watcher(struct api_watches *watches, struct watch_stream *str
 static bool send_progress(struct api_watches *watches, struct watch_stream *stream)
 {
     watches->has_new_events = true;
-    api_watches_poll(watches->api);
+    watches_poll(watches->api);
     int64_t revision = watch_live_revision(watches);
     if (watch_is_blocked(stream, NULL)) {
         return false;
@@ -172,7 +574,7 @@ static bool on_message(struct sr_api *api, struct api_stream *stream, ProtobufCM
     struct watch_stream *watch = stream_of(stream);
     watch->has_deferred =
         watch->first.size > 0 ||
-        !handle_request(api->watches, watch, (const Etcdserverpb__WatchRequest *)message);
+        !handle_request(watches_of(api), watch, (const Etcdserverpb__WatchRequest *)message);
     return !watch->has_deferred;
 }
 
@@ -223,10 +625,10 @@ static void fail_denied(struct sr_api *api, struct watch_stream *watch)
 static void on_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 {
     struct watch_stream *watch = stream_of(stream);
-    if (watch_needs_audit(api->watches, watch)) {
+    if (watch_needs_audit(watches_of(api), watch)) {
         watch->denied = SR_API_LEADER_CHANGED; /* which makes every client watch again */
     }
-    watch_check_token(api->watches, watch);
+    watch_check_token(watches_of(api), watch);
     if (watch->denied != SR_API_NONE) {
         fail_denied(api, watch);
         return;
@@ -239,20 +641,21 @@ static void on_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_
         return;
     }
     if (watch->progress_ns == 0) {
-        watch->progress_ns = now_ns + progress_interval_ns(api->watches);
+        watch->progress_ns = now_ns + progress_interval_ns(watches_of(api));
     } else if (now_ns >= watch->progress_ns) {
-        watch->progress_ns = now_ns + progress_interval_ns(api->watches);
-        watch_progress_periodic(api->watches, watch);
+        watch->progress_ns = now_ns + progress_interval_ns(watches_of(api));
+        watch_progress_periodic(watches_of(api), watch);
     }
-    watch_progress_compacted(api->watches, watch);
-    watch_unblock(api->watches, watch); /* comes last: it may end the call */
+    watch_progress_compacted(watches_of(api), watch);
+    watch_unblock(watches_of(api), watch); /* comes last: it may end the call */
 }
 
 static void on_free(struct sr_api *api, struct api_stream *stream)
 {
     struct watch_stream *watch = stream_of(stream);
     while (!sr_list_is_empty(&watch->watchers)) {
-        watcher_free(api->watches, sr_container(watch->watchers.next, struct watcher, stream_link));
+        watcher_free(watches_of(api),
+                     sr_container(watch->watchers.next, struct watcher, stream_link));
     }
     sr_list_remove(&watch->all);
     sr_list_remove(&watch->blocked);
@@ -271,7 +674,8 @@ static bool save_first(struct watch_stream *watch)
     return call->state != NULL;
 }
 
-void watch_handle_first(struct api_watches *watches, struct watch_stream *watch)
+/* Handles the first request after it was deferred. May close the call. */
+static void handle_first(struct api_watches *watches, struct watch_stream *watch)
 {
     struct sr_arena *arena = &watches->api->arena;
     const Etcdserverpb__WatchRequest *request =
@@ -294,7 +698,7 @@ void watch_handle_first(struct api_watches *watches, struct watch_stream *watch)
     sr_arena_reset(arena);
 }
 
-void api_watch(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_watch(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     static const struct api_stream_kind kind = {
         .message = on_message, .half_close = on_half_close, .tick = on_tick, .free = on_free};
@@ -306,10 +710,25 @@ void api_watch(struct sr_api *api, struct sr_call *call, ProtobufCMessage *messa
     sr_list_init(&watch->watchers);
     sr_list_init(&watch->waiting);
     api_stream_open(api, &watch->stream, call, &kind);
-    sr_list_append(&api->watches->streams, &watch->all);
+    sr_list_append(&watches_of(api)->streams, &watch->all);
     sr_gauge_add(&api->env->watch_metrics->streams, 1);
-    if (!handle_request(api->watches, watch, (const Etcdserverpb__WatchRequest *)message) &&
+    if (!handle_request(watches_of(api), watch, (const Etcdserverpb__WatchRequest *)message) &&
         !save_first(watch) && watch->denied == SR_API_NONE) {
         api_stream_fail(api, &watch->stream, SR_API_TOO_MANY_REQUESTS);
     }
 }
+
+static const struct api_method methods[] = {
+    /* Each watcher is authorized separately. */
+    {"/etcdserverpb.Watch/Watch", &etcdserverpb__watch_request__descriptor, handle_watch,
+     .flags = STREAM | OPEN | CHECKS_TOKEN, .audit_name = "watch"},
+    {0},
+};
+
+const struct api_service api_watch_service = {.methods = methods,
+                                              .open = open_watches,
+                                              .close = close_watches,
+                                              .poll = watches_poll,
+                                              .wake = watches_unblock,
+                                              .on_msg = watches_on_msg,
+                                              .drain = watches_drain};

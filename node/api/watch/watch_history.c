@@ -30,22 +30,6 @@ struct batch {
     size_t events;
 };
 
-void watch_history_discard(struct api_watches *watches, const struct watcher *watcher)
-{
-    if (watches->long_read.watcher != watcher) {
-        return;
-    }
-    watches->long_read.watcher = NULL;
-    sr_buf_close(&watches->long_read.body);
-    (void)sr_call_reserve(watcher->stream->stream.call, 0);
-    while (!sr_list_is_empty(&watches->stalled)) {
-        struct sr_list *item = watches->stalled.next;
-        sr_list_remove(item);
-        sr_list_append(&watches->unsynced, item);
-        api_schedule_poll(watches->api);
-    }
-}
-
 /* Send the first @size bytes of the body. False: the client does not take them now. */
 static bool send_events(struct batch *batch, size_t size, bool is_fragment)
 {

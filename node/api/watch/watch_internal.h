@@ -15,7 +15,7 @@
 #ifndef SR_NODE_API_WATCH_WATCH_INTERNAL_H
 #define SR_NODE_API_WATCH_WATCH_INTERNAL_H
 
-#include "node/api/core/internal.h"
+#include "node/api/core/core.h"
 #include "node/api/watch/watch_index.h"
 #include "proto/watch.pb-c.h"
 #include "storage/state/watch/events.h"
@@ -147,33 +147,6 @@ void watcher_set_live(struct api_watches *watches, struct watcher *watcher, int6
 void watcher_abort(struct api_watches *watches, struct watcher *watcher, int64_t compact_revision,
                    const char *reason);
 
-/* ---- watch.c ---- */
-
-/* The first request has waited, and is taken now. The call may end. */
-void watch_handle_first(struct api_watches *watches, struct watch_stream *watch);
-
-/* ---- watch_access.c ---- */
-
-enum watch_permission { WATCH_PERMITTED, WATCH_REJECTED, WATCH_DEFERRED };
-/* Whether the user of @stream may watch @interval. LATER: the request comes again by itself. If
- * REFUSED, *ret_reason is for the client, and valid until the next call. */
-enum watch_permission watch_authorize(struct api_watches *watches, struct watch_stream *stream,
-                                      const struct sr_interval *interval, int64_t start_revision,
-                                      const char **ret_reason);
-/* Whether the audit has a new policy, which covers what @stream watches. Then it must end, and its
- * client watches again. */
-bool watch_needs_audit(struct api_watches *watches, struct watch_stream *stream);
-/* If the token of @stream is no longer valid, set `denied`. Call it on every tick. */
-void watch_check_token(struct api_watches *watches, struct watch_stream *stream);
-/* Whether @stream may get any response: without a certificate, it needs a valid token. If not, it
- * is denied, or waits for this node to catch up. */
-bool watch_admits(struct api_watches *watches, struct watch_stream *stream);
-/* If users, roles or permissions have changed, cancel what is not permitted any more. To be called
- * after a view was opened and before its events are sent. */
-void watch_check_users(struct api_watches *watches);
-
-/* ---- watch_send.c ---- */
-
 /* Whether messages of @watcher (NULL: others) have to wait. */
 bool watch_is_blocked(const struct watch_stream *stream, const struct watcher *watcher);
 /* Send @events, packed, as one message. False: the client does not take it now; nothing of it was
@@ -187,6 +160,9 @@ bool watch_send(struct api_watches *watches, struct watch_stream *stream, int64_
 void watch_block(struct api_watches *watches, struct watch_stream *stream);
 /* If there is room again, let those go on that have waited for it. */
 void watch_unblock(struct api_watches *watches, struct watch_stream *stream);
+
+/* Forget the long revision that @watcher reads, if it does. */
+void watch_history_discard(struct api_watches *watches, const struct watcher *watcher);
 
 /* ---- watch_live.c ---- */
 
@@ -205,19 +181,10 @@ static inline bool watcher_is_synced(const struct watcher *watcher, int64_t revi
            watcher->position.revision <= revision + !watcher->is_future;
 }
 
-/* ---- watch_progress.c: only watchers with progress_notify are notified ---- */
-
-/* Notify the watchers that had no event since the previous call. */
-void watch_progress_periodic(struct api_watches *watches, struct watch_stream *stream);
-/* Notify the watchers once after each compaction. Call it on every tick. */
-void watch_progress_compacted(struct api_watches *watches, struct watch_stream *stream);
-
 /* ---- watch_history.c ---- */
 
 /* Let the first watcher that is behind read a slice. */
 void watch_history_read(struct api_watches *watches, struct sr_view *view);
-/* Forget the long revision that @watcher reads, if it does. */
-void watch_history_discard(struct api_watches *watches, const struct watcher *watcher);
 
 static inline bool watcher_wants(const struct watcher *watcher, const struct sr_watch_event *event)
 {

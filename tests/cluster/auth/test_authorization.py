@@ -16,14 +16,13 @@ from etcd3 import etcdrpc
 from google.protobuf import json_format
 
 from harness import messages
-from harness.auth.methods import KEY, METHODS, Client, field
+from harness.auth.methods import API, KEY, METHODS, SERVED, Client, field
 from harness.cluster import PATIENCE_S, Cluster, Pki, wait_for
 from harness.faults.inject import give_clocks, set_clock
 
-API = pathlib.Path(__file__).resolve().parents[3] / "node" / "api" / "methods.c"
 # (path, method, the name of its request)
 PATHS = re.findall(r'\{"(/[^"]+)",\s+"/([^"]+)",\s+&[a-z0-9]+__(\w+)__descriptor',
-                   (API.parents[2] / "proto" / "gateway.c").read_text(encoding="utf-8"))
+                   (API.parents[1] / "proto" / "gateway.c").read_text(encoding="utf-8"))
 DAY_S = 86400
 
 # ---- Who ----
@@ -85,7 +84,7 @@ def guarded(tmp_path_factory):
 
 
 def test_the_table_has_every_method():
-    served = set(re.findall(r'^    \{"/([^"]+)"', API.read_text(encoding="utf-8"), re.M))
+    served = {path[1:] for path in SERVED}
     assert len(served) > 40
     assert served == {method for method, _, _ in METHODS}
 

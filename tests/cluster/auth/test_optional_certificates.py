@@ -5,9 +5,7 @@ import base64
 import http.client
 import json
 import os
-import pathlib
 import queue
-import re
 import socket
 import struct
 import subprocess
@@ -16,6 +14,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
+from harness.auth.methods import SERVED
 from harness.cluster import PATIENCE_S, Cluster, Pki, wait_for
 from harness.settings import configure, reload
 
@@ -23,8 +22,6 @@ SETTINGS = {"client.tls.client_certificates": "optional", "auth.required": True,
             "cluster.administrators": ["root"], "client.max_connections": 20, "memory_limit_bytes": 256 << 20,
             "audit.read_prefixes": ["care/"]}
 DATA_FRAME, HEADERS_FRAME, SETTINGS_FRAME, PING_FRAME, END_HEADERS = 0, 1, 4, 6, 4
-TABLE = pathlib.Path(__file__).resolve().parents[3] / "node/api/core/methods.c"
-METHODS = re.findall(r'\{"(/[^"]+)"', TABLE.read_text())
 
 
 @pytest.fixture(scope="module")
@@ -79,9 +76,9 @@ def is_rejected(connection):
 
 @pytest.mark.parametrize("token, reason", [(None, "user name is empty"), ("forged", "auth token")])
 def test_without_a_valid_token_no_method_responds(node, token, reason):
-    assert len(METHODS) > 70
+    assert len(SERVED) > 70
     with channel(node) as stranger:
-        for method in set(METHODS) - {"/etcdserverpb.Auth/Authenticate"}:
+        for method in set(SERVED) - {"/etcdserverpb.Auth/Authenticate"}:
             with pytest.raises(grpc.RpcError) as raised:
                 next(stranger.unary_stream(method)(b"", timeout=PATIENCE_S, metadata=token and [("token", token)]))
             assert reason in raised.value.details(), method

@@ -6,10 +6,11 @@
 #include "tests/simulation/member/member_api.h"
 
 #include "node/api/auth/password_rules.h"
-#include "node/api/core/internal.h"
+#include "node/api/core/core.h"
 #include "node/cluster/audit.h"
 #include "proto/level.h"
 #include "tests/simulation/world.h"
+#include <string.h>
 
 #define TICK_NS (100 * WORLD_MS)
 
@@ -20,15 +21,33 @@ static struct member *member_of(const struct sr_consensus *consensus)
     return api_unconst(consensus);
 }
 
-/* The client's request that waits for @sequence of @origin, if it waits as @kind. Otherwise NULL.
+static bool is_write(const struct api_pending *pending)
+{
+    return pending->ops->source == API_FROM_APPLY;
+}
+
+static bool is_range(const struct api_pending *pending)
+{
+    return pending->ops->read != NULL && strcmp(pending->call->path, "/etcdserverpb.KV/Range") == 0;
+}
+
+/* A watch has its own operations for this. */
+static bool is_catch_up(const struct api_pending *pending)
+{
+    return pending->ops->resume == api_retry_caught_up ||
+           strcmp(pending->call->path, "/etcdserverpb.Watch/Watch") == 0;
+}
+
+/* The client's request that waits for @sequence of @origin, if it @matches. Otherwise NULL.
  */
 static const struct rpc_request *request_of(struct member_api *api, uint64_t origin,
-                                            uint64_t sequence, enum api_pending_kind kind)
+                                            uint64_t sequence,
+                                            bool (*matches)(const struct api_pending *))
 {
     for (size_t i = 0; i < api->loop_count; i++) {
         if (api->origins.entries[i].origin == origin) {
             const struct api_pending *pending = api_pending_find(api->loops[i].api, sequence);
-            return pending->kind == kind ? rpc_request_of(pending->call) : NULL;
+            return matches(pending) ? rpc_request_of(pending->call) : NULL;
         }
     }
     return NULL;
@@ -39,7 +58,7 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
     struct member *member = member_of(consensus);
     struct history *history = &member->world->history;
     const struct rpc_request *request =
-        request_of(&member->api, proposal->origin, proposal->sequence, API_PENDING_WRITE);
+        request_of(&member->api, proposal->origin, proposal->sequence, is_write);
     uint64_t attempt =
         request != NULL && request->op != 0 ? request->attempt : history_attempt(history, 0);
     history_proposed(history, attempt, proposal->origin, proposal->sequence);
@@ -52,11 +71,11 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
 static bool is_served_locally(struct member *member, const struct sr_read *read)
 {
     const struct world *world = member->world;
-    enum api_pending_kind kind =
-        world_has_bug(world, WORLD_BUG_STALE_READ_PERMISSION) ? API_PENDING_RANGE : API_PENDING_CATCH_UP;
+
     if (world_has_bug(world, WORLD_BUG_STALE_READ_PERMISSION | WORLD_BUG_STALE_DENIAL)) {
         const struct rpc_request *request =
-            request_of(&member->api, read->origin, read->sequence, kind);
+            request_of(&member->api, read->origin, read->sequence,
+                       world_has_bug(world, WORLD_BUG_STALE_READ_PERMISSION) ? is_range : is_catch_up);
         return request != NULL && request->user_attempt != 0;
     }
     return read->renews && world_has_bug(world, WORLD_BUG_LOCAL_RENEWAL);

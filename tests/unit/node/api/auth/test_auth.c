@@ -906,6 +906,30 @@ static void a_range_stream_ends_with_its_permission_or_token(void **state)
     expect_error(expired, SR_API_INVALID_TOKEN);
 }
 
+static void a_long_read_is_authorized_for_each_batch(void **state)
+{
+    struct world *world = *state;
+    char anna[128];
+    char root[128];
+    put_many(world, "a", 2 * SR_READ_BATCH_KEYS);
+    configure(world);
+    snprintf(anna, sizeof(anna), "%s", token_of(log_in(world, "anna", "anna")));
+    snprintf(root, sizeof(root), "%s", token_of(log_in(world, "root", "root")));
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    request.key = bytes("a");
+    request.range_end = bytes("b");
+    request.serializable = true;
+    struct test_call *read = call_new("/etcdserverpb.KV/Range", &request.base);
+    read->call.token = anna;
+    call_make(world, read);
+    assert_true(turn(world)); /* the first batch */
+    expect_open(read);
+    Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    removal.role = text("care");
+    succeeds(call_as(world, root, AUTH "RoleDelete", &removal.base));
+    expect_error(read, SR_API_PERMISSION_DENIED);
+}
+
 static void an_export_ends_with_its_role(void **state)
 {
     struct world *world = *state;
@@ -1027,6 +1051,7 @@ int main(void)
         TEST(a_new_watcher_with_an_expired_token_ends_the_call),
         TEST(a_watch_gets_no_event_after_a_password_change),
         TEST(a_range_stream_ends_with_its_permission_or_token),
+        TEST(a_long_read_is_authorized_for_each_batch),
         TEST(an_export_ends_with_its_role),
         TEST(an_observer_ends_when_its_token_expires),
         TEST(passwords_follow_the_rules),

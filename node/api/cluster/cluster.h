@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * etcd's Cluster service (members.c), strongroom.v1.Cluster (admin.c), and what they share.
+ */
+#ifndef SR_NODE_API_CLUSTER_CLUSTER_H
+#define SR_NODE_API_CLUSTER_CLUSTER_H
+
+#include "node/api/core/core.h"
+#include "node/cluster/safety_rules.h"
+
+extern const struct api_service api_cluster_service;
+extern const struct api_service api_cluster_admin_service;
+
+/* Lists of api_pending.link, which each tick checks. */
+struct api_cluster {
+    struct sr_list transfers;     /* MoveLeader calls; their tag is the transferee */
+    struct sr_list awaiting_role; /* changes that are applied but have not taken effect */
+};
+
+static inline struct api_cluster *api_cluster(const struct sr_api *api)
+{
+    return api_state(api, &api_cluster_service);
+}
+
+/* ---- members_view.c ---- */
+
+/* Returns the membership, to be freed with strongroom__membership__free_unpacked. Until one is
+ * replicated, it is built from the configuration, with epoch 0. */
+Strongroom__Membership *api_membership(const struct sr_api *api);
+const Strongroom__MemberInfo *api_membership_find(const Strongroom__Membership *membership,
+                                                  uint64_t id);
+/* Gets the members' replication progress. False: the leader has not reported it recently. */
+bool api_progress(const struct sr_api *api, struct sr_member_progress *out, size_t *ret_count);
+const struct sr_member_progress *api_progress_find(const struct sr_member_progress *list,
+                                                   size_t count, uint64_t id);
+/* Converts @membership for the safety rules; @out points into it. False: as api_progress. */
+bool api_zone_members(const struct sr_api *api, const Strongroom__Membership *membership,
+                      struct sr_zone_member out[SR_MEMBERS_MAX]);
+
+/* ---- member_changes.c ---- */
+
+struct api_change {
+    /* Responds to @call. @result is from apply. */
+    void (*finish)(struct sr_api *api, struct sr_call *call, uint64_t member,
+                   const struct sr_result *result);
+    uint64_t member;
+    bool waits_for_role; /* respond once libraft gives the member this role, or at reply_by_ns */
+    enum sr_role role;
+    uint64_t reply_by_ns;
+    struct sr_result *saved_result;
+};
+
+/* Returns api_membership if it can be changed now. Otherwise fails @call, and returns NULL. */
+Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call);
+/* Checks @action on @target against the safety rules. @forced overrides them, which is logged.
+ * False: @call has failed or will be retried. */
+bool api_change_validate(struct sr_api *api, struct sr_call *call,
+                         const Strongroom__Membership *membership, enum sr_rule_action action,
+                         uint64_t target, const char *target_zone, bool forced);
+/* Checks a new address of @member. False: @call has failed, or will be retried after a probe. */
+bool api_address_check(struct sr_api *api, struct sr_call *call,
+                       const Strongroom__Membership *membership, uint64_t member,
+                       const char *address, bool forced);
+/* Returns why @id cannot be promoted, or SR_API_NONE if it is a learner that has caught up. */
+enum sr_api_error api_check_promotion(const struct sr_api *api,
+                                      const Strongroom__Membership *membership, uint64_t id);
+/* Proposes @change at the epoch of @membership. If the epoch has changed, @call is retried. */
+void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Membership *membership,
+                Strongroom__ClusterChange *change, const struct api_change *params);
+/* Responds to the changes that have taken effect or have waited long enough. */
+void api_changes_check(struct sr_api *api, uint64_t now_ns);
+
+#endif

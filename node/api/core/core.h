@@ -1,0 +1,353 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The API core: dispatches the calls of one client event loop to services, and tracks the calls
+ * that wait. It depends on no service (decision 0094). Everything here runs on that loop.
+ *
+ *   authenticate ─► admit ─► authorize ─► audit ─► handle ─┬─► respond
+ *        ▲                                                 └─► suspend ─► result ─► resume
+ *        └───────────────────────── retry ◄─────────────────────────────────────────┘
+ */
+#ifndef SR_NODE_API_CORE_CORE_H
+#define SR_NODE_API_CORE_CORE_H
+
+#include "base/alloc.h"
+#include "base/list.h"
+#include "node/api/core/env.h"
+#include "node/rpc/rpc.h"
+#include "proto/command.pb-c.h"
+#include "proto/limits.h"
+#include "storage/mvcc/view.h"
+
+struct sr_api;
+struct api_pending;
+struct api_stream;
+
+/* Larger responses are not copied, and their memory is accounted for (sr_call_reserve). */
+#define API_COPIED_BYTES_MAX ((size_t)64 * 1024)
+
+/* Casts away const for protobuf-c, which does not modify the messages that it packs. */
+static inline void *api_unconst(const void *pointer)
+{
+    union {
+        const void *in;
+        void *out;
+    } cast = {.in = pointer};
+    return cast.out;
+}
+
+/* ---- Services ---- */
+
+/* A method without flags is served only by healthy voters. Once authentication is enabled, it
+ * requires a user with permission for the keys in the request. */
+enum api_method_flags {
+    /* Admission: the other nodes that serve it. */
+    ON_LEARNER = 1 << 0,
+    ON_QUARANTINED = 1 << 1,
+    ON_ANY = ON_LEARNER | ON_QUARANTINED,
+    ON_FAILED_STORE = 1 << 2,
+    ALWAYS = 1 << 3, /* in every state, even while the node is being sealed */
+    /* The client may send several messages. Only the first passes through the pipeline. */
+    STREAM = 1 << 4,
+    /* Authentication of clients without a certificate. */
+    LOGIN = 1 << 5,        /* needs no token */
+    CHECKS_TOKEN = 1 << 6, /* needs a token, which the handler validates */
+    /* Authorization. */
+    OPEN = 1 << 7,            /* none here: the handler checks whatever is needed */
+    ROOT = 1 << 8,            /* the role root; administrators while authentication is disabled */
+    ADMIN_ONLY = 1 << 9,      /* cluster.administrators; the role root if that list is empty */
+    READS_ALL_KEYS = 1 << 10, /* with ADMIN_ONLY: also read permission for all keys */
+    COMPACTS = 1 << 11,       /* with ADMIN_ONLY: the role SR_ROLE_COMPACT is sufficient */
+    /* Auditing of methods that propose no command. Apply audits the others. */
+    AUDITED = 1 << 12,       /* runs after its audit event is committed */
+    AUDITED_ASYNC = 1 << 13, /* does not wait for the event, so it works without a quorum */
+};
+
+/* Responds to @call, suspends it, or opens a stream. @message is valid until it returns. */
+typedef void api_handler(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
+
+struct api_method {
+    const char *path;
+    const ProtobufCMessageDescriptor *request;
+    api_handler *handle;
+    unsigned flags;
+    /* Optional: adjusts the admission and authorization flags for one request. */
+    unsigned (*flags_for)(unsigned flags, const ProtobufCMessage *message);
+    /* Optional. By default, "/strongroom.v1.Backup/Create" is audited as "backup.create". */
+    const char *audit_name;
+};
+
+/* All callbacks are optional. Each event loop has its own state for each service. */
+struct api_service {
+    const struct api_method *methods;  /* terminated by a NULL path */
+    void *(*open)(struct sr_api *api); /* returns the state, for api_state */
+    void (*close)(void *state);
+    void (*tick)(struct sr_api *api, uint64_t now_ns); /* before pending calls time out */
+    void (*poll)(struct sr_api *api);                  /* after messages and after each tick */
+    void (*wake)(struct sr_api *api);                  /* sr_rpc_handler.on_wake */
+    bool (*on_msg)(struct sr_api *api, const struct sr_msg *msg); /* true: it owns @msg */
+    void (*drain)(struct sr_api *api); /* at shutdown, before streams are closed */
+};
+
+/* The security steps. All are mandatory, so that a missing one cannot fail open. Those that return
+ * a bool return false if they have failed or suspended the call. */
+struct api_hooks {
+    /* Runs before the request is unpacked. */
+    bool (*authenticate)(struct sr_api *api, struct sr_call *call, unsigned flags);
+    bool (*authorize)(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
+                      unsigned flags);
+    bool (*audit)(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
+                  unsigned flags);
+    /* Audits a call that fails before it is proposed (sr_call.on_fail). */
+    void (*rejected)(void *api, const struct sr_call *call, enum sr_grpc_code code,
+                     const char *text);
+    /* Adds the caller's identity to @command, using @caller as storage. */
+    bool (*prepare)(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command,
+                    Strongroom__Caller *caller);
+    /* Encrypts the values in @command, after its size has been validated. */
+    bool (*encrypt)(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command);
+    /* Whether apply returned @error because those two used stale state, so a retry can succeed. */
+    bool (*is_stale)(const struct api_pending *pending, enum sr_api_error error);
+};
+
+/* ---- Pending calls (pending.c, read.c) ---- */
+
+/* Where the result for a pending call may come from. This is a security check: a malicious leader
+ * can commit a command with any sequence number, and so forge any result but a local one. */
+enum api_source {
+    API_FROM_NONE,    /* accepts no result; its service completes it */
+    API_FROM_APPLY,   /* the call's own command, which may take effect even if the call fails */
+    API_FROM_CLUSTER, /* a read index, an audit event, or a probe */
+    API_FROM_LOCAL,   /* a thread of this node (sr_result.is_local) */
+};
+
+/* The outcome of one batch of a read. */
+struct api_batch {
+    size_t held_bytes;       /* of the response so far */
+    enum sr_api_error error; /* for SR_INVALID */
+    bool exceeds_limit;      /* fail the call with RESOURCE_EXHAUSTED and the text of err */
+    struct sr_err err;
+};
+
+struct api_pending_ops {
+    enum api_source source;
+    enum sr_api_error timeout_error; /* default: SR_API_TIMED_OUT */
+    bool handles_errors;             /* otherwise a result with an error fails the call */
+    /* Receives the result, at most once. NULL: api_schedule_read. */
+    void (*resume)(struct sr_api *api, struct api_pending *pending, struct sr_result *result);
+    void (*destroy)(struct api_pending *pending); /* optional: frees what the state holds */
+
+    /* Reads only. Authorizes and reads one batch; SR_AGAIN if there is more. */
+    int (*read)(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                struct api_batch *batch);
+    void (*finish)(struct sr_api *api, struct api_pending *pending, uint64_t term);
+    void (*reset)(struct api_pending *pending); /* discards what was read; keeps the request */
+};
+
+/* A suspended call. The low bits of its sequence number are its slot, and the others count the uses
+ * of that slot, so a late result for a finished call matches nothing. */
+struct api_pending {
+    struct sr_list age;  /* in sr_api.waiting, reading, or unused */
+    struct sr_list link; /* in sr_api.ready, running, or stalled, or in a list of its service */
+    uint64_t sequence;
+    struct sr_call *call; /* NULL: the slot is free */
+    const struct api_pending_ops *ops;
+    uint64_t expires_ns;
+    unsigned tries;    /* sr_api.tries when it was suspended */
+    bool has_result;   /* further results are dropped */
+    bool is_reading;   /* counted in sr_api.running_count */
+    bool is_anonymous; /* for the hooks: it was proposed while authentication was disabled */
+    uint64_t tag;      /* for the service */
+    _Alignas(uint64_t) uint8_t state[272]; /* likewise; inline, so that a get allocates nothing */
+};
+
+/* The state of @pending as a @type. It is uninitialized at first. Fails to compile if too large. */
+#define API_PENDING_STATE(pending, type)                                                           \
+    ((void)sizeof(char[sizeof(type) <= sizeof((pending)->state) ? 1 : -1]),                        \
+     (type *)(void *)(pending)->state)
+
+/* Suspends @call. Returns NULL if SR_CALLS_WAITING_MAX calls are pending; api_suspend then also
+ * fails the call. */
+struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
+                                    const struct api_pending_ops *ops);
+struct api_pending *api_suspend(struct sr_api *api, struct sr_call *call,
+                                const struct api_pending_ops *ops);
+/* Returns NULL if the call has finished. */
+struct api_pending *api_pending_find(struct sr_api *api, uint64_t sequence);
+/* Frees the slot, and returns the call, which still needs a response. */
+struct sr_call *api_pending_drop(struct sr_api *api, struct api_pending *pending);
+void api_pending_fail(struct sr_api *api, struct api_pending *pending, enum sr_api_error error);
+
+/* Requests a read index, and with it the TTLs of @count leases. False: the call has failed. */
+bool api_read_index(struct sr_api *api, struct api_pending *pending);
+bool api_read_index_with_leases(struct sr_api *api, struct api_pending *pending, const int64_t *ids,
+                                size_t count, bool renews);
+/* Queues @pending for ops->read. It no longer times out. */
+void api_schedule_read(struct sr_api *api, struct api_pending *pending);
+/* Requests another iteration of the event loop. */
+void api_schedule_poll(struct sr_api *api);
+
+/* ---- Proposals (propose.c) ---- */
+
+/* Completes @command, whose operation must be set, proposes it, and suspends @call. Returns NULL if
+ * the call has failed or will be retried. */
+struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
+                                     Strongroom__Command *command,
+                                     const struct api_pending_ops *ops);
+/* Likewise, and responds with the result of apply. */
+void api_propose(struct sr_api *api, struct sr_call *call, Strongroom__Command *command);
+/* Proposes a command of this node, without the hooks. Its result goes to @pending, unless NULL. */
+enum sr_api_error api_propose_internal(struct sr_api *api, Strongroom__Command *command,
+                                       const struct api_pending *pending);
+/* Returns a random ID other than 0. */
+uint64_t api_generate_id(void);
+
+/* ---- Streams (streams.c) ---- */
+
+/* A long-running call, such as a watch. Its service embeds it, and frees it in kind->free. */
+struct api_stream {
+    const struct api_stream_kind *kind;
+    struct sr_call *call;
+    struct sr_list all;         /* in sr_api.streams */
+    struct sr_list poller_link; /* in sr_api.pollers, if kind->poll is set */
+    struct sr_list reader_link; /* in sr_api.readers, while it wants kind->read */
+};
+
+/* All callbacks but free are optional. */
+struct api_stream_kind {
+    /* Handles a further message of the client. False defers it until sr_call_resume. */
+    bool (*message)(struct sr_api *api, struct api_stream *stream, ProtobufCMessage *message);
+    void (*half_close)(struct sr_api *api, struct api_stream *stream);
+    void (*tick)(struct sr_api *api, struct api_stream *stream, uint64_t now_ns); /* about 10 Hz */
+    void (*poll)(struct sr_api *api,
+                 struct api_stream *stream); /* on wakeup, and in place of tick */
+    /* Authorizes and reads one batch. Runs for the first SR_LONG_READS_MAX of sr_api.readers. */
+    void (*read)(struct sr_api *api, struct api_stream *stream, struct sr_view *view,
+                 uint64_t term);
+    void (*free)(struct sr_api *api, struct api_stream *stream);
+    bool ignores_node_state; /* stays open after a store failure or quarantine */
+};
+
+void api_stream_open(struct sr_api *api, struct api_stream *stream, struct sr_call *call,
+                     const struct api_stream_kind *kind);
+/* Free the stream, and complete its call with OK or with @error. */
+void api_stream_end(struct sr_api *api, struct api_stream *stream);
+void api_stream_fail(struct sr_api *api, struct api_stream *stream, enum sr_api_error error);
+/* Frees the stream without completing its call. */
+void api_stream_cancel(struct sr_api *api, struct api_stream *stream);
+
+/* ---- The state of one event loop ---- */
+
+#define API_SERVICES_MAX    24
+#define API_SLOTS_PER_BLOCK 256
+#define API_BLOCKS_MAX      (SR_CALLS_WAITING_MAX / API_SLOTS_PER_BLOCK)
+
+struct sr_api {
+    const struct sr_api_env *env;
+    const struct api_hooks *hooks;
+    const struct api_service *const *services; /* NULL-terminated */
+    void *states[API_SERVICES_MAX];
+    uint64_t origin;
+    uint64_t async_origin; /* of commands whose result is discarded */
+    uint64_t async_sequence;
+    struct sr_mailbox *mailbox;
+    struct sr_msg wakeup; /* posted by api_schedule_poll */
+    bool wakeup_posted;
+    bool failure_logged;
+    bool is_learner;        /* as of the last tick */
+    bool is_draining;       /* new streams are rejected */
+    uint64_t leaderless_ns; /* since when there has been no leader; 0: there is one */
+    uint8_t identity[24];   /* the packed cluster ID and member ID of a response header */
+    size_t identity_size;
+
+    /* The call that is being dispatched. */
+    unsigned tries;        /* how many times it has run before */
+    bool is_caught_up;     /* this node has applied all that was committed when it arrived */
+    struct sr_arena arena; /* holds its request */
+    struct sr_buf reply;
+
+    struct api_pending *blocks[API_BLOCKS_MAX];
+    size_t block_count;
+    struct sr_list unused;
+    struct sr_list waiting; /* for a result, in order of expiry */
+    struct sr_list reading; /* scheduled reads, which do not expire */
+    struct sr_list ready;   /* reads that have not started */
+    struct sr_list running; /* long reads in progress: at most SR_LONG_READS_MAX */
+    size_t running_count;
+    struct sr_list stalled; /* long reads that wait for one of those to finish, or for memory */
+    bool responses_full;    /* memory for responses has run out since the last tick */
+
+    struct sr_list streams;
+    struct sr_list pollers;
+    struct sr_list readers;
+    struct sr_list workers; /* until their threads are joined */
+    struct sr_list subrequests;
+    struct sr_list ready_subrequests;
+};
+
+/* Returns what @service's open returned on this loop. */
+static inline void *api_state(const struct sr_api *api, const struct api_service *service)
+{
+    size_t i = 0;
+    for (; api->services[i] != service; i++) {
+        sr_check(api->services[i] != NULL);
+    }
+    return api->states[i];
+}
+
+/* ---- Dispatch (dispatch.c, loop.c) ---- */
+
+/* @services and @hooks must outlive the result. Services are closed in reverse order. */
+struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr_mailbox *mailbox,
+                        const struct api_service *const *services, const struct api_hooks *hooks);
+void api_close(struct sr_api *api);
+struct sr_rpc_handler api_rpc_handler(struct sr_api *api);
+/* Returns NULL if no service has @path. */
+const struct api_method *api_method_of(const struct sr_api *api, const char *path);
+/* Runs @call through the entire pipeline. It has run @tries times before. */
+void api_dispatch(struct sr_api *api, struct sr_call *call, unsigned tries);
+/* Frees @pending, and runs its call again with is_caught_up set. */
+void api_retry_caught_up(struct sr_api *api, struct api_pending *pending, struct sr_result *result);
+/* Fails @call with @error if this node is caught up. Otherwise the error may be due to stale state,
+ * so the call is retried after a read index. */
+void api_reject_after_catch_up(struct sr_api *api, struct sr_call *call, enum sr_api_error error);
+/* Returns is_caught_up. If false, @call is retried after a read index. */
+bool api_is_caught_up(struct sr_api *api, struct sr_call *call);
+/* Unpacks the request of @call into sr_api.arena, which the caller resets. NULL: out of memory. */
+ProtobufCMessage *api_unpack_request(struct sr_api *api, const struct sr_call *call);
+
+/* ---- Node state (admission.c) ---- */
+
+/* Whether a consistency check has found that this node's state has diverged. */
+bool api_is_quarantined(const struct sr_api *api);
+/* Whether the store has failed permanently. Logs the reason once. */
+bool api_store_failed(struct sr_api *api);
+/* Whether this node's database and Raft log have space for puts. */
+bool api_has_space(const struct sr_api_env *env);
+/* Whether, in addition, the alarms show that a majority of the voters have space. */
+bool api_accepts_puts(const struct sr_api *api);
+
+/* ---- Responses (response.c) ---- */
+
+/* Appends the response header, which is field 1 of every response. */
+void api_header_append(const struct sr_api *api, struct sr_buf *buf, int64_t revision,
+                       uint64_t term);
+/* Appends the tag and length of a field 1 that holds a message of @size bytes. */
+void api_message_begin(struct sr_buf *buf, size_t size);
+/* Appends a varint field, unless @value is 0. */
+void api_number_append(struct sr_buf *buf, uint8_t tag, uint64_t value);
+/* Responds with a header and @body, a packed response without one. */
+void api_reply_body(struct sr_api *api, struct sr_call *call, int64_t revision, uint64_t term,
+                    struct sr_bytes body);
+/* Likewise, but takes over a large @body instead of copying it. */
+void api_reply_with(struct sr_api *api, struct sr_call *call, int64_t revision, uint64_t term,
+                    struct sr_buf *body);
+/* Responds with a header and @response, whose header must not be set. */
+void api_reply(struct sr_api *api, struct sr_call *call, int64_t revision,
+               const ProtobufCMessage *response);
+/* Appends a header and @response to @buf. */
+void api_pack(struct sr_api *api, struct sr_buf *buf, int64_t revision,
+              const ProtobufCMessage *response);
+/* Returns the loop's reusable response buffer, emptied. */
+struct sr_buf *api_reply_buffer(struct sr_api *api);
+
+#endif

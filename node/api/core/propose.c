@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Proposes commands. The result arrives when this node applies the command, or when consensus
+ * rejects it.
+ */
+#include "base/clock.h"
+#include "node/api/core/internal.h"
+#include "node/api/core/request_id.h"
+#include "proto/command.h"
+#include "proto/validate.h"
+#include "storage/encryption/aead.h"
+
+/* Writes are rejected while more entries than this are committed but not applied, as in etcd. */
+#define BACKLOG_ENTRIES_MAX 5000
+/* Each retry of a write takes yet another concurrent state change, such as an erasure. */
+#define TRIES_MAX 64
+
+static bool is_apply_lagging(const struct sr_api *api)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(api->env->consensus, &info);
+    return info.commit_index > info.applied_index + BACKLOG_ENTRIES_MAX;
+}
+
+uint64_t api_generate_id(void)
+{
+    uint64_t id = 0;
+    while (id == 0) {
+        sr_random_bytes(&id, sizeof(id));
+    }
+    return id;
+}
+
+static enum sr_api_error submit(struct sr_api *api, Strongroom__Command *command)
+{
+    struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
+    proposal->origin = command->origin;
+    proposal->sequence = command->sequence;
+    enum sr_api_error error = sr_command_pack(command, &proposal->command);
+    if (error == SR_API_NONE && sr_consensus_propose(api->env->consensus, proposal)) {
+        return SR_API_NONE;
+    }
+    sr_proposal_free(proposal);
+    return error != SR_API_NONE ? error : SR_API_TOO_MANY_REQUESTS;
+}
+
+enum sr_api_error api_propose_internal(struct sr_api *api, Strongroom__Command *command,
+                                       const struct api_pending *pending)
+{
+    command->origin = pending != NULL ? api->origin : api->async_origin;
+    command->sequence = pending != NULL ? pending->sequence : ++api->async_sequence;
+    command->wall_ms = sr_clock_wall_ms();
+    return submit(api, command);
+}
+
+struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
+                                     Strongroom__Command *command,
+                                     const struct api_pending_ops *ops)
+{
+    sr_check(command->operation_case != STRONGROOM__COMMAND__OPERATION__NOT_SET &&
+             ops->source == API_FROM_APPLY);
+    struct api_pending *pending = is_apply_lagging(api) ? NULL : api_pending_add(api, call, ops);
+    if (pending == NULL) {
+        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
+        return NULL;
+    }
+    uint8_t request_id[SR_REQUEST_ID_BYTES];
+    Strongroom__Caller caller;
+    command->origin = api->origin;
+    command->sequence = pending->sequence;
+    command->actor = api_unconst(call->actor);
+    command->wall_ms = sr_clock_wall_ms();
+    api_request_set_id(call, command, request_id);
+    if (!api->hooks->prepare(api, pending, command, &caller)) {
+        return NULL;
+    }
+    enum sr_api_error error = sr_validate_size(strongroom__command__get_packed_size(command),
+                                               api->env->request_bytes_max);
+    if (error == SR_API_NONE && !api->hooks->encrypt(api, pending, command)) {
+        return NULL;
+    }
+    if (error != SR_API_NONE || (error = submit(api, command)) != SR_API_NONE) {
+        api_pending_fail(api, pending, error);
+        return NULL;
+    }
+    call->on_fail = NULL; /* apply audits the outcome */
+    return pending;
+}
+
+static void on_applied(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
+{
+    unsigned tries = pending->tries + 1;
+    bool retries = result->error != SR_API_NONE && tries < TRIES_MAX &&
+                   api->hooks->is_stale(pending, result->error);
+    struct sr_call *call = api_pending_drop(api, pending);
+    if (retries) {
+        api_dispatch(api, call, tries);
+    } else if (result->error != SR_API_NONE) {
+        sr_call_fail_api(call, result->error);
+    } else if (result->body.size > API_COPIED_BYTES_MAX &&
+               !sr_call_reserve(call, result->body.size)) {
+        sr_call_fail_api(call, SR_API_RESULT_NOT_STORED); /* the write has taken effect */
+    } else {
+        api_reply_with(api, call, result->revision, result->term, &result->body);
+    }
+}
+
+void api_propose(struct sr_api *api, struct sr_call *call, Strongroom__Command *command)
+{
+    static const struct api_pending_ops ops = {
+        .source = API_FROM_APPLY, .handles_errors = true, .resume = on_applied};
+    (void)api_propose_with(api, call, command, &ops);
+}

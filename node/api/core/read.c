@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Schedules reads. Each iteration opens one view for all ready reads. That view is newer than every
+ * read index received so far, so linearizable reads can use it.
+ *
+ * A long read continues in later iterations, each time in a new view, but at the revision of its
+ * first batch. An iteration is limited to POLL_BUDGET_NS: new reads get the first half, and long
+ * reads the rest.
+ *
+ * Long reads hold what they have read, so only SR_LONG_READS_MAX of them run at a time. A further
+ * one discards its progress and restarts later. So does a read whose response does not fit in
+ * memory because other clients are slow to receive theirs.
+ *
+ * The request timeout applies to consensus only. A running read stops early only at the client's
+ * own deadline, or when the client disconnects.
+ */
+#include "base/clock.h"
+#include "base/log.h"
+#include "node/api/core/internal.h"
+#include "proto/budgets.h"
+#include "storage/mvcc/lease/leases.h"
+
+/* How long the loop reads before it polls its sockets again. */
+#define POLL_BUDGET_NS UINT64_C(4000000)
+
+void api_schedule_poll(struct sr_api *api)
+{
+    if (!api->wakeup_posted) {
+        api->wakeup_posted = true;
+        sr_mailbox_post_always(api->mailbox, &api->wakeup);
+    }
+}
+
+bool api_read_index_with_leases(struct sr_api *api, struct api_pending *pending, const int64_t *ids,
+                                size_t count, bool renews)
+{
+    struct sr_read *read = sr_zalloc(sizeof(*read));
+    read->origin = api->origin;
+    read->sequence = pending->sequence;
+    read->renews = renews;
+    read->lease_count = count;
+    read->leases = count > 0 ? sr_calloc(count, sizeof(*read->leases)) : NULL;
+    for (size_t i = 0; i < count; i++) {
+        read->leases[i] = (struct sr_read_lease){.id = ids[i], .left_ms = SR_LEASE_UNKNOWN};
+    }
+    if (sr_consensus_read(api->env->consensus, read)) {
+        return true;
+    }
+    sr_read_free(read);
+    api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
+    return false;
+}
+
+bool api_read_index(struct sr_api *api, struct api_pending *pending)
+{
+    return api_read_index_with_leases(api, pending, NULL, 0, false);
+}
+
+void api_schedule_read(struct sr_api *api, struct api_pending *pending)
+{
+    bool has_result = pending->has_result; /* then the loop is about to poll anyway */
+    pending->has_result = true;
+    sr_list_remove(&pending->age);
+    sr_list_append(&api->reading, &pending->age);
+    if (!sr_call_read(pending->call)) {
+        api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
+        return;
+    }
+    sr_list_append(&api->ready, &pending->link);
+    if (!has_result) {
+        api_schedule_poll(api);
+    }
+}
+
+/* Discards the progress of a read, and restarts it later. */
+static void stall_read(struct sr_api *api, struct api_pending *pending)
+{
+    api_pending_restart(api, pending);
+    (void)sr_call_reserve(pending->call, 0);
+    sr_list_append(&api->stalled, &pending->link);
+}
+
+/* Reads one batch for the first call in @list. */
+static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view *view,
+                       uint64_t term)
+{
+    sr_check(!sr_list_is_empty(list));
+    struct api_pending *pending = sr_container(list->next, struct api_pending, link);
+    sr_list_remove(&pending->link);
+    api->running_count += !pending->is_reading;
+    pending->is_reading = true;
+    struct api_batch batch = {0};
+    int status = pending->ops->read(api, pending, view, &batch);
+    size_t held = batch.held_bytes;
+    if (status == SR_INVALID) {
+        api_pending_fail(api, pending, batch.error);
+    } else if (batch.exceeds_limit) {
+        sr_call_fail(api_pending_drop(api, pending), SR_GRPC_RESOURCE_EXHAUSTED, batch.err.text);
+    } else if (status != SR_OK && status != SR_AGAIN) {
+        sr_log(SR_LOG_ERROR, "service", "read failed", "reason=\"%s\"", batch.err.text);
+        api_pending_fail(api, pending, SR_API_STORE_FAILED);
+    } else if (held > sr_budget(SR_BUDGET_RESPONSES)) { /* it would stall forever */
+        api_pending_fail(api, pending, SR_API_RESPONSE_TOO_LARGE);
+    } else if (held > API_COPIED_BYTES_MAX && !sr_call_reserve(pending->call, held)) {
+        api->responses_full = true;
+        stall_read(api, pending);
+    } else if (status == SR_OK) {
+        pending->ops->finish(api, pending, term);
+    } else if (api->running_count <= SR_LONG_READS_MAX) {
+        sr_list_append(&api->running, &pending->link);
+    } else {
+        stall_read(api, pending);
+    }
+}
+
+static void read_with(struct sr_api *api, struct sr_view *view)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(api->env->consensus, &info);
+
+    uint64_t started_ns = sr_clock_monotonic_ns();
+    size_t running_count = api->running_count; /* reads that begin below have had their slice */
+    while (!sr_list_is_empty(&api->ready)) {
+        read_first(api, &api->ready, view, info.term);
+        if (sr_clock_monotonic_ns() - started_ns > POLL_BUDGET_NS / 2) {
+            break;
+        }
+    }
+    for (size_t i = 0; i < running_count; i++) {
+        read_first(api, &api->running, view, info.term);
+        if (sr_clock_monotonic_ns() - started_ns > POLL_BUDGET_NS) {
+            break;
+        }
+    }
+    struct sr_list *at = api->readers.next;
+    for (unsigned i = 0; i < SR_LONG_READS_MAX && at != &api->readers; i++) {
+        struct api_stream *stream = sr_container(at, struct api_stream, reader_link);
+        at = at->next;
+        stream->kind->read(api, stream, view, info.term);
+    }
+}
+
+/* Let as many stalled reads start again as may go on. */
+static void restart_stalled(struct sr_api *api)
+{
+    for (size_t i = api->running_count; i < SR_LONG_READS_MAX; i++) {
+        if (sr_list_is_empty(&api->stalled) || api->responses_full) {
+            return;
+        }
+        struct sr_list *item = api->stalled.next;
+        sr_list_remove(item);
+        sr_list_append(&api->ready, item);
+    }
+}
+
+static bool has_ready(const struct sr_api *api)
+{
+    return !sr_list_is_empty(&api->ready) || !sr_list_is_empty(&api->running) ||
+           (!sr_list_is_empty(&api->readers) && !api->responses_full);
+}
+
+void api_reads_poll(struct sr_api *api)
+{
+    restart_stalled(api);
+    if (!has_ready(api)) {
+        return;
+    }
+    struct sr_view *view = NULL;
+    struct sr_err err = {0};
+    int status = sr_view_open(api->env->store, &view, &err);
+    if (status == SR_LIMIT) {
+        return; /* all views are in use: the next tick tries again */
+    }
+    if (status != SR_OK) {
+        sr_log(SR_LOG_ERROR, "service", "read failed", "reason=\"%s\"", err.text);
+        api_pending_fail_all(api, SR_API_STORE_FAILED);
+        return;
+    }
+    read_with(api, view);
+    sr_view_close(view);
+    restart_stalled(api);
+    if (has_ready(api)) {
+        api_schedule_poll(api);
+    }
+}

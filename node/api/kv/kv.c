@@ -1,0 +1,373 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * etcd's KV service. Writes are validated in etcd's order (space, arguments, backlog, size) and
+ * proposed. Reads are authorized again for each batch.
+ *
+ * The cost of a transaction that writes and reads ranges is estimated, in batches like a read,
+ * before it is proposed. On a node with little memory, so is that of a range delete.
+ */
+#include "node/api/kv/kv.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "node/api/auth/auth.h"
+#include "proto/budgets.h"
+#include "proto/message.h"
+#include "proto/validate.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/kv/response.h"
+
+/* ---- Writes ---- */
+
+static void handle_put(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Etcdserverpb__PutRequest *request = (Etcdserverpb__PutRequest *)message;
+    enum sr_api_error error = api_accepts_puts(api) ? sr_validate_put(request) : SR_API_NO_SPACE;
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+        return;
+    }
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_PUT;
+    command.put = request;
+    api_propose(api, call, &command);
+}
+
+static void propose_delete(struct sr_api *api, struct sr_call *call,
+                           Etcdserverpb__DeleteRangeRequest *request)
+{
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_DELETE_RANGE;
+    command.delete_range = request;
+    api_propose(api, call, &command);
+}
+
+static void handle_compact(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Etcdserverpb__CompactionRequest *request = (Etcdserverpb__CompactionRequest *)message;
+    enum sr_api_error error = sr_validate_compaction(request);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+        return;
+    }
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_COMPACTION;
+    command.compaction = request;
+    api_propose(api, call, &command);
+}
+
+static void propose_txn(struct sr_api *api, struct sr_call *call,
+                        const Etcdserverpb__TxnRequest *request)
+{
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
+    command.txn = api_unconst(request);
+    if (sr_txn_has_intervals(request)) {
+        command.txn_max_cost = SR_TXN_COST_MAX; /* it was weighed, but the state may have grown */
+    }
+    api_propose(api, call, &command);
+}
+
+/* ---- Range ---- */
+
+struct range_read {
+    Etcdserverpb__RangeRequest request;
+    struct sr_range *range;
+    uint8_t *keys; /* the key and range end; in keys_inline if they fit */
+    uint8_t keys_inline[96];
+};
+
+static struct range_read *range_of(struct api_pending *pending)
+{
+    return API_PENDING_STATE(pending, struct range_read);
+}
+
+static void copy_request(struct range_read *read, const Etcdserverpb__RangeRequest *request)
+{
+    size_t key_size = request->key.len;
+    size_t end_size = request->range_end.len;
+    read->range = NULL;
+    read->keys = key_size + end_size > sizeof(read->keys_inline) ? sr_alloc(key_size + end_size)
+                                                                 : read->keys_inline;
+    read->request = *request;
+    read->request.base.n_unknown_fields = 0;
+    read->request.base.unknown_fields = NULL;
+    read->request.key.data = read->keys;
+    read->request.range_end.data = read->keys + key_size;
+    if (key_size > 0) {
+        memcpy(read->request.key.data, request->key.data, key_size);
+    }
+    if (end_size > 0) {
+        memcpy(read->request.range_end.data, request->range_end.data, end_size);
+    }
+}
+
+static bool is_still_permitted(struct sr_api *api, const struct api_pending *pending,
+                               const ProtobufCMessage *request, struct api_batch *batch)
+{
+    api_access_refresh(api);
+    batch->error = api_permits_request(api, pending->call, request);
+    return batch->error == SR_API_NONE;
+}
+
+static int read_range(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                      struct api_batch *batch)
+{
+    struct range_read *read = range_of(pending);
+    if (!is_still_permitted(api, pending, &read->request.base, batch)) {
+        return SR_INVALID;
+    }
+    if (read->range == NULL) {
+        read->range = sr_range_new(&read->request);
+    }
+    int status = sr_range_step(read->range, view, SR_READ_BATCH_KEYS, &batch->error, &batch->err);
+    batch->held_bytes =
+        status == SR_OK || status == SR_AGAIN ? sr_range_held_bytes(read->range) : 0;
+    return status;
+}
+
+static void finish_range(struct sr_api *api, struct api_pending *pending, uint64_t term)
+{
+    struct sr_buf body = {0};
+    int64_t revision = sr_range_header_revision(range_of(pending)->range);
+    sr_range_pack(range_of(pending)->range, &body);
+    api_reply_with(api, api_pending_drop(api, pending), revision, term, &body);
+    sr_buf_close(&body);
+}
+
+static void reset_range(struct api_pending *pending)
+{
+    sr_range_free(range_of(pending)->range);
+    range_of(pending)->range = NULL;
+}
+
+static void destroy_range(struct api_pending *pending)
+{
+    if (range_of(pending)->keys != range_of(pending)->keys_inline) {
+        sr_free(range_of(pending)->keys);
+    }
+}
+
+/* A committed audit event is as good as a read index. */
+static void start_read(struct sr_api *api, struct api_pending *pending, bool is_serializable)
+{
+    if (is_serializable || pending->call->is_recorded) {
+        api_schedule_read(api, pending);
+    } else {
+        (void)api_read_index(api, pending);
+    }
+}
+
+static void handle_range(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
+                                               .read = read_range,
+                                               .finish = finish_range,
+                                               .reset = reset_range,
+                                               .destroy = destroy_range};
+    const Etcdserverpb__RangeRequest *request = (Etcdserverpb__RangeRequest *)message;
+    enum sr_api_error error = sr_validate_range(request);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+        return;
+    }
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending != NULL) {
+        copy_request(range_of(pending), request);
+        start_read(api, pending, request->serializable);
+    }
+}
+
+/* Learners serve serializable reads. */
+static unsigned range_flags(unsigned flags, const ProtobufCMessage *message)
+{
+    return ((const Etcdserverpb__RangeRequest *)message)->serializable ? flags | ON_LEARNER : flags;
+}
+
+/* ---- Txn and DeleteRange ---- */
+
+/* A transaction that is being read, or whose cost is being estimated. */
+struct txn_read {
+    struct sr_arena arena;
+    const Etcdserverpb__TxnRequest *request; /* in arena; NULL until the first batch */
+    struct sr_txn_read *read;
+    struct sr_txn_cost *cost;
+};
+
+/* Field numbers in TxnRequest and RequestOp. */
+enum { TXN_SUCCESS = 2, OP_DELETE_RANGE = 3 };
+
+static struct txn_read *txn_of(struct api_pending *pending)
+{
+    return API_PENDING_STATE(pending, struct txn_read);
+}
+
+static bool is_delete(const struct sr_call *call)
+{
+    return strcmp(call->path, "/etcdserverpb.KV/DeleteRange") == 0;
+}
+
+/* A transaction in @arena whose only operation is the delete @message. NULL: memory is short. */
+static const Etcdserverpb__TxnRequest *unpack_delete(struct sr_arena *arena,
+                                                     struct sr_bytes message)
+{
+    struct sr_buf txn = {0};
+    size_t op = sr_response_begin(&txn, SR_RESPONSE_BYTES(TXN_SUCCESS));
+    size_t request = sr_response_begin(&txn, SR_RESPONSE_BYTES(OP_DELETE_RANGE));
+    sr_buf_append(&txn, message.data, message.size);
+    sr_response_end(&txn, request);
+    sr_response_end(&txn, op);
+    ProtobufCMessage *unpacked =
+        sr_message_unpack(&etcdserverpb__txn_request__descriptor, arena, txn.data, txn.size, NULL);
+    sr_buf_close(&txn);
+    return (const Etcdserverpb__TxnRequest *)unpacked;
+}
+
+/* Unpacks the request again, unless that is done. An unpacked request can take far more memory than
+ * its bytes, so waiting calls do not keep it. */
+static bool unpack_txn(struct api_pending *pending, struct api_batch *batch)
+{
+    struct txn_read *txn = txn_of(pending);
+    struct sr_bytes message = pending->call->message;
+    if (txn->request == NULL) {
+        sr_arena_init(&txn->arena, SR_UNPACK_BYTES_MAX);
+        txn->request = is_delete(pending->call)
+                           ? unpack_delete(&txn->arena, message)
+                           : (const Etcdserverpb__TxnRequest *)sr_message_unpack(
+                                 &etcdserverpb__txn_request__descriptor, &txn->arena, message.data,
+                                 message.size, NULL);
+    }
+    batch->error = txn->request == NULL ? SR_API_TOO_MANY_REQUESTS : SR_API_NONE;
+    return txn->request != NULL;
+}
+
+static void reset_txn(struct api_pending *pending)
+{
+    struct txn_read *txn = txn_of(pending);
+    sr_txn_read_free(txn->read);
+    sr_txn_cost_free(txn->cost);
+    sr_arena_close(&txn->arena);
+    *txn = (struct txn_read){0};
+}
+
+static int read_txn(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                    struct api_batch *batch)
+{
+    struct txn_read *txn = txn_of(pending);
+    if (!unpack_txn(pending, batch) ||
+        !is_still_permitted(api, pending, &txn->request->base, batch)) {
+        return SR_INVALID;
+    }
+    if (txn->read == NULL) {
+        txn->read = sr_txn_read_new(txn->request);
+    }
+    int status = sr_txn_read_step(txn->read, view, SR_READ_BATCH_KEYS, &batch->error, &batch->err);
+    batch->held_bytes =
+        status == SR_OK || status == SR_AGAIN ? sr_txn_read_held_bytes(txn->read) : 0;
+    return status;
+}
+
+static void finish_txn(struct sr_api *api, struct api_pending *pending, uint64_t term)
+{
+    struct sr_buf body = {0};
+    int64_t revision = sr_txn_read_header_revision(txn_of(pending)->read);
+    sr_txn_read_pack(txn_of(pending)->read, &body);
+    api_reply_with(api, api_pending_drop(api, pending), revision, term, &body);
+    sr_buf_close(&body);
+}
+
+/* Not authorized again here, since apply authorizes the command. */
+static int estimate_cost(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                         struct api_batch *batch)
+{
+    (void)api;
+    struct txn_read *txn = txn_of(pending);
+    if (!unpack_txn(pending, batch)) {
+        return SR_INVALID;
+    }
+    if (txn->cost == NULL) {
+        txn->cost = sr_txn_cost_new(txn->request);
+    }
+    int status = sr_txn_cost_step(txn->cost, view, SR_READ_BATCH_KEYS, &batch->error, &batch->err);
+    batch->exceeds_limit = status == SR_REJECTED;
+    return status;
+}
+
+static void propose_estimated(struct sr_api *api, struct api_pending *pending, uint64_t term)
+{
+    (void)term;
+    const Etcdserverpb__TxnRequest *request = txn_of(pending)->request;
+    struct sr_arena arena = txn_of(pending)->arena; /* the request must outlive the slot */
+    sr_arena_init(&txn_of(pending)->arena, 0);
+    struct sr_call *call = api_pending_drop(api, pending);
+    if (is_delete(call)) {
+        propose_delete(api, call, request->success[0]->request_delete_range);
+    } else {
+        propose_txn(api, call, request);
+    }
+    sr_arena_close(&arena);
+}
+
+static void start_txn(struct sr_api *api, struct sr_call *call, bool writes, bool is_serializable)
+{
+    static const struct api_pending_ops read_ops = {
+        .source = API_FROM_CLUSTER, .read = read_txn, .finish = finish_txn, .reset = reset_txn};
+    static const struct api_pending_ops cost_ops = {.source = API_FROM_NONE,
+                                                    .read = estimate_cost,
+                                                    .finish = propose_estimated,
+                                                    .reset = reset_txn};
+    struct api_pending *pending = api_suspend(api, call, writes ? &cost_ops : &read_ops);
+    if (pending != NULL) {
+        *txn_of(pending) = (struct txn_read){0};
+        start_read(api, pending, writes || is_serializable);
+    }
+}
+
+static void handle_txn(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Etcdserverpb__TxnRequest *request = (Etcdserverpb__TxnRequest *)message;
+    bool has_space = !sr_txn_has_put(request) || api_accepts_puts(api);
+    enum sr_api_error error = has_space ? sr_validate_txn(request) : SR_API_NO_SPACE;
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+        return;
+    }
+    bool writes = !sr_txn_is_read_only(request);
+    if (writes && !sr_txn_has_intervals(request)) {
+        propose_txn(api, call, request);
+    } else {
+        start_txn(api, call, writes, sr_txn_is_serializable(request));
+    }
+}
+
+static void handle_delete_range(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Etcdserverpb__DeleteRangeRequest *request = (Etcdserverpb__DeleteRangeRequest *)message;
+    enum sr_api_error error = sr_validate_delete_range(request);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+        return;
+    }
+    if (request->range_end.len == 0 || sr_budget(SR_BUDGET_WRITE_KEYS) == SIZE_MAX) {
+        propose_delete(api, call, request);
+    } else {
+        start_txn(api, call, true, true);
+    }
+}
+
+static const struct api_method methods[] = {
+    {"/etcdserverpb.KV/Range", &etcdserverpb__range_request__descriptor, handle_range, .flags = 0,
+     .flags_for = range_flags},
+    {"/etcdserverpb.KV/Put", &etcdserverpb__put_request__descriptor, handle_put, .flags = 0},
+    {"/etcdserverpb.KV/Txn", &etcdserverpb__txn_request__descriptor, handle_txn, .flags = 0},
+    {"/etcdserverpb.KV/DeleteRange", &etcdserverpb__delete_range_request__descriptor,
+     handle_delete_range, .flags = 0},
+    {"/etcdserverpb.KV/Compact", &etcdserverpb__compaction_request__descriptor, handle_compact,
+     .flags = ADMIN_ONLY | COMPACTS, .audit_name = "compaction"},
+    {"/etcdserverpb.KV/RangeStream", &etcdserverpb__range_request__descriptor, api_range_stream,
+     .flags = 0},
+    {0},
+};
+
+const struct api_service api_kv_service = {.methods = methods};

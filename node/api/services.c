@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Assembles the API: the table of services, and the hooks that connect the core's pipeline to
+ * authentication, auditing, and erasure. Nothing is registered at run time.
+ */
+#include "node/api/api.h"
+#include "node/api/audit/audit.h"
+#include "node/api/auth/auth.h"
+#include "node/api/backup/backup.h"
+#include "node/api/cluster/cluster.h"
+#include "node/api/encryption/encryption.h"
+#include "node/api/erasure/erasure.h"
+#include "node/api/kv/kv.h"
+#include "node/api/lease/lease.h"
+#include "node/api/lock/lock.h"
+#include "node/api/maintenance/maintenance.h"
+#include "node/api/watch/watch.h"
+
+/* Methods and service states are searched in this order, so the busiest come first. */
+static const struct api_service *const services[] = {
+    &api_kv_service,          &api_lease_service,      &api_auth_service,
+    &api_audit_service,       &api_erasure_service,    &api_watch_service,
+    &api_lock_service,        &api_cluster_service,    &api_cluster_admin_service,
+    &api_maintenance_service, &api_node_service,       &api_health_service,
+    &api_backup_service,      &api_encryption_service, NULL};
+
+static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command,
+                    Strongroom__Caller *caller)
+{
+    const struct sr_call *call = pending->call;
+    if (!api_audit_has_space(api, call)) {
+        api_pending_fail(api, pending, SR_API_NO_SPACE);
+        return false;
+    }
+    if (api_audit_is_on(api) || api->env->audit.enabled) {
+        command->client = (ProtobufCBinaryData){call->client.size, api_unconst(call->client.data)};
+    }
+    api_fill_caller(api, call, caller);
+    command->user = caller;
+    pending->is_anonymous = !api_auth_is_enabled(api);
+    return true;
+}
+
+/* Whether an erasure or AuthEnable preceded the command in the log. */
+static bool is_stale(const struct api_pending *pending, enum sr_api_error error)
+{
+    return error == SR_API_SUBJECT_KEY_CHANGED ||
+           (error == SR_API_USER_EMPTY && pending->is_anonymous);
+}
+
+static const struct api_hooks hooks = {.authenticate = api_authenticate_call,
+                                       .authorize = api_authorize_call,
+                                       .audit = api_audit_admits,
+                                       .rejected = api_audit_on_fail,
+                                       .prepare = prepare,
+                                       .encrypt = api_encrypt_values,
+                                       .is_stale = is_stale};
+
+struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin, struct sr_mailbox *mailbox)
+{
+    return api_open(env, origin, mailbox, services, &hooks);
+}
+
+void sr_api_free(struct sr_api *api)
+{
+    if (api != NULL) {
+        api_close(api);
+    }
+}
+
+struct sr_rpc_handler sr_api_handler(struct sr_api *api)
+{
+    struct sr_rpc_handler handler = api_rpc_handler(api);
+    return handler;
+}
