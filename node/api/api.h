@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The services of the client API: etcd's KV, Cluster and Maintenance, strongroom.v1, and gRPC
- * health. They check requests, propose writes, read, and answer. Each client loop has its own
- * struct sr_api, which owns the calls that wait.
+ * The client API: etcd's v3 services, strongroom.v1, and gRPC health checks. Each client event loop
+ * has its own struct sr_api.
  */
 #ifndef SR_NODE_API_API_H
 #define SR_NODE_API_API_H
@@ -24,11 +23,10 @@
 
 struct sr_api;
 
-/* @mailbox is that of the client loop, and @origin its number (node/consensus/result.h). Answers
- * come there. The service also posts to it itself, to go on with a long read in a later turn. */
+/* Results for @origin (node/consensus/result.h) arrive in @mailbox, the client loop's mailbox. */
 struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin,
                           struct sr_mailbox *mailbox);
-/* Call it after sr_rpc_free, which delivers all mail. NULL is fine. */
+/* Call it after sr_rpc_free, which delivers the remaining messages. Accepts NULL. */
 void sr_api_free(struct sr_api *api);
 /* The callbacks for sr_rpc_set_handler. */
 struct sr_rpc_handler sr_api_handler(struct sr_api *api);

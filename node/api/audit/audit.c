@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides which calls need a note, and proposes it. Consensus batches notes as it does writes.
+ * Decides which calls need an audit event, and proposes it. Consensus batches events like writes.
  */
 #include "node/api/audit/audit.h"
 
@@ -28,7 +28,7 @@ bool api_audit_is_on(struct sr_api *api)
     return api_audit_state(api)->policy->enabled;
 }
 
-/* ---- Notes ---- */
+/* ---- Audit events ---- */
 
 /* Unless the method has an audit_name, "/etcdserverpb.Auth/UserAdd" becomes "auth.user_add". */
 static void name_operation(const struct api_method *method, struct sr_buf *out)
@@ -49,7 +49,7 @@ static bool reads_all_keys(const ProtobufCMessage *message)
            message->descriptor == &etcdserverpb__hash_request__descriptor;
 }
 
-/* Any key may be among those of a lease. */
+/* Any key can be attached to a lease. */
 static bool lists_lease_keys(const ProtobufCMessage *message)
 {
     return message->descriptor == &etcdserverpb__lease_time_to_live_request__descriptor &&
@@ -64,7 +64,7 @@ const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
     sr_audit_description_clear(description);
     name_operation(api_method_of(api, call->path), &description->operation);
     if (message != NULL && message->descriptor == &etcdserverpb__authenticate_request__descriptor) {
-        /* Who does not exist may be a password in the wrong field. */
+        /* An unknown user name may be a password typed into the wrong field. */
         const Strongroom__User *user = sr_access_user(
             api_access(api), ((const Etcdserverpb__AuthenticateRequest *)message)->name);
         return user != NULL ? user->name : "";
@@ -118,7 +118,7 @@ enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, cons
     return error;
 }
 
-/* ---- Which calls ---- */
+/* ---- Audited calls ---- */
 
 static bool touches(const Strongroom__V1__AuditPolicy *policy, struct sr_bytes keys)
 {
@@ -130,8 +130,7 @@ static bool touches(const Strongroom__V1__AuditPolicy *policy, struct sr_bytes k
     return false;
 }
 
-/* Whether an audited key is read or compared in @keys. This node's own prefixes count even before
- * the policy has them. */
+/* Whether @keys reads or compares a key under a replicated or locally configured read prefix. */
 static bool covers(struct sr_api *api, const struct sr_buf *keys)
 {
     const Strongroom__V1__AuditPolicy *policy = api_audit_state(api)->policy;
@@ -156,8 +155,8 @@ bool api_audit_covers(struct sr_api *api, const struct sr_interval *interval)
     return covers(api, keys);
 }
 
-/* Whether this node evaluates @txn outside the log. It also does that to weigh a write with ranges,
- * and the result depends on the compares. */
+/* Whether this node evaluates @txn outside the log. That includes estimating the cost of a write
+ * with ranges, whose result depends on the compares. */
 static bool is_evaluated_locally(const Etcdserverpb__TxnRequest *txn)
 {
     return (sr_txn_is_read_only(txn) || sr_txn_has_intervals(txn)) &&
@@ -178,7 +177,7 @@ static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message)
     return keys->size > 0 && covers(api, keys);
 }
 
-/* Whether @message returns anything of an audited key. A write can, by its compares or prev_kv. */
+/* Whether @message reveals anything about an audited key, as compares and prev_kv do. */
 static bool observes_audited_keys(struct sr_api *api, const ProtobufCMessage *message)
 {
     if (reads_all_keys(message) || is_audited_read(api, message)) {
@@ -202,10 +201,10 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_recorded};
     bool is_flagged = (flags & (AUDITED | AUDITED_ASYNC)) != 0;
     bool is_on = api_audit_is_on(api);
-    /* It has not begun, or this node has not applied that again since its start. */
+    /* Auditing has not started, or this node has not applied that yet since it restarted. */
     if (!is_on && api->env->audit.n_read_prefixes > 0 && observes_audited_keys(api, message)) {
         sr_call_fail(call, SR_GRPC_UNAVAILABLE,
-                     "strongroom: this read must be recorded, and the audit has not begun: try "
+                     "strongroom: this read must be audited, but auditing has not started: try "
                      "again");
         return false;
     }
@@ -217,7 +216,7 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
         call->is_recorded = api_audit_propose(api, call, user, "admitted", NULL) == SR_API_NONE;
         return true;
     }
-    /* The reserve of a full disk is for those who make room. */
+    /* The reserve of a full disk is for the administrative calls that free space. */
     enum sr_api_error error =
         (is_flagged ? api_audit_has_space(api, call) : api_audit_charge_read(api, call))
             ? api_audit_await(api, call, user, &ops)

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a client loop puts into the audit log: reads, refusals, and administration that makes no
- * command (decision 0061). It proposes a note, of which apply makes the entry.
- *
- *   audited call ──► note ──committed──► the call runs again, and is served
- *                      └──not──► refused
- *   any refusal ──► note, within a budget for each certificate; beyond it, a count
+ * Audits reads, rejected calls, and administrative calls that propose no command (decision 0061).
+ * The loop proposes an audit event, from which apply makes the audit log entry. An audited call
+ * runs again once its event is committed, and fails otherwise.
  */
 #ifndef SR_NODE_API_AUDIT_AUDIT_H
 #define SR_NODE_API_AUDIT_AUDIT_H
@@ -20,13 +17,13 @@
 
 struct api_audit {
     Strongroom__V1__AuditState *state;
-    struct sr_audit_description description; /* of the note in the making */
+    struct sr_audit_description description; /* of the event being built */
     uint64_t refilled_ns;
     struct api_audit_budget {
-        char actor[SR_ACTOR_BYTES_MAX + 1]; /* the last budget is for all that find no other */
-        const char *kind;                   /* of what it pays for */
+        char actor[SR_ACTOR_BYTES_MAX + 1]; /* the last budget is shared on overflow */
+        const char *kind;
         unsigned spent;
-        uint64_t suppressed; /* refusals without an entry */
+        uint64_t suppressed; /* rejections without an entry */
     } budgets[API_AUDIT_BUDGETS];
     struct sr_log_rate denials;
 };
@@ -40,50 +37,47 @@ static inline struct api_audit *api_audit(const struct sr_api *api)
 
 /* ---- audit.c ---- */
 
-/* The record, valid until the next call of any function here. */
+/* Returns the audit state, which is valid until the next call of any function here. */
 const Strongroom__V1__AuditState *api_audit_state(struct sr_api *api);
 bool api_audit_is_on(struct sr_api *api);
 
 /* Whether reads of any key in @interval are audited. */
 bool api_audit_covers(struct sr_api *api, const struct sr_interval *interval);
 
-/* Whether @call may run now. @flags: AUDITED, NOTED, or neither: then its keys decide. False: it
- * has failed, or runs again when it is recorded. */
+/* The audit hook. Without AUDITED or AUDITED_ASYNC in @flags, the keys in @message decide. */
 bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
                       unsigned flags);
 
-/* Begin a note on @call, with its request @message (NULL: not known). Returns the user. */
+/* Starts an event for @call. @message may be NULL. Returns the user name. */
 const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
                                const ProtobufCMessage *message);
 
-/* Propose that note. Its answer comes to @pending; NULL: nowhere. */
+/* Proposes that event. Its result goes to @pending, unless NULL. */
 enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
                                     const char *user, const char *outcome,
                                     const struct api_pending *pending);
 
-/* Propose it, and let @call wait. @resume gets the answer, with tag 1. After an error the call is
- * as it was. */
+/* Proposes that event, and suspends @call. After an error, the call is unchanged. */
 enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, const char *user,
                                   const struct api_pending_ops *ops);
 
 /* ---- denials.c ---- */
 
-/* For sr_call.on_fail. @arg: the service. */
+/* The rejected hook. @arg is the struct sr_api. */
 void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code code,
                        const char *text);
 
-/* Record that @call was refused, with the note that is begun. */
+/* Proposes the started event as a rejection of @call. */
 void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const char *user,
                         const char *outcome);
 
-/* Whether @call may make an entry. With full disks, all but administrators pay for it from a
- * budget. */
+/* Whether @call may add an entry. With full disks, non-administrators have a budget for that. */
 bool api_audit_has_space(struct sr_api *api, const struct sr_call *call);
 /* Whether there is space for the entry of an audited read. While the audit log exceeds its size
  * budget, each client gets a small allowance, which this charges. */
 bool api_audit_charge_read(struct sr_api *api, const struct sr_call *call);
 
-/* Refill the budgets, and record what was left out. UINT64_MAX: the node stops. */
+/* Refills the budgets, and records the suppressed counts. @now_ns is UINT64_MAX at shutdown. */
 void api_audit_tick(struct sr_api *api, uint64_t now_ns);
 
 #endif

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Records calls that fail before they reach the log. Whoever has a certificate can be refused as
- * often as he likes, and must not fill the disks with it, nor push out the refusals of others. So
- * each common name has budgets, one for each kind of refusal. What goes beyond it is counted, and
- * the count is an entry.
+ * Audits calls that fail before they reach the log. A client must not be able to fill the disks
+ * with rejections, or crowd out those of others. So each certificate identity has a budget for each
+ * kind of rejection. Rejections beyond it are counted, and the count becomes an entry.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -20,7 +19,7 @@
 #define REFILL    2 /* each REFILL_NS */
 #define REFILL_NS UINT64_C(10000000000)
 
-/* Of its keys, and of its detail. */
+/* For the keys of an event, and for its detail. */
 #define DENIAL_BYTES_MAX 1024
 
 static struct api_audit_budget *budget_of(struct api_audit *audit, const char *actor,
@@ -65,7 +64,7 @@ static const char *client_name(struct sr_api *api, const struct sr_call *call)
                                                                                   : call->actor;
 }
 
-/* Charge the entry of @call to its client's allowance. False: that is used up. */
+/* Charges the entry of @call to its client's budget. False: the budget is exhausted. */
 static bool charge_entry(struct sr_api *api, const struct sr_call *call, const char *kind)
 {
     struct api_audit_budget *budget = budget_of(api_audit(api), client_name(api, call), kind);
@@ -81,7 +80,7 @@ bool api_audit_has_space(struct sr_api *api, const struct sr_call *call)
 {
     return !api_audit_is_on(api) || api_accepts_puts(api) || api_is_listed_admin(api, call) ||
            (api->env->administrator_count == 0 && api_permits_root(api, call) == SR_API_NONE) ||
-           charge_entry(api, call, "room");
+           charge_entry(api, call, "space");
 }
 
 bool api_audit_charge_read(struct sr_api *api, const struct sr_call *call)
@@ -143,7 +142,7 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code 
 {
     struct sr_api *api = arg;
     enum sr_api_error error = sr_api_error_of_text(text);
-    /* "Not now" is no refusal, and a node that says so can hardly record it. */
+    /* Transient errors are not denials, and a node that returns them can rarely record them. */
     if (!api_audit_is_on(api) || code == SR_GRPC_UNAVAILABLE || code == SR_GRPC_DEADLINE_EXCEEDED ||
         error == SR_API_TOO_MANY_REQUESTS) {
         return;

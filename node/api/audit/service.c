@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom.v1.Audit. A node only hands out blocks: the client searches them, and checks the
- * chain.
+ * strongroom.v1.Audit. A node only returns blocks; the client searches and verifies them.
  */
 #include "base/clock.h"
 #include "node/api/audit/audit.h"
@@ -15,7 +14,7 @@ static void reply_or_fail(struct sr_api *api, struct sr_call *call, int status,
     if (status == SR_OK) {
         api_reply(api, call, sr_store_revision(api->env->store), response);
     } else if (status == SR_NOT_FOUND) {
-        sr_call_fail_api(call, SR_API_MEMBERSHIP_UNKNOWN); /* after which commands ask again */
+        sr_call_fail_api(call, SR_API_MEMBERSHIP_UNKNOWN); /* the CLI retries this */
     } else {
         sr_call_fail(
             call, status == SR_REJECTED || status == SR_LIMIT ? SR_GRPC_ABORTED : SR_GRPC_DATA_LOSS,
@@ -55,7 +54,7 @@ static void handle_audit_read(struct sr_api *api, struct sr_call *call, Protobuf
     }
     sr_view_close(view);
     if (status == SR_OK && !sr_call_reserve(call, blocks.size)) {
-        status = sr_err_set(&err, SR_LIMIT, "too many answers wait for their clients");
+        status = sr_err_set(&err, SR_LIMIT, "too many responses are waiting to be sent");
     }
     response.blocks = (ProtobufCBinaryData){blocks.size, blocks.data};
     reply_or_fail(api, call, status, &err, &response.base);

@@ -1,18 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Who asks, and may that be?
+ * Authenticates the caller and checks its permissions. The user is that of the token's session, or
+ * without a token, the one named by the certificate's identity.
  *
- *   token ──► its session's user ┐
- *   none  ──► the user with the certificate's common name ┴──► permissions ──► the method
+ * A denial is final only if this node is caught up, since it may not have applied a login or a
+ * grant yet. Reads are authorized again for each batch, and commands when they are applied
+ * (storage/state/execute.c). So nothing succeeds after its permission is revoked.
  *
- * All methods pass here before they run, by the flags in the table of dispatch.c. A refusal counts
- * only if this node is up to date: it may not have heard yet of a login, or of a new permission.
- * Reads are checked again when they begin, and commands when they are applied
- * (storage/state/execute.c). So nothing succeeds after the change that took its permission.
- *
- * cluster.administrators and the role root go together like this. If the list has names, it alone
- * says who may change the cluster, by certificate. If it is empty, that takes the role root as soon
- * as authentication is on (docs/decisions/0046).
+ * If cluster.administrators is not empty, it alone decides which certificates may administer the
+ * cluster. Otherwise that requires the role root once authentication is enabled (decision 0046).
  */
 #include <string.h>
 
@@ -37,7 +33,7 @@ void api_access_refresh(struct sr_api *api)
     (void)sr_access_refresh(api_access(api), api->env->store);
 }
 
-/* ---- Who ---- */
+/* ---- Authentication ---- */
 
 static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
 {
@@ -52,7 +48,7 @@ bool api_session_is_valid(const struct sr_api *api, const struct sr_user_session
            time_since(session->record->login_ms, now_ms) <= rules->token_max_age_ms;
 }
 
-/* The user of @token. NULL: it is none, or no longer one. */
+/* Returns NULL if @token is unknown or has expired. */
 static const char *user_of_token(struct sr_api *api, const char *token)
 {
     uint8_t hash[SR_SESSION_TOKEN_BYTES];
@@ -99,7 +95,7 @@ enum sr_api_error api_admit_anonymous(struct sr_api *api, const struct sr_call *
     return error;
 }
 
-/* ---- What ---- */
+/* ---- Permissions ---- */
 
 enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, enum sr_right right,
                               struct sr_bytes key, struct sr_bytes range_end)
@@ -123,7 +119,7 @@ static bool accesses_keys(const ProtobufCMessage *message)
            message->descriptor == &etcdserverpb__lease_leases_request__descriptor;
 }
 
-/* Which leases there are tells something of all keys. */
+/* The list of leases reveals something about all keys. */
 static bool permits_all(struct sr_access *access, const char *user)
 {
     static const uint8_t zero[] = {0};
@@ -157,7 +153,7 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);
     if (error != SR_API_NONE && !accesses_keys(message) && api_is_listed_admin(api, call)) {
-        return SR_API_NONE; /* an administrator, who asks about the cluster */
+        return SR_API_NONE; /* administrators need no user for cluster status */
     }
     if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
         return error;
@@ -189,7 +185,7 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
 
 void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret)
 {
-    (void)api_identify(api, call, ret); /* nobody: apply says so, if it matters by then */
+    (void)api_identify(api, call, ret); /* apply rejects an empty caller if necessary */
     ret->administrator = api_is_listed_admin(api, call);
 }
 
@@ -213,13 +209,13 @@ static bool is_administrator(struct sr_api *api, const struct sr_call *call)
     }
     unsigned suppressed = 0;
     if (sr_log_rate_allows(&api_auth(api)->denials, &suppressed)) {
-        sr_log(SR_LOG_WARN, "audit", "refused: not an administrator",
+        sr_log(SR_LOG_WARN, "audit", "call denied: the client is not an administrator",
                "actor=\"%s\" method=%s not_logged=%u", call->actor, call->path, suppressed);
     }
     return false;
 }
 
-/* Why the user of a GUARDED call may not make it, if its certificate may. */
+/* Authorizes an ADMIN_ONLY call whose certificate has been accepted. */
 static enum sr_api_error authorize_admin(struct sr_api *api, const struct sr_call *call)
 {
     static const struct sr_bytes zero = {(const uint8_t *)"", 1};
@@ -244,7 +240,7 @@ static enum sr_api_error authorize_compaction(struct sr_api *api, const struct s
     if (is_administrator(api, call)) {
         return authorize_admin(api, call);
     }
-    /* A client with an expired token must be told to log in again. */
+    /* A client with an expired token must learn that it has to log in again. */
     return error == SR_API_INVALID_TOKEN ? error : SR_API_NOT_ADMINISTRATOR;
 }
 

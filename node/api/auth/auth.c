@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd's Auth service, but for what has a password (auth_password.c, login.c). A change goes
- * through the log as the client sent it. Answers come from this node, once it is up to date.
+ * etcd's Auth service, except for Authenticate (login.c), and strongroom.v1.Auth. Changes are
+ * proposed as the client sent them. Reads are served once this node has caught up.
  */
 #include "node/api/auth/auth.h"
 
@@ -60,7 +60,7 @@ static void handle_auth_change(struct sr_api *api, struct sr_call *call, Protobu
         }
     }
     sr_check(change.change_case != STRONGROOM__AUTH_CHANGE__CHANGE__NOT_SET);
-    change.enable = (Etcdserverpb__AuthEnableRequest *)message; /* all share one pointer */
+    change.enable = (Etcdserverpb__AuthEnableRequest *)message; /* the cases share a union */
     auth_propose(api, call, &change);
 }
 
@@ -81,15 +81,14 @@ static void handle_user_unlock(struct sr_api *api, struct sr_call *call, Protobu
     auth_propose(api, call, &change);
 }
 
-/* ---- Answers ---- */
+/* ---- Reads ---- */
 
 static void reply(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message)
 {
     api_reply(api, call, sr_store_revision(api->env->store), message);
 }
 
-/* As in etcd 3.7, anybody may ask whether a login is needed. A bad token is refused all the same.
- */
+/* As in etcd 3.7, this needs no login, but an invalid token is rejected. */
 static void handle_auth_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
@@ -108,7 +107,7 @@ static void handle_auth_status(struct sr_api *api, struct sr_call *call, Protobu
     reply(api, call, &response.base);
 }
 
-/* Users may ask what they are themselves. */
+/* Users may read their own entry. */
 static void handle_user_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Etcdserverpb__AuthUserGetRequest *request =
@@ -150,7 +149,7 @@ static void handle_user_list(struct sr_api *api, struct sr_call *call, ProtobufC
     sr_free(response.users);
 }
 
-/* Users may ask what their own roles permit. */
+/* Users may read their own roles. */
 static enum sr_api_error authorize_role_get(struct sr_api *api, const struct sr_call *call,
                                             const char *role)
 {
@@ -186,7 +185,7 @@ static void handle_role_get(struct sr_api *api, struct sr_call *call, ProtobufCM
     static uint8_t no_end[] = {0};
     Authpb__Permission everything = AUTHPB__PERMISSION__INIT;
     Authpb__Permission *roots[] = {&everything};
-    if (strcmp(request->role, SR_ROOT) == 0) { /* whatever was granted to it */
+    if (strcmp(request->role, SR_ROOT) == 0) { /* regardless of what was granted to it */
         everything.permtype = AUTHPB__PERMISSION__TYPE__READWRITE;
         everything.range_end = (ProtobufCBinaryData){sizeof(no_end), no_end};
         response.perm = roots;
@@ -212,19 +211,17 @@ static void handle_role_list(struct sr_api *api, struct sr_call *call, ProtobufC
     sr_free(response.roles);
 }
 
-/* Users get a password. It is checked against the cluster's rules and hashed here, before there is
- * a command. So it is in no log and on no disk. Whoever brings users from etcd has bcrypt hashes
- * instead of passwords, and may set these (docs/decisions/0046).
- */
+/* Passwords are validated and hashed before a command is built, so they reach neither the log nor
+ * the disk. Users that are migrated from etcd may set bcrypt hashes instead (decision 0046). */
 
 #define BCRYPT_BYTES 60
 
-/* Both requests have the same fields, but are of different types. */
+/* The common fields of UserAdd and UserChangePassword. */
 struct password_request {
     const char *user;
     char **password;
     char **hash;
-    bool no_password; /* the user shall never have one */
+    bool no_password;
     Strongroom__AuthChange change;
 };
 
@@ -251,7 +248,7 @@ static struct password_request read_request(ProtobufCMessage *message)
     return read;
 }
 
-/* Propose the change with @hash instead of a password. */
+/* Proposes the change with @hash in place of the password. */
 static void propose_hash(struct sr_api *api, struct sr_call *call, struct password_request *request,
                          char *hash)
 {
@@ -268,7 +265,7 @@ static void on_hashed(struct sr_api *api, struct api_pending *pending, struct sr
 
     ProtobufCMessage *message = api_unpack_request(api, call);
     if (message == NULL) {
-        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS); /* memory is short */
+        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS); /* out of memory */
     } else {
         struct password_request request = read_request(message);
         propose_hash(api, call, &request, (char *)result->body.data);
@@ -276,7 +273,7 @@ static void on_hashed(struct sr_api *api, struct api_pending *pending, struct sr
     sr_arena_reset(&api->arena);
 }
 
-/* etcd wants the base64 of a bcrypt string. */
+/* etcd's API takes a base64-encoded bcrypt hash. */
 static void import_bcrypt(struct sr_api *api, struct sr_call *call,
                           struct password_request *request)
 {

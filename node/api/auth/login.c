@@ -1,23 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Authenticate: a password becomes a token.
+ * Authenticate: verifies a password on a thread, replicates a session, and returns its token.
  *
- *   a password that was right before ──────────────┐
- *   any other ──► a thread checks it ──► right ────┴──► a session, through the log ──► its token
- *                                   └──► wrong ──► refused, and counted
- *
- * Some clients log in once a second, as Patroni does while it lacks a permission. So each loop
- * remembers the last good login of a user: a keyed hash of the password, and the number from which
- * it made the token. As long as that session is young, the client gets the same token again, which
- * costs neither a hash nor an entry of the log.
+ * Some clients log in every second, as Patroni does while it lacks a permission. So each loop
+ * caches a user's last successful login: a keyed hash of the password, and the token's number.
+ * While that session is recent, the client gets the same token without Argon2 or a log entry.
  *
  * Every password that is compared counts toward the lockout (decision 0077). One that misses the
- * cache counts at once and evicts the entry, because its client need not wait for the hash. A
- * repeated wrong password is no new guess, and does neither: the clients of a service keep sending
- * the old password after it was changed.
+ * cache counts immediately and evicts the entry, because its client need not wait for the hash. A
+ * repeated wrong password does neither: clients keep sending the old password after a change.
  *
- * Whoever is refused learns nothing of the reason: not by the text, and not by the time, since a
- * password is hashed also for a user who does not exist, has none, or is locked out.
+ * Neither the text nor the timing of a denial reveals its reason: a password is hashed even if the
+ * user does not exist, has no password, or is locked out.
  */
 #include <stdio.h>
 #include <string.h>
@@ -37,29 +31,28 @@
 #include "storage/encryption/aead.h"
 
 #define KEY_BYTES 32
-/* In place of a user's `since`: the hash only takes time, and its failure is not counted. */
+/* In place of a password revision: the hash only takes time, and its failure is not counted. */
 #define NO_USER UINT64_MAX
 
 struct cached_login {
     char user[SR_USER_NAME_BYTES_MAX + 1]; /* "": unused */
-    uint64_t since;                        /* of the user, when the password was right */
+    uint64_t since;                        /* the user's password revision */
     uint8_t password[KEY_BYTES];           /* its keyed hash */
     uint64_t number;                       /* of the newest token; 0: there is none yet */
 };
 
-/* A token that was hashed lately. SHA-256 takes 2 us here, and each call needs it two or three
- * times. */
+/* A recently hashed token. SHA-256 takes 2 us, and each call looks its token up several times. */
 struct cached_token {
     char token[SR_TOKEN_TEXT_BYTES];
     uint8_t hash[SR_TOKEN_HASH_BYTES];
 };
-#define TOKEN_CACHE_SIZE 256 /* by the first two digits of a token */
+#define TOKEN_CACHE_SIZE 256 /* indexed by the first two digits of a token */
 
 struct api_logins {
-    uint8_t token_secret[SR_TOKEN_SECRET_BYTES]; /* a token is made of this and a number */
+    uint8_t token_secret[SR_TOKEN_SECRET_BYTES]; /* tokens derive from this and a number */
     uint8_t password_key[KEY_BYTES];
     uint64_t last_number;
-    size_t next;                                /* the place that is used next */
+    size_t next;                                /* the cache entry to evict next */
     char uncounted[SR_USER_NAME_BYTES_MAX + 1]; /* a user whose failure is not proposed yet */
     struct cached_login cached_login[SR_LOGIN_CACHE_MAX];
     struct cached_token cached_token[TOKEN_CACHE_SIZE];
@@ -78,7 +71,7 @@ void api_logins_free(struct api_logins *logins)
     sr_secret_free(logins, sizeof(*logins));
 }
 
-/* ---- What is remembered ---- */
+/* ---- Password cache ---- */
 
 static void hash_with_key(const struct api_logins *logins, const char *password,
                           uint8_t ret[KEY_BYTES])
@@ -99,7 +92,7 @@ static struct cached_login *find_cached(struct api_logins *logins, const char *u
     return NULL;
 }
 
-/* The last good login of @user, if its password has not changed since. */
+/* Returns the last successful login of @user, unless its password has changed since. */
 static struct cached_login *lookup_cache(struct api_logins *logins, const Strongroom__User *user)
 {
     struct cached_login *cached = find_cached(logins, user->name);
@@ -138,7 +131,7 @@ void api_hash_token(struct sr_api *api, const char *token, uint8_t ret[SR_TOKEN_
 {
     size_t size = strlen(token);
     if (size != SR_TOKEN_TEXT_BYTES) {
-        sr_token_hash(token, size, ret); /* none of ours */
+        sr_token_hash(token, size, ret); /* not a token that this cluster issued */
         return;
     }
     struct cached_token *cached =
@@ -171,7 +164,7 @@ static void hash_token(const struct sr_api *api, uint64_t number, uint8_t ret[SR
     sr_secret_wipe(token, sizeof(token));
 }
 
-/* Whether token @number still lasts for a good while. */
+/* Whether token @number is valid, and has at least half of its maximum age left. */
 static bool is_token_fresh(const struct sr_api *api, uint64_t number)
 {
     uint8_t hash[SR_TOKEN_HASH_BYTES];
@@ -255,8 +248,7 @@ void api_password_submit(struct sr_api *api, struct sr_call *call, const char *u
     }
 }
 
-/* Propose the failure that is not counted yet, if any. False: consensus is busy, and no password
- * may be compared. */
+/* Proposes the uncounted failure, if any. False: consensus is busy, so compare no password. */
 static bool flush_failure(struct sr_api *api)
 {
     char *user = api_auth(api)->logins->uncounted;
@@ -269,8 +261,7 @@ static bool flush_failure(struct sr_api *api)
     return user[0] == 0;
 }
 
-/* Count the wrong password of @request, unless it is a repeat; then return false. flush_failure
- * must have succeeded. */
+/* Counts a wrong password, or returns false for a repeat. flush_failure must have succeeded. */
 static bool count_failure(struct sr_api *api, const Etcdserverpb__AuthenticateRequest *request,
                           uint64_t since)
 {
@@ -299,14 +290,14 @@ static void deny_login(struct sr_api *api, struct sr_call *call, const char *use
     unsigned suppressed = 0;
     bool exists = sr_access_user(api_access(api), user) != NULL;
     if (sr_log_rate_allows(&api_auth(api)->denials, &suppressed)) {
-        /* Who does not exist may be a password in the wrong field. */
-        sr_log(SR_LOG_WARN, "audit", "login refused", "user=\"%s\" actor=\"%s\" not_logged=%u",
+        /* An unknown user name may be a password typed into the wrong field. */
+        sr_log(SR_LOG_WARN, "audit", "login denied", "user=\"%s\" actor=\"%s\" not_logged=%u",
                exists ? user : "", call->actor, suppressed);
     }
     sr_call_fail_api(call, SR_API_AUTHENTICATION_FAILED);
 }
 
-/* @since: of the user whose hash was checked, as another password may count by now. */
+/* The tag is the revision of the password that was checked, which may have changed since. */
 static void on_checked(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
     uint64_t since = pending->tag;

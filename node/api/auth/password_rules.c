@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Length and classes are counted. Then the password is reduced to what people start from when they
- * have to make one up: "P4ssw0rd!2024" is "password". That must not be a common password, nor the
- * user's name.
+ * Checks a password's length and character classes. Then normalizes it ("P4ssw0rd!2024" becomes
+ * "password"), and rejects common passwords and the user's name.
  */
 #include "node/api/auth/password_rules.h"
 
@@ -13,7 +12,7 @@
 #include "base/secret.h"
 #include "proto/limits.h"
 
-/* Reduced, as below. Digits become the letters that look like them. */
+/* In normalized form. */
 /* clang-format off */
 static const char *const common_passwords[] = {
     "", "abc", "abcd", "abcdef", "access", "admin", "adminadmin", "administrator", "amanda",
@@ -30,7 +29,7 @@ static const char *const common_passwords[] = {
     "passwort", "patrick", "pepper", "pokemon", "postgres", "princess", "private", "purple",
     "qazwsx", "qwer", "qwert", "qwerty", "qwertyui", "qwertyuiop", "qwertz", "qwertzui", "ranger",
     "robert", "root", "rootroot", "samsung", "schalke", "secret", "secretpassword", "security",
-    "server", "service", "shadow", "soccer", "sommer", "starwars", "strongroom", "summer",
+    "server", "api", "shadow", "soccer", "sommer", "starwars", "strongroom", "summer",
     "sunshine", "superman", "superuser", "support", "system", "temp", "test", "testing", "testtest",
     "thomas", "thunder", "tigger", "toor", "trustnoi", "user", "welcome", "whatever", "winter",
     "yankees", "zaqxsw", "zxcvbn", "zxcvbnm",
@@ -55,7 +54,7 @@ static size_t count_characters(const char *text)
 {
     size_t count = 0;
     for (; *text != 0; text++) {
-        count += ((unsigned char)*text & 0xc0) != 0x80; /* UTF-8: bytes that begin one */
+        count += ((unsigned char)*text & 0xc0) != 0x80; /* skips UTF-8 continuation bytes */
     }
     return count;
 }
@@ -81,7 +80,7 @@ static char letter_of(char character)
     return (char)tolower((unsigned char)character);
 }
 
-/* Drop everything behind the last letter, then read digits and signs as letters. */
+/* Drops everything after the last letter, and maps digits and symbols to similar letters. */
 static void normalize(const char *text, char out[SR_PASSWORD_BYTES_MAX + 1])
 {
     size_t size = strnlen(text, SR_PASSWORD_BYTES_MAX);
@@ -128,14 +127,14 @@ bool sr_password_validate(const Strongroom__LoginPolicy *rules, const char *user
     }
     if (count_classes(password) < rules->password_min_classes) {
         (void)snprintf(text, SR_PASSWORD_TEXT_MAX,
-                       "strongroom: the password needs at least %u of these: small letters, "
-                       "capitals, digits, other characters",
+                       "strongroom: the password needs at least %u of these: lowercase letters, "
+                       "uppercase letters, digits, other characters",
                        rules->password_min_classes);
         return false;
     }
     if (is_common(user, password)) {
         (void)snprintf(text, SR_PASSWORD_TEXT_MAX,
-                       "strongroom: the password is a common one, or the user's name");
+                       "strongroom: the password is too common, or matches the user name");
         return false;
     }
     return true;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Which passwords are good enough (proto/users.proto, LoginPolicy). Pure functions for any thread.
+ * Validates passwords against a LoginPolicy (proto/users.proto). Thread-safe.
  */
 #ifndef SR_NODE_API_AUTH_PASSWORD_RULES_H
 #define SR_NODE_API_AUTH_PASSWORD_RULES_H
@@ -10,12 +10,11 @@
 #include "node/config/config.h"
 #include "proto/users.pb-c.h"
 
-/* The rules in @config. */
 Strongroom__LoginPolicy sr_login_rules_of(const struct sr_config *config);
 
 #define SR_PASSWORD_TEXT_MAX 160
 
-/* Whether @user may have @password. If not, @text says what is wrong with it, for people. */
+/* Whether @user may have @password. If not, @text gets the error message. */
 bool sr_password_validate(const Strongroom__LoginPolicy *rules, const char *user,
                           const char *password, char text[SR_PASSWORD_TEXT_MAX]);
 

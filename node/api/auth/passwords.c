@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A queue and the threads that empty it. Whoever guesses passwords keeps no more than these busy.
+ * A bounded queue and a small thread pool, which limit the CPU that password guessing can use.
  */
 #include "node/api/auth/passwords.h"
 
@@ -20,19 +20,19 @@
 #include "proto/limits.h"
 #include "storage/encryption/aead.h"
 
-/* What a hash costs: OWASP's second choice for Argon2id, 19 MiB and about 30 ms. */
+/* OWASP's second recommended Argon2id setting: 19 MiB and about 30 ms. */
 #define ARGON2_KIB    (19 * 1024)
 #define ARGON2_PASSES 2
 #define ARGON2_LANES  1
 #define SALT_BYTES    16
 #define HASH_BYTES    32
 #define ENCODED_MAX   128
-/* Hashes that a later version wrote may cost more, within reason. */
+/* Limits for hashes written by a later version. */
 #define ARGON2_KIB_MAX    (256 * 1024)
 #define ARGON2_PASSES_MAX 16
 
 #define THREADS           2
-/* Of what may wait, one certificate gets a quarter. So do all clients without one, together. */
+/* One certificate may use a quarter of the queue, as may all clients without one together. */
 #define WAITING_PER_ACTOR_MAX (SR_PASSWORDS_WAITING_MAX / 4)
 
 struct task {
@@ -61,7 +61,7 @@ struct sr_passwords {
     size_t waiting_count;
     bool stopping;
     struct wrong_passwords *wrong;
-    char dummy_hash[ENCODED_MAX]; /* the hash of a password that nobody has; never changes */
+    char dummy_hash[ENCODED_MAX]; /* matches no password; immutable */
 };
 
 /* ---- Hashes ---- */
@@ -114,7 +114,7 @@ static bool check_password(const struct sr_passwords *passwords, const struct ta
     return is_known && matches;
 }
 
-/* ---- Jobs ---- */
+/* ---- Threads ---- */
 
 static void task_free(struct task *task)
 {
@@ -208,9 +208,9 @@ void sr_passwords_free(struct sr_passwords *passwords)
     sr_free(passwords);
 }
 
-/* ---- From the loops ---- */
+/* ---- Called by event loops ---- */
 
-/* The caller has the mutex. */
+/* The caller holds the mutex. */
 static bool has_space(struct sr_passwords *passwords, const char *actor)
 {
     size_t actor_count = 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What a node tells the others of users without being asked: which tokens are in use, so that they
- * do not end for want of that, and the rules for logins, if it leads.
+ * Periodically replicates which tokens are in use, so that they do not expire as idle, and on the
+ * leader, the login policy.
  */
 #include "base/alloc.h"
 #include "base/clock.h"
@@ -10,7 +10,7 @@
 #include "storage/state/audit/audit.h"
 
 #define SECOND_NS UINT64_C(1000000000)
-/* How often uses are told, at most. */
+/* The longest interval between reports of token use. */
 #define USE_REPORT_MS 60000
 
 bool api_propose_auth_async(struct sr_api *api, Strongroom__AuthChange *change)
@@ -48,7 +48,7 @@ static void propose_rules(struct sr_api *api)
     }
 }
 
-/* How far the date of a last use may be behind in the other nodes. */
+/* How stale a token's last use may be on other nodes. */
 static uint64_t lag_max_ms(const struct sr_api *api)
 {
     uint64_t quarter_ms = api_login_rules(api)->token_idle_timeout_ms / 4;

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom.v1.Cluster's calls about backups. BackupStatus tells which there are, BackupCreate
- * asks for a full one at once, and BackupRemoveTarget removes a target from the catalogue.
+ * strongroom.v1.Backup (proto/backup_service.proto).
  */
 #include "node/api/backup/backup.h"
 
@@ -14,7 +13,7 @@
 #include "proto/backup_service.pb-c.h"
 #include "storage/state/backup/backups.h"
 
-/* The backup catalogue. NULL: it could not be read, and the call has been answered. */
+/* Returns NULL, and fails @call, if the catalog cannot be read. */
 static Strongroom__BackupCatalog *load_catalog(struct sr_api *api, struct sr_call *call)
 {
     Strongroom__BackupCatalog *catalog = NULL;
@@ -26,7 +25,6 @@ static Strongroom__BackupCatalog *load_catalog(struct sr_api *api, struct sr_cal
     return catalog;
 }
 
-/* What this node knows of its targets. */
 static void get_view(const struct sr_api *api, struct sr_backup_scheduler_view *view)
 {
     const struct sr_api_env *env = api->env;
@@ -94,8 +92,8 @@ static void handle_backup_create(struct sr_api *api, struct sr_call *call,
     get_view(api, &view);
     if (view.count == 0) {
         sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
-                     "strongroom: this node makes no backups: its configuration has no offsite "
-                     "section");
+                     "strongroom: backups are not configured on this node: its configuration has "
+                     "no backup section");
         return;
     }
     if (sr_store_catalog_epoch(env->store) == 0) {
@@ -113,15 +111,14 @@ static void handle_backup_create(struct sr_api *api, struct sr_call *call,
     }
     response.targets = names;
     response.n_targets = view.count;
-    sr_log(SR_LOG_INFO, "audit", "asked for a snapshot", "actor=\"%s\"", call->actor);
+    sr_log(SR_LOG_INFO, "audit", "full backup requested", "actor=\"%s\"", call->actor);
     int64_t revision = sr_store_revision(env->store);
     env->start_backup(env->arg);
     api_reply(api, call, revision, &response.base);
     strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
 }
 
-/* Whether this node has @target in its configuration. Then it would soon add it to the catalogue
- * again. True: the call has been answered. */
+/* Fails @call if @target is configured on this node, which would add it to the catalog again. */
 static bool is_in_use(const struct sr_api *api, struct sr_call *call, const char *target)
 {
     struct sr_backup_scheduler_view view;
@@ -154,7 +151,7 @@ static void handle_backup_remove_target(struct sr_api *api, struct sr_call *call
     strongroom__backup_catalog__free_unpacked(catalog, NULL);
     if (!known) {
         sr_call_fail(call, SR_GRPC_NOT_FOUND,
-                     "strongroom: target: the catalogue has no target with this name");
+                     "strongroom: target: not found in the backup catalog");
         return;
     }
     if (is_in_use(api, call, request->target)) {
@@ -168,8 +165,8 @@ static void handle_backup_remove_target(struct sr_api *api, struct sr_call *call
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
     command.backup = &change;
-    sr_log(SR_LOG_INFO, "audit", "asked to forget a target", "actor=\"%s\" target=%s", call->actor,
-           request->target);
+    sr_log(SR_LOG_INFO, "audit", "backup target removal requested", "actor=\"%s\" target=%s",
+           call->actor, request->target);
     api_propose(api, call, &command);
 }
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom.v1.Cluster's MemberAdd, MemberRemove, MemberUpdate and MemberPromote. They do what
- * etcd's do, and add names, zones, tokens and force.
+ * strongroom.v1.Cluster: member status, draining, and membership changes like etcd's, with names,
+ * zones, join tokens, and force.
  *
- * A token is made from the member's id and a secret of this client loop. So it can be made again
- * for the answer, and need not be kept while the call waits. Only its hash goes into the record.
+ * A join token is derived from the member ID and a secret of this loop, so it need not be kept
+ * while the call waits. Only its hash is replicated.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -24,11 +24,9 @@
 #include "proto/strongroom.pb-c.h"
 #include "storage/encryption/aead.h"
 
-/* strongroom.v1.Cluster/MemberStatus tells what this node knows of the members. Who they are comes
- * from the cluster record, how far they are from what the leader last told.
- */
+/* ---- MemberStatus ---- */
 
-/* A response, and what it points to. */
+/* A response, and the storage that it points to. */
 struct view {
     Strongroom__V1__MemberStatusResponse response;
     Strongroom__V1__Member members[SR_MEMBERS_MAX];
@@ -137,7 +135,7 @@ static void add_progress(struct view *view, const struct sr_api *api,
             member->lag_entries = lag < 0 ? 0 : (uint64_t)lag;
             member->snapshot_bytes = one->snapshot_bytes;
             member->snapshot_total_bytes = one->snapshot_total;
-        } else if (count == 0) { /* the record is all that is known */
+        } else if (count == 0) { /* no progress is known */
             member->role = member->desired_role;
         }
     }
@@ -181,9 +179,9 @@ static void handle_member_status(struct sr_api *api, struct sr_call *call,
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-/* ---- Shared parts ---- */
+/* ---- Membership changes ---- */
 
-/* Answer with @response. Its field @slot gets @member as the record describes it now. */
+/* Responds with @response, after setting its field @slot to the current state of @member. */
 static void reply_member(struct sr_api *api, struct sr_call *call, uint64_t member,
                          const ProtobufCMessage *response, Strongroom__V1__Member **slot)
 {
@@ -212,8 +210,7 @@ static const Strongroom__MemberInfo *find_by_name(const Strongroom__Membership *
     return NULL;
 }
 
-/* The member @id, or if that is 0, the one called @name. NULL: the call has been answered, or will
- * run again. */
+/* Finds a member by @id, or by @name if that is 0. NULL: @call has failed or will be retried. */
 static const Strongroom__MemberInfo *find_member(struct sr_api *api, struct sr_call *call,
                                                  const Strongroom__Membership *membership,
                                                  uint64_t id, const char *name)
@@ -225,8 +222,6 @@ static const Strongroom__MemberInfo *find_member(struct sr_api *api, struct sr_c
     }
     return found;
 }
-
-/* ---- Add ---- */
 
 static void reply_added(struct sr_api *api, struct sr_call *call, uint64_t member,
                         const struct sr_result *result)
@@ -240,7 +235,7 @@ static void reply_added(struct sr_api *api, struct sr_call *call, uint64_t membe
     sr_secret_wipe(token, sizeof(token));
 }
 
-/* Name and zone are required here. etcd's API has neither, and there the node names them itself. */
+/* Name and zone are required here. With etcd's API, the joining node supplies them. */
 static bool is_complete(const Strongroom__MemberInfo *member)
 {
     return *member->name != 0 && *member->zone != 0 && sr_is_member(member, true);
@@ -286,8 +281,6 @@ static void handle_member_add(struct sr_api *api, struct sr_call *call, Protobuf
     }
 }
 
-/* ---- Remove ---- */
-
 static void reply_removed(struct sr_api *api, struct sr_call *call, uint64_t member,
                           const struct sr_result *result)
 {
@@ -319,8 +312,6 @@ static void handle_member_remove(struct sr_api *api, struct sr_call *call,
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-/* ---- Update ---- */
-
 static void reply_updated(struct sr_api *api, struct sr_call *call, uint64_t member,
                           const struct sr_result *result)
 {
@@ -351,8 +342,6 @@ static void handle_member_update(struct sr_api *api, struct sr_call *call,
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }
-
-/* ---- Promote ---- */
 
 static void reply_promoted(struct sr_api *api, struct sr_call *call, uint64_t member,
                            const struct sr_result *result)
@@ -389,14 +378,12 @@ static void handle_member_promote(struct sr_api *api, struct sr_call *call,
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-/* strongroom.v1.Cluster/Drain: this node stops as it does at SIGTERM. The answer only says that
- * this has begun, and it is sent before the client port drains. A voter first acquires the restart
- * lock. A forced drain does not, because it must work without a quorum.
- */
+/* Drain shuts this node down as SIGTERM does, and responds before the client port drains. A voter
+ * first acquires the restart lock, unless forced, since that must work without a quorum. */
 
 static void start_drain(struct sr_api *api, struct sr_call *call, bool forced)
 {
-    sr_log(SR_LOG_INFO, "audit", "asked to drain", "actor=\"%s\" forced=%d", call->actor, forced);
+    sr_log(SR_LOG_INFO, "audit", "drain requested", "actor=\"%s\" forced=%d", call->actor, forced);
     Strongroom__V1__DrainResponse response = STRONGROOM__V1__DRAIN_RESPONSE__INIT;
     api_reply(api, call, 0, &response.base);
     api->env->request_stop(api->env->arg);
@@ -409,15 +396,14 @@ static void on_lock_acquired(struct sr_api *api, struct sr_call *call, uint64_t 
     Strongroom__Membership *membership = api_membership(api);
     if (membership->restarting == member) {
         start_drain(api, call, false);
-    } else { /* the result was a replayed one, or the lock was released or taken over since */
+    } else { /* a replayed result, or the lock has since been released or taken over */
         sr_call_fail_api(call, SR_API_MEMBERSHIP_CHANGED);
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-/* False: another member holds the lock, and @call is rejected or will run again. Once the leader
- * reports that the holder is stopping or down, the rules account for it, and the lock can be taken
- * over. */
+/* False: another member holds the lock, and @call has failed or will be retried. Once the leader
+ * reports the holder as stopping or down, the safety rules cover it, and the lock is available. */
 static bool is_lock_available(struct sr_api *api, struct sr_call *call,
                               const Strongroom__Membership *membership)
 {
@@ -449,7 +435,7 @@ static void drain_member(struct sr_api *api, struct sr_call *call,
     if (needs_lock && !is_lock_available(api, call, membership)) {
         return;
     }
-    /* No rule holds back a member that was removed. */
+    /* The safety rules do not apply to a removed member. */
     if (member != NULL &&
         !api_change_validate(api, call, membership, SR_ACTION_DRAIN, self, "", forced)) {
         return;

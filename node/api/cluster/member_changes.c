@@ -1,14 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The way of a change of the members:
+ * Validates a membership change against the safety rules, and proposes it at the current epoch. If
+ * the epoch has changed by the time it is applied, the call is retried.
  *
- *   judge it by the rules ──► propose it at the record's epoch ──► applied ──► settled ──► answer
- *        ▲                                                            │
- *        └──────────────── the epoch was another one ◄────────────────┘
- *
- * It is settled when libraft's configuration has followed the record. If that takes long, the
- * client gets its answer all the same: the leader will bring the configuration to the record
- * without it.
+ * The response waits until the change takes effect in libraft's configuration, but only briefly:
+ * the leader completes the change without the client.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,7 +19,7 @@
 #include "proto/member.h"
 
 #define TRIES_MAX 5
-/* How long an applied change may take to settle before it is answered. */
+/* How long the response waits for an applied change to take effect. */
 #define ROLE_WAIT_NS UINT64_C(2000000000)
 
 Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call)
@@ -39,7 +35,7 @@ Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call
 
 #define ETCD_SERVICE "/etcdserverpb."
 
-/* etcd's error for a change that would cost the quorum. Its clients compare the text. */
+/* Returns etcd's error for a change that would lose the quorum. Its clients compare the text. */
 static enum sr_api_error etcd_quorum_error(const Strongroom__Membership *membership,
                                            const struct sr_member_progress *progress, size_t count)
 {
@@ -67,8 +63,8 @@ bool api_change_validate(struct sr_api *api, struct sr_call *call,
         }
         return forced;
     }
-    /* The others may need the vote of a removed member, but a member that starts now does not know
-     * it. With several such members there might never be a quorum again. */
+    /* The others may need the vote of a removed member, which a member that starts now does not
+     * know. With several such members, the quorum could be lost permanently. */
     if ((action == SR_ACTION_REMOVE || action == SR_ACTION_DRAIN) && !forced &&
         sr_removal_is_pending(membership, progress, count)) {
         sr_call_fail_api(call, SR_API_MEMBER_LEAVING);
@@ -83,10 +79,10 @@ bool api_change_validate(struct sr_api *api, struct sr_call *call,
         return true;
     }
     if (!forced && !api->is_caught_up && action != SR_ACTION_DRAIN) {
-        api_reject_after_catch_up(api, call, SR_API_NONE); /* the record may be out of date */
+        api_reject_after_catch_up(api, call, SR_API_NONE); /* the membership may be stale */
         return false;
     }
-    sr_log(SR_LOG_WARN, "audit", forced ? "rule overridden" : "change refused",
+    sr_log(SR_LOG_WARN, "audit", forced ? "safety rule overridden" : "membership change rejected",
            "actor=\"%s\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"", call->actor,
            sr_rule_action_name(action), target, sr_rule_name(rule), reason);
     if (rule == SR_RULE_QUORUM && strncmp(call->path, ETCD_SERVICE, strlen(ETCD_SERVICE)) == 0) {
@@ -119,7 +115,7 @@ static const char *name_of(const Strongroom__ClusterChange *change)
     }
 }
 
-/* ---- Answers ---- */
+/* ---- Results ---- */
 
 static struct api_change *change_of(struct api_pending *pending)
 {
@@ -140,7 +136,7 @@ static void finish_change(struct sr_api *api, struct api_pending *pending,
     sr_result_free(change.saved_result);
 }
 
-/* A copy of @result, which the caller frees. The body moves to the copy. */
+/* Returns a copy of @result, and moves the body to it. */
 static struct sr_result *copy_result(struct sr_result *result)
 {
     struct sr_result *copy = sr_zalloc(sizeof(*copy));
@@ -155,7 +151,7 @@ static bool has_taken_effect(const struct sr_api *api, const struct api_change *
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
     if (!api_progress(api, progress, &count)) {
-        return true; /* nobody knows, so waiting is of no use */
+        return true; /* no progress is known, so waiting is pointless */
     }
     const struct sr_member_progress *one = api_progress_find(progress, count, change->member);
     return (one == NULL ? SR_ROLE_NONE : one->role) == change->role;
@@ -212,20 +208,16 @@ void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Memb
         return;
     }
     *change_of(pending) = *params;
-    sr_log(SR_LOG_INFO, "audit", "change of the cluster",
+    sr_log(SR_LOG_INFO, "audit", "membership change proposed",
            "actor=\"%s\" action=\"%s\" member=%016" PRIx64 " forced=%d epoch=%" PRIu64, call->actor,
            name_of(change), params->member, change->forced, membership->epoch);
 }
 
-/* Checks a member's new address before it is proposed. A wrong address would cut the member off.
- * Two of them would cost a cluster of three its majority, and then nothing could be put right
- * (decision 0033). So two things must hold: the rules allow the member to stop, and it answers at
- * the new address. Once it has answered, the client's call runs again from its start and proposes
- * the change.
- */
+/* A wrong peer address would cut a member off, and two would permanently cost a cluster of three
+ * its quorum (decision 0033). So the safety rules must allow the member to stop, and it must
+ * respond to a probe at the new address. The call is then retried, and proposes the change. */
 
-/* Whether the change needs no check: it will fail anyway, changes nothing, or is about a place that
- * no node has taken yet, or there is no other member. */
+/* True if the change will fail anyway, changes nothing, or affects an unstarted or sole member. */
 static bool needs_no_probe(const Strongroom__Membership *membership,
                            const Strongroom__MemberInfo *known, const char *address)
 {
@@ -252,7 +244,7 @@ bool api_address_check(struct sr_api *api, struct sr_call *call,
         return false;
     }
     if (forced || api->tries > 0 || env->probes == NULL) {
-        return true; /* tries > 0: this is the second run, after the member has answered */
+        return true; /* tries > 0: the probe has succeeded */
     }
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
                                                .timeout_error = SR_API_MEMBER_UNREACHABLE,

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd's MemberAdd, MemberRemove, MemberUpdate and MemberPromote. A new member learns first. It
- * becomes a voter once it has caught up, unless it was added as a learner. So a new member never
- * weakens the majority (decision 0010).
+ * etcd's Cluster service, and MoveLeader. A new member starts as a learner, and unless it was added
+ * as one, is promoted once it has caught up. So it never weakens the quorum (decision 0010).
  */
 #include <stdio.h>
 
@@ -11,7 +10,7 @@
 #include "proto/member.h"
 #include "storage/encryption/aead.h"
 
-/* As in etcd, these answers have revision 0 in their header. */
+/* As in etcd, the responses of this service have revision 0 in their header. */
 static void reply_change(struct sr_api *api, struct sr_call *call, uint64_t member,
                          const struct sr_result *result)
 {
@@ -20,8 +19,7 @@ static void reply_change(struct sr_api *api, struct sr_call *call, uint64_t memb
                    (struct sr_bytes){result->body.data, result->body.size});
 }
 
-/* The address in the only one of @urls. NULL: it is not valid, or there are more: our members have
- * one address each. */
+/* Returns NULL unless @urls is exactly one valid URL: each member has one peer address. */
 static const char *only_address(size_t count, char **urls)
 {
     return count == 1 ? sr_peer_url_address(urls[0]) : NULL;
@@ -125,19 +123,16 @@ static void handle_member_promote(struct sr_api *api, struct sr_call *call,
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-/* The Cluster service's MemberList. The record says who the members are. Who is a learner comes
- * from libraft's configuration if the leader has told it lately, and from the record otherwise. As
- * in etcd, all answers of this service have revision 0 in their header.
- */
+/* ---- MemberList: roles come from the leader's recent report, or else from the membership ---- */
 
-/* The message about a member, and what it points to. */
+/* A member's message, and the storage that it points to. */
 struct entry {
     Etcdserverpb__Member member;
     char peer_url[SR_URL_BYTES_MAX + 1];
     char *peer_urls[1];
 };
 
-/* Clients see no name and no URLs of a place that no node has taken yet. */
+/* A member that has not started is listed without a name and client URLs. */
 static void describe_member(const Strongroom__MemberInfo *from, bool is_learner, struct entry *to)
 {
     etcdserverpb__member__init(&to->member);
@@ -198,11 +193,9 @@ static void handle_member_list(struct sr_api *api, struct sr_call *call, Protobu
     }
 }
 
-/* Maintenance.MoveLeader transfers leadership to a voter. Every tick looks who leads, and answers
- * the calls whose member does.
- */
+/* ---- MoveLeader: each tick checks whether the transferee has become the leader ---- */
 
-/* Whether member @id votes. Without recent news from the leader, the record decides. */
+/* Without a recent report from the leader, the membership decides. */
 static bool is_voter(const struct sr_api *api, uint64_t id)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
@@ -218,7 +211,7 @@ static bool is_voter(const struct sr_api *api, uint64_t id)
     return voter;
 }
 
-/* As in etcd, the answer has no header, though its message has a field for one. */
+/* As in etcd, the response has no header. */
 static void reply_empty(struct sr_api *api, struct sr_call *call)
 {
     sr_call_reply(call, api_reply_buffer(api));

@@ -1,15 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Who the members are, and how far they are. The first comes from the cluster record, or from the
- * configuration while there is none. The second is what the leader has told lately.
+ * Reads the membership, and the replication progress that the leader last reported.
  */
 #include "base/check.h"
 #include "node/api/cluster/cluster.h"
 #include "node/cluster/initial_members.h"
 #include "node/cluster/restart_lock.h"
 #include "storage/state/cluster/cluster.h"
-
-/* ---- The record ---- */
 
 static Strongroom__MemberInfo *initial_member(const struct sr_initial_member *from)
 {
@@ -43,7 +40,7 @@ Strongroom__Membership *api_membership(const struct sr_api *api)
 {
     Strongroom__Membership *membership = NULL;
     struct sr_err err = {0};
-    /* It was unpacked when it was applied, so it can be unpacked now. */
+    /* Apply has already unpacked it successfully. */
     sr_check(sr_store_membership(api->env->store, &membership, &err) == SR_OK);
     if (membership->epoch == 0) {
         add_initial_members(api->env, membership);
@@ -61,8 +58,6 @@ const Strongroom__MemberInfo *api_membership_find(const Strongroom__Membership *
     }
     return NULL;
 }
-
-/* ---- Progress ---- */
 
 bool api_progress(const struct sr_api *api, struct sr_member_progress *out, size_t *ret_count)
 {

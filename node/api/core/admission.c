@@ -14,7 +14,7 @@ bool api_store_failed(struct sr_api *api)
     }
     if (!api->failure_logged) {
         api->failure_logged = true;
-        sr_log(SR_LOG_ERROR, "service", "refusing calls", "reason=\"%s\"", err.text);
+        sr_log(SR_LOG_ERROR, "api", "store failed; rejecting calls", "reason=\"%s\"", err.text);
     }
     return true;
 }

@@ -16,7 +16,7 @@ struct sr_config;
 struct sr_config_changes;
 struct sr_rpc_page;
 
-/* What the services of all loops share. It must outlive them. */
+/* Shared by all loops, and must outlive them. Callbacks are thread-safe. */
 struct sr_api_env {
     uint64_t cluster_id;
     uint64_t member_id;
@@ -27,45 +27,43 @@ struct sr_api_env {
     struct sr_consensus *consensus;
     unsigned request_timeout_ms;
     size_t request_bytes_max; /* 0: SR_REQUEST_BYTES_MAX */
-    /* Common names of the clients that may change the cluster. Without any name, all may. */
+    /* Certificate identities that may administer the cluster. If there are none, all may. */
     char *const *administrators;
     size_t administrator_count;
-    struct sr_passwords *passwords; /* threads for them */
-    /* Of this node's configuration. The leader makes them those of the cluster. */
+    struct sr_passwords *passwords;
+    /* From this node's configuration. The leader replicates its own. */
     Strongroom__LoginPolicy login_rules;
-    Strongroom__V1__AuditPolicy audit; /* what this node's configuration asks for */
-    int zone_failure_tolerance; /* no change may leave a cluster that cannot lose this many zones */
-    /* How far the members are, as the leader told @ret_age_ms ago. Returns how many members there
-     * are; 0: nothing is known. Any thread. NULL: nothing is ever known, and no rule is applied. */
+    Strongroom__V1__AuditPolicy audit; /* from this node's configuration */
+    int zone_failure_tolerance;        /* membership changes must preserve it */
+    /* Gets the replication progress that the leader reported @ret_age_ms ago. Returns the number of
+     * members, or 0 if unknown. If NULL, no safety rules are applied. */
     size_t (*progress)(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
                        uint64_t *ret_age_ms);
-    /* The feature level that the cluster acts at; 0: not all members have been seen. Any thread.
-     * NULL: that of this program. */
+    /* The cluster's feature level; 0 until all members have been seen. If NULL, this binary's. */
     unsigned (*feature_level)(void *arg);
-    /* What this node knows of backups, and how to begin one at once. Any thread. NULL: this node
-     * makes no backups. */
+    /* NULL if this node makes no backups. */
     void (*backup_status)(void *arg, struct sr_backup_scheduler_view *ret);
     void (*start_backup)(void *arg);
-    /* As sr_rotation_list and sr_rotation_rotate. */
+    /* As sr_rotation_list and sr_rotation_rotate. @kind is an enum sr_key_kind. */
     struct sr_key_list *(*list_keys)(void *arg);
     int (*rotate_key)(void *arg, int kind, const char *actor, struct sr_err *err);
     struct sr_defragment_queue *defragment;
-    /* As sr_peers_version. NULL: none is known. */
+    /* As sr_peers_version. Optional. */
     void (*version)(void *arg, uint64_t member, char *ret);
     struct sr_watch_metrics *watch_metrics;
-    unsigned watch_progress_interval_ms;        /* how often quiet watchers hear how far they are */
-    const struct sr_certificates *certificates; /* to warn before they end; NULL: no warnings */
-    struct sr_probes *probes; /* asks members at their new addresses; NULL: does not ask */
-    /* Make a page for a client, as sr_rpc_handler.on_page. Any thread. NULL: there are none. */
+    unsigned watch_progress_interval_ms;
+    const struct sr_certificates *certificates; /* optional: for expiry warnings */
+    struct sr_probes *probes;                   /* optional: verifies new peer addresses */
+    /* As sr_rpc_handler.on_page. Optional. */
     bool (*page)(void *arg, struct sr_rpc_page *page);
-    /* Ask this node to stop gracefully. Any thread. */
+    /* Starts a graceful shutdown. */
     void (*request_stop)(void *arg);
-    /* Read the configuration again. It blocks. Any thread but a loop. */
+    /* Reloads the configuration. Blocks, so it must not run on an event loop. */
     int (*reload)(void *arg, struct sr_config_changes *changes, struct sr_err *err);
-    /* Begin to seal this node. It sets *sealing and returns at once. Any thread. */
+    /* Sets *sealing and starts to seal this node, without blocking. */
     void (*seal)(void *arg, const char *actor, const char *reason);
-    const atomic_bool *sealing; /* NULL: never */
-    /* A context never changes but for this: a reload appends a new one, and each loop moves on. */
+    const atomic_bool *sealing; /* optional */
+    /* The only mutable field: a reload appends a new environment, and each loop switches to it. */
     _Atomic(struct sr_api_env *) next;
     void *arg;
 };

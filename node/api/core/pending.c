@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The table of calls that wait. Its slots never move: they are in blocks, which are added when none
- * is free. Of the free slots the one that was free longest is used next.
+ * The table of pending calls. Slots are allocated in blocks and never move. The slot that has been
+ * free the longest is used next.
  */
 #include <string.h>
 
@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "node/api/core/internal.h"
 
-/* The low bits of a sequence are the number of the slot. */
+/* The low bits of a sequence number are the slot. */
 #define SLOT_BITS 16
 #define SLOT_MASK ((UINT64_C(1) << SLOT_BITS) - 1)
 
@@ -26,7 +26,7 @@ void api_pending_restart(struct sr_api *api, struct api_pending *pending)
     }
 }
 
-/* Any slot that is in use. NULL: there is none. */
+/* Returns any slot that is in use, or NULL. */
 static struct api_pending *any_pending(struct sr_api *api)
 {
     struct sr_list *list = sr_list_is_empty(&api->waiting) ? &api->reading : &api->waiting;

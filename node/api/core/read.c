@@ -97,7 +97,7 @@ static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view 
     } else if (batch.exceeds_limit) {
         sr_call_fail(api_pending_drop(api, pending), SR_GRPC_RESOURCE_EXHAUSTED, batch.err.text);
     } else if (status != SR_OK && status != SR_AGAIN) {
-        sr_log(SR_LOG_ERROR, "service", "read failed", "reason=\"%s\"", batch.err.text);
+        sr_log(SR_LOG_ERROR, "api", "read failed", "reason=\"%s\"", batch.err.text);
         api_pending_fail(api, pending, SR_API_STORE_FAILED);
     } else if (held > sr_budget(SR_BUDGET_RESPONSES)) { /* it would stall forever */
         api_pending_fail(api, pending, SR_API_RESPONSE_TOO_LARGE);
@@ -172,7 +172,7 @@ void api_reads_poll(struct sr_api *api)
         return; /* all views are in use: the next tick tries again */
     }
     if (status != SR_OK) {
-        sr_log(SR_LOG_ERROR, "service", "read failed", "reason=\"%s\"", err.text);
+        sr_log(SR_LOG_ERROR, "api", "read failed", "reason=\"%s\"", err.text);
         api_pending_fail_all(api, SR_API_STORE_FAILED);
         return;
     }

@@ -25,7 +25,7 @@ static void derive_16(const struct sr_call *call, enum purpose purpose, uint64_t
     sr_put_u64(out + 8, derive(call, purpose, input, 1));
 }
 
-/* Hash @buf, and wipe it. */
+/* Hashes @buf, and wipes it. */
 static uint64_t hash_buffer(const struct sr_call *call, struct sr_buf *buf)
 {
     uint64_t hash = sr_siphash(call->request_id, (struct sr_bytes){buf->data, buf->size});
@@ -41,7 +41,7 @@ static void add_range(struct sr_buf *out, ProtobufCBinaryData key, ProtobufCBina
     sr_buf_append(out, end.data, end.len);
 }
 
-/* List the ranges whose records the response can contain. Nesting is bounded by the decoder. */
+/* Lists the ranges whose records the response can contain. The decoder bounds the nesting. */
 static void add_reads(struct sr_buf *out, const Etcdserverpb__TxnRequest *txn)
 {
     for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {

@@ -10,13 +10,12 @@
 #include "node/rpc/call.h"
 #include "proto/command.h"
 
-/* Set request_id and request_digest of @command, unless @call has no ID or is a login. The command
- * points to @storage afterwards. Call this before values are encrypted. */
+/* Sets request_id and request_digest of @command, unless @call has no ID or is a login. The command
+ * then points to @storage. Call it before values are encrypted. */
 void api_request_set_id(const struct sr_call *call, Strongroom__Command *command,
                         uint8_t storage[SR_REQUEST_ID_BYTES]);
 
-/* Make the salt for a new password of @user: the same for each retry of @call, and random if it
- * has no ID. */
+/* Makes the salt for a new password: the same for each retry of @call, or random without an ID. */
 void api_request_salt(const struct sr_call *call, const char *user, uint8_t ret_salt[16]);
 
 #endif

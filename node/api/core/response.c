@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Puts the response header into answers. Storage packs responses without one, since only the node
- * that answers knows its own id. The header is field 1 of every response, and protobuf takes fields
- * in any order: so it is written before a small body, and behind a large one, which is not copied.
+ * Adds the header to responses, which storage packs without one. Protobuf accepts fields in any
+ * order, so the header goes before a small body, and after a large one to avoid a copy.
  */
 #include "base/check.h"
 #include "node/api/core/internal.h"
@@ -15,12 +14,12 @@
 #define FIELD_HEADER  0x0a
 #define FIELD_MESSAGE 0x0a
 
-/* The most that one number field takes. */
+/* The maximum size of a varint field. */
 #define FIELD_BYTES_MAX ((size_t)11)
-/* Above this the reply buffer is not kept for the next answer. */
+/* A larger response buffer is not reused. */
 #define REPLY_KEPT_BYTES_MAX ((size_t)256 * 1024)
 
-/* Write a number field. proto3 leaves a field out when it is 0. */
+/* Writes a varint field. proto3 omits fields that are 0. */
 static size_t put_field(uint8_t *out, uint8_t field, uint64_t value)
 {
     if (value == 0) {
@@ -45,7 +44,7 @@ void api_number_append(struct sr_buf *buf, uint8_t tag, uint64_t value)
 void api_header_init(struct sr_api *api)
 {
     const struct sr_api_env *env = api->env;
-    _Static_assert(sizeof(api->identity) >= 2 * FIELD_BYTES_MAX, "room for two ids");
+    _Static_assert(sizeof(api->identity) >= 2 * FIELD_BYTES_MAX, "space for two IDs");
     size_t size = put_field(api->identity, FIELD_CLUSTER_ID, env->cluster_id);
     size += put_field(api->identity + size, FIELD_MEMBER_ID, env->member_id);
     api->identity_size = size;
@@ -57,7 +56,7 @@ void api_header_append(const struct sr_api *api, struct sr_buf *buf, int64_t rev
     uint8_t numbers[2 * FIELD_BYTES_MAX];
     size_t size = put_field(numbers, FIELD_REVISION, (uint64_t)revision);
     size += put_field(numbers + size, FIELD_RAFT_TERM, term);
-    /* Both ids and both numbers come to 44 bytes: one byte of length. */
+    /* Four varint fields take at most 44 bytes, so the length fits in one byte. */
     sr_check(api->identity_size + size < 0x80);
     sr_buf_append_u8(buf, FIELD_HEADER);
     sr_buf_append_u8(buf, (uint8_t)(api->identity_size + size));

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Calls that go on: watches, renewals of leases, long downloads. What they have in common is here.
- * They end with an error when the node stops, when it must not serve its state any more, or, if the
- * client asked for that, when there is no leader.
+ * Tracks long-running calls, such as watches, keepalives, and downloads. They fail when the node
+ * stops or may no longer serve its state, and, if the client requires a leader, without one.
  */
 #include "base/check.h"
 #include "node/api/core/internal.h"
 
-/* How long a client that insists on a leader stays without one. etcd: three election timeouts. */
+/* How long a stream that requires a leader survives without one. etcd: three election timeouts. */
 #define LEADERLESS_NS (UINT64_C(3) * 1000000000)
 
 void api_stream_open(struct sr_api *api, struct api_stream *stream, struct sr_call *call,
@@ -31,7 +30,7 @@ void api_stream_cancel(struct sr_api *api, struct api_stream *stream)
     sr_list_remove(&stream->poller_link);
     sr_list_remove(&stream->reader_link);
     if (stream->call->state != NULL) {
-        api_pending_drop(api, stream->call->state); /* it waits for consensus, too */
+        api_pending_drop(api, stream->call->state);
     }
     stream->call->stream = NULL;
     stream->kind->free(api, stream);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the steps of errands. An errand's own call has no connection: its operations put the answer
- * into a buffer and wake the errand for the next turn.
+ * Runs the steps of composite calls. A subrequest has no connection: its call operations buffer the
+ * response, and schedule the next step.
  */
 #include "node/api/core/subrequest.h"
 
@@ -12,8 +12,8 @@
 #include "base/secret.h"
 #include "node/api/core/internal.h"
 
-/* Messages of a stream that wait for a step. A step takes them all, so it is never reached unless
- * the loop has no turn for long. */
+/* Limits the stream messages that wait for a step. A step consumes all, so this is rarely
+ * reached. */
 #define RESPONSE_BYTES_MAX ((size_t)1024 * 1024)
 
 static void wake(struct api_subrequest *subrequest)
@@ -26,8 +26,7 @@ static void wake(struct api_subrequest *subrequest)
 
 /* ---- The client's call ---- */
 
-/* It has ended, by its client or by us. This can be inside any call, so the next turn sees to it.
- */
+/* The client's call has finished. This can run inside any call, so the cleanup is deferred. */
 static void client_gone(struct sr_api *api, struct api_stream *stream)
 {
     struct api_subrequest *subrequest = sr_container(stream, struct api_subrequest, stream);
@@ -54,7 +53,7 @@ void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
     subrequest->has_client = true;
     subrequest->actor = sr_strdup(call->actor);
     sr_buf_append(&subrequest->client, call->client.data, call->client.size);
-    call->on_fail = NULL; /* our own calls are audited */
+    call->on_fail = NULL; /* the subrequests are audited instead */
     subrequest->token = sr_strdup(call->token);
     subrequest->step = step;
     sr_list_init(&subrequest->ready);
@@ -103,7 +102,7 @@ void api_subrequest_fail_api(struct api_subrequest *subrequest, enum sr_api_erro
     fail_with(subrequest, sr_api_error_code(error), sr_api_error_text(error));
 }
 
-/* What passes is said as it is, so that clients try again. The rest is UNKNOWN, as in etcd. */
+/* UNAVAILABLE is preserved so that clients retry. Other errors become UNKNOWN, as in etcd. */
 void api_subrequest_propagate_error(struct api_subrequest *subrequest)
 {
     fail_with(subrequest,
@@ -111,7 +110,7 @@ void api_subrequest_propagate_error(struct api_subrequest *subrequest)
               subrequest->text);
 }
 
-/* ---- Our own call ---- */
+/* ---- The subrequest's call ---- */
 
 static struct api_subrequest *subrequest_of(struct sr_call *call)
 {
@@ -157,7 +156,7 @@ static void on_end(struct sr_call *call)
     end_call(call, SR_GRPC_OK, "");
 }
 
-/* Our requests and answers are small. */
+/* Subrequests and their responses are small. */
 static bool on_read(struct sr_call *call)
 {
     (void)call;
@@ -172,7 +171,7 @@ static bool on_reserve(struct sr_call *call, size_t size)
 
 static void on_resume(struct sr_call *call)
 {
-    (void)call; /* one message is all that we send */
+    (void)call; /* a subrequest sends only one message */
 }
 
 static const struct sr_call_operations operations = {.reply = on_reply,
@@ -225,7 +224,7 @@ void *api_subrequest_response(struct api_subrequest *subrequest,
     }
     void *response = protobuf_c_message_unpack(descriptor, NULL, subrequest->response.size,
                                                subrequest->response.data);
-    sr_check(response != NULL); /* we have packed it */
+    sr_check(response != NULL); /* this node packed it */
     return response;
 }
 
@@ -286,7 +285,7 @@ static void run(struct api_subrequest *subrequest)
 
 void api_subrequests_poll(struct sr_api *api)
 {
-    struct sr_list now; /* what becomes ready meanwhile waits for the next turn */
+    struct sr_list now; /* what becomes ready meanwhile waits for the next iteration */
     sr_list_init(&now);
     while (!sr_list_is_empty(&api->ready_subrequests)) {
         struct sr_list *item = api->ready_subrequests.next;

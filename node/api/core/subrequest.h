@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A client's call that is served by calls of our own, as etcd's Lock and Election are made of
- * ranges, transactions and watches. These take the way of all calls, with the client's name and
- * token: so every check, right and limit is the same.
+ * Serves a client's call with a series of subrequests, as etcd builds Lock and Election from
+ * ranges, transactions, and watches. Subrequests pass through the entire pipeline with the client's
+ * identity and token, so the same permissions and limits apply.
  *
- *   begin ──► step: ask ──answer──► step: ask ──answer──► ... ──► reply or fail
- *
- * A step runs in a turn of the loop of its own, never inside another call. When the client is gone,
- * an errand can go on for a while, to take back what it did.
+ * Steps run from the event loop, never inside another call. They can continue after the client has
+ * disconnected, to undo their effects.
  */
 #ifndef SR_NODE_API_CORE_SUBREQUEST_H
 #define SR_NODE_API_CORE_SUBREQUEST_H
@@ -17,61 +15,57 @@
 struct api_subrequest;
 typedef void api_subrequest_step(struct api_subrequest *subrequest);
 
-/* Its owner puts this first into an object of its own, which starts as zeros and is released with
- * sr_free. */
+/* Must be the first field of its owner's object, which is zeroed and later freed with sr_free. */
 struct api_subrequest {
     struct api_stream stream; /* the client's call */
     bool has_client;
-    bool is_short_lived; /* it ends soon by itself: a node that stops waits for it */
+    bool is_short_lived; /* finishes soon, so a shutdown waits for it */
     struct sr_api *api;
-    struct sr_list all;   /* in service.errands */
-    struct sr_list ready; /* in service.ready_errands, when there is something to do */
+    struct sr_list all;   /* in sr_api.subrequests */
+    struct sr_list ready; /* in sr_api.ready_subrequests, while a step is due */
     api_subrequest_step *step;
-    /* The client is gone: go on, or end the errand. NULL: just end it. */
+    /* Runs when the client has disconnected. If NULL, the object is freed. */
     api_subrequest_step *on_client_gone;
-    api_subrequest_step *close; /* free what the owner has in it; NULL: nothing */
-    bool
-        run_to_completion; /* `step` gets the answer of our own call even when the client is gone */
-    bool wants_tick;       /* `step` runs with the next tick */
+    api_subrequest_step *close; /* optional: frees the owner's resources */
+    bool run_to_completion;     /* step runs even if the client has disconnected */
+    bool wants_tick;            /* step runs on the next tick */
     char *actor;
     struct sr_buf client;
     char *token; /* a secret */
 
-    /* Our own call. */
+    /* The current subrequest. */
     struct sr_call call;
-    bool in_flight;         /* it has not ended */
+    bool in_flight;
     struct sr_buf request;  /* packed */
-    struct sr_buf response; /* of a stream: each message with its size, u32, before it */
-    enum sr_grpc_code code; /* once it has ended */
+    struct sr_buf response; /* for a stream, each message is prefixed with its u32 size */
+    enum sr_grpc_code code; /* once it has finished */
     char text[512];
 };
 
-/* Serve @call with @subrequest. @step is the first one. */
+/* Serves @call with @subrequest, starting with @step. */
 void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
                           struct sr_call *call, api_subrequest_step *step);
-/* Make a call. @step runs when it is answered, or when there are messages of a stream. The call
- * before this one must have ended. */
+/* Sends a subrequest; none may be in flight. @step runs on its response or stream messages. */
 void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
                          const ProtobufCMessage *request, api_subrequest_step *step);
-/* The answer of the call: unpacked, to be released with protobuf_c_message_free_unpacked. NULL: it
- * failed, and so has the errand. Do not use that any more. */
+/* Returns the response, to be freed with protobuf_c_message_free_unpacked. NULL: the subrequest has
+ * failed, and so has the client's call. Do not use @subrequest after that. */
 void *api_subrequest_response(struct api_subrequest *subrequest,
                               const ProtobufCMessageDescriptor *descriptor);
-/* The next message of a stream, likewise. NULL: there is none now. */
+/* Likewise for the next message of a stream. NULL: none is available. */
 void *api_subrequest_next_message(struct api_subrequest *subrequest,
                                   const ProtobufCMessageDescriptor *descriptor);
-/* End our own call before it ends by itself. */
+/* Cancels the subrequest that is in flight, if any. */
 void api_subrequest_cancel(struct api_subrequest *subrequest);
 
-/* Answer the client. Then the errand ends, without `leave`. */
+/* Responds to the client. The object is then freed without on_client_gone. */
 void api_subrequest_reply(struct api_subrequest *subrequest, int64_t revision,
                           const ProtobufCMessage *response);
-/* Answer with an error: UNKNOWN and @text, as in etcd, or what our own call has ended with. From
- * then on the client is gone. */
+/* Fail the client's call with UNKNOWN and @text (as in etcd), @error, or the subrequest's error. */
 void api_subrequest_fail(struct api_subrequest *subrequest, const char *text);
 void api_subrequest_fail_api(struct api_subrequest *subrequest, enum sr_api_error error);
 void api_subrequest_propagate_error(struct api_subrequest *subrequest);
-/* Free an errand whose client is gone. Only for its steps. */
+/* Frees an object that has no client. Only its steps may call this. */
 void api_subrequest_free(struct api_subrequest *subrequest);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Calls that read the whole state, from the disk: each has a thread of its own. It outlives its
- * call by a moment, so jobs are freed when their threads have ended.
+ * Runs calls that block, such as those that read the entire state, on dedicated threads. A thread
+ * outlives its call briefly, so a worker is freed only after its thread has exited.
  */
 #include "node/api/core/worker.h"
 
@@ -10,7 +10,6 @@
 #include "base/clock.h"
 #include "node/api/core/internal.h"
 
-/* How often to look whether all that is applied is on the disk, too. */
 #define FLUSH_POLL_MS 5
 
 int api_worker_wait_flushed(struct api_worker *worker, struct sr_err *err)
@@ -19,7 +18,8 @@ int api_worker_wait_flushed(struct api_worker *worker, struct sr_err *err)
     while (sr_store_durable_index(worker->store) < worker->index) {
         if (!sr_clock_sleep(FLUSH_POLL_MS, &worker->stopping) ||
             sr_clock_monotonic_ns() > deadline_ns) {
-            return sr_err_set(err, SR_AGAIN, "the state was not written to the disk in time");
+            return sr_err_set(err, SR_AGAIN,
+                              "timed out waiting for the state to be flushed to disk");
         }
     }
     return SR_OK;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom.v1.Keys. A change may wait for a KMS and for the disk, so it has a thread of its own.
- * Each call answers with the list of keys.
+ * strongroom.v1.Encryption. A rotation may block on a KMS or the disk, so it runs on a worker
+ * thread. Every method responds with the list of keys.
  */
 #include <stdio.h>
 #include <string.h>

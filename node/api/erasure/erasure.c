@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A request, a cancellation, and a confirmation are one command each. node/cluster/erasure.c and
- * node/backup/erasure/subject_keys.c do the rest.
+ * Proposes erasure requests, cancellations, and confirmations, as one command each.
+ * node/cluster/erasure.c and node/backup/erasure/subject_keys.c carry them out.
  */
 #include "node/api/erasure/erasure.h"
 
@@ -38,7 +38,7 @@ bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,
     if (error == SR_API_SUBJECTS_UNKNOWN &&
         command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
         api_pending_drop(api, pending);
-        api_reject_after_catch_up(api, call, error); /* this node may be behind */
+        api_reject_after_catch_up(api, call, error); /* this node may be lagging */
     } else if (error != SR_API_NONE) {
         api_pending_fail(api, pending, error);
     }
@@ -50,7 +50,7 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
 {
     const Strongroom__V1__EraseRequest *request = (const Strongroom__V1__EraseRequest *)message;
     Strongroom__ErasureState *state = sr_store_erasure(api->env->store);
-    bool is_on = state->epoch > 0; /* then all members know the command */
+    bool is_on = state->epoch > 0;
     sr_erasure_free(state);
     if (!is_on || request->subject.len > SR_KEY_BYTES_MAX) {
         api_reject_after_catch_up(api, call, SR_API_NOT_A_SUBJECT);
@@ -98,7 +98,7 @@ static void handle_erasure_cancel(struct sr_api *api, struct sr_call *call,
     propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL);
 }
 
-/* The role root is not enough, since the requester can grant it. */
+/* The role root is not sufficient, since the requester can grant it. */
 static void handle_erasure_confirm(struct sr_api *api, struct sr_call *call,
                                    ProtobufCMessage *message)
 {

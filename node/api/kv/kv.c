@@ -64,7 +64,7 @@ static void propose_txn(struct sr_api *api, struct sr_call *call,
     command.operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
     command.txn = api_unconst(request);
     if (sr_txn_has_intervals(request)) {
-        command.txn_max_cost = SR_TXN_COST_MAX; /* it was weighed, but the state may have grown */
+        command.txn_max_cost = SR_TXN_COST_MAX; /* the state may have grown since the estimate */
     }
     api_propose(api, call, &command);
 }
@@ -208,7 +208,7 @@ static bool is_delete(const struct sr_call *call)
     return strcmp(call->path, "/etcdserverpb.KV/DeleteRange") == 0;
 }
 
-/* A transaction in @arena whose only operation is the delete @message. NULL: memory is short. */
+/* Unpacks the delete @message as a transaction with one operation. NULL: out of memory. */
 static const Etcdserverpb__TxnRequest *unpack_delete(struct sr_arena *arena,
                                                      struct sr_bytes message)
 {

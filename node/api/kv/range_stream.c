@@ -1,18 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * RangeStream: a Range whose answer comes in many messages. All of them are of one revision, and
- * the last one has the header. Whatever the size of the answer, little of it is in memory: a slice
- * is read only when the client has taken what came before.
+ * RangeStream: a Range whose response is sent in many messages, all at one revision. The last one
+ * has the header. A batch is authorized and read only when the client can receive it, so memory use
+ * is independent of the response size.
  *
- *   read index ──► ranges ──slice──► message ──sent──┐
- *                    ▲  ▲                            │
- *                    │  └────────the client has room─┤
- *                    └──turn, tick───── waits ◄──────┘ it has none
- *
- * A turn works on the first SR_LONG_READS_MAX of the list, and only a sent message moves a stream
- * to its end. So no more than that many have a part of a message.
- *
- * The call is authorized again before each slice.
+ * An iteration serves the first SR_LONG_READS_MAX readers, and a stream moves to the back of that
+ * list only when it sends a message. So at most that many streams hold a partial message.
  */
 #include "base/check.h"
 #include "base/log.h"
@@ -27,10 +20,8 @@ struct range_stream {
     const Etcdserverpb__RangeRequest *request; /* in `arena` */
     struct sr_range *range;
     struct sr_buf message; /* complete, and not sent yet */
-    bool is_last;          /* `message` is the last one */
+    bool is_last;
 };
-
-/* ---- Until it may read ---- */
 
 static enum sr_api_error validate_request(const Etcdserverpb__RangeRequest *request)
 {
@@ -45,8 +36,6 @@ static enum sr_api_error validate_request(const Etcdserverpb__RangeRequest *requ
                                 : SR_API_NONE;
 }
 
-/* ---- Reading ---- */
-
 static void range_free(struct sr_api *api, struct api_stream *stream)
 {
     (void)api;
@@ -57,7 +46,7 @@ static void range_free(struct sr_api *api, struct api_stream *stream)
     sr_free(range_stream);
 }
 
-/* Let @stream read in the next turn, if its client takes more. */
+/* Schedules a batch if the client can receive more. */
 static void poll_range(struct sr_api *api, struct api_stream *stream)
 {
     if (sr_list_is_empty(&stream->reader_link) && sr_call_has_space(stream->call)) {
@@ -66,7 +55,7 @@ static void poll_range(struct sr_api *api, struct api_stream *stream)
     }
 }
 
-/* Make a message of @content, which is a part of the answer. */
+/* Wraps @content, a chunk of the response, in a message. */
 static void pack_chunk(struct range_stream *range_stream, struct sr_bytes content)
 {
     api_message_begin(&range_stream->message, content.size);
@@ -83,7 +72,7 @@ static void pack_last(const struct sr_api *api, struct range_stream *range_strea
     range_stream->is_last = true;
 }
 
-/* Read on, up to the next message. False: the stream has failed, and is gone. */
+/* Reads one batch toward the next message. False: the stream has failed and been freed. */
 static bool read_batch(struct sr_api *api, struct range_stream *range_stream, struct sr_view *view,
                        uint64_t term)
 {
@@ -97,7 +86,7 @@ static bool read_batch(struct sr_api *api, struct range_stream *range_stream, st
         sr_range_chunk_taken(range_stream->range);
     } else if (status != SR_AGAIN) {
         if (status != SR_INVALID) {
-            sr_log(SR_LOG_ERROR, "service", "read failed", "reason=\"%s\"", err.text);
+            sr_log(SR_LOG_ERROR, "api", "read failed", "reason=\"%s\"", err.text);
             error = SR_API_STORE_FAILED;
         }
         api_stream_fail(api, &range_stream->stream, error);
@@ -109,7 +98,7 @@ static bool read_batch(struct sr_api *api, struct range_stream *range_stream, st
 static void send_message(struct sr_api *api, struct range_stream *range_stream)
 {
     if (!sr_call_send(range_stream->stream.call, &range_stream->message)) {
-        api->responses_full = true; /* all answers together are too many: until the next tick */
+        api->responses_full = true;
         return;
     }
     sr_list_remove(&range_stream->stream.reader_link);
@@ -151,10 +140,10 @@ static void start_stream(struct sr_api *api, struct api_pending *pending, struct
         (const Etcdserverpb__RangeRequest *)sr_message_unpack(
             &etcdserverpb__range_request__descriptor, &range_stream->arena, call->message.data,
             call->message.size, NULL);
-    sr_check(request != NULL); /* it was unpacked before */
+    sr_check(request != NULL); /* it was unpacked successfully before */
     api_access_refresh(api);
     enum sr_api_error error = api_permits_request(api, call, &request->base);
-    if (error != SR_API_NONE) { /* it was permitted when the call came */
+    if (error != SR_API_NONE) { /* the permission was revoked after the call arrived */
         sr_arena_close(&range_stream->arena);
         sr_free(range_stream);
         sr_call_fail_api(call, error);

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * LeaseKeepAlive: a stream of renewals, with an answer for each, in order. One client may renew
- * thousands of leases on one stream. So all that have come while consensus was busy with earlier
- * ones go there together.
- *
- *   message ──► waiting ──► asked: the first ones, together ──► answered, sent
- *                  ▲───────────── has run out, but is not gone yet: ask again
+ * LeaseKeepAlive: a stream of renewals, each with a response, in order. One stream may renew
+ * thousands of leases, so renewals that arrive during a request to the leader form the next batch.
+ * The renewal of a lease that has expired, but is not revoked yet, is retried.
  */
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
@@ -14,11 +11,11 @@
 
 struct renewals {
     struct api_stream stream;
-    struct sr_buf ids;   /* int64_t of each that is not answered, oldest first */
-    size_t in_flight;    /* how many of them consensus has, or had last */
-    bool is_full;        /* the client's next message was refused */
-    bool is_closing;     /* the client sends no more */
-    uint64_t stalled_ns; /* since when the oldest has made no progress; 0: it has not been asked */
+    struct sr_buf ids;   /* int64_t lease IDs without a response, oldest first */
+    size_t in_flight;    /* how many of them are in the current or last batch */
+    bool is_full;        /* the client's next message was deferred */
+    bool is_closing;     /* the client has half-closed the stream */
+    uint64_t stalled_ns; /* since when the oldest has made no progress, or 0 */
 };
 
 static void on_renewed(struct sr_api *api, struct api_pending *pending, struct sr_result *result);
@@ -28,7 +25,7 @@ static size_t count_of(const struct renewals *renewals)
     return renewals->ids.size / sizeof(int64_t);
 }
 
-/* Ask about all that wait, unless some are being asked about. False: the stream has failed. */
+/* Submits all queued renewals, unless a batch is in flight. False: the stream has failed. */
 static bool submit_renewals(struct sr_api *api, struct renewals *renewals)
 {
     struct sr_call *call = renewals->stream.call;
@@ -66,7 +63,7 @@ static bool on_message(struct sr_api *api, struct api_stream *stream, ProtobufCM
     return true;
 }
 
-/* Answer the renewal of lease @id, of which the leader said @remaining_ms. False: not now. */
+/* Responds to the renewal of lease @id. False: try again later. */
 static bool send_response(struct sr_api *api, struct renewals *renewals, int64_t id,
                           uint64_t remaining_ms, uint64_t term)
 {
@@ -76,7 +73,7 @@ static bool send_response(struct sr_api *api, struct renewals *renewals, int64_t
     response.id = id;
     if (sr_lease_find(store, id, &lease)) {
         if (remaining_ms == 0) {
-            return false; /* its keys are still there */
+            return false; /* expired, but its keys are not deleted yet */
         }
         response.ttl = lease.ttl;
     }
@@ -87,7 +84,7 @@ static bool send_response(struct sr_api *api, struct renewals *renewals, int64_t
     return sr_call_send(renewals->stream.call, buf);
 }
 
-/* End the stream if all is answered, or go on. */
+/* Closes the stream if it is finished, or resumes deferred messages. */
 static void resume_stream(struct sr_api *api, struct renewals *renewals)
 {
     if (count_of(renewals) == 0 && renewals->is_closing) {
@@ -96,7 +93,7 @@ static void resume_stream(struct sr_api *api, struct renewals *renewals)
     }
     if (renewals->is_full && count_of(renewals) < SR_RENEWALS_WAITING_MAX) {
         renewals->is_full = false;
-        sr_call_resume(renewals->stream.call); /* may bring messages, and end the stream */
+        sr_call_resume(renewals->stream.call); /* may deliver messages, and close the stream */
     }
 }
 
@@ -122,7 +119,7 @@ static void on_renewed(struct sr_api *api, struct api_pending *pending, struct s
     if (done > 0) {
         renewals->stalled_ns = 0;
     }
-    /* If some could not be answered, the next tick asks again. */
+    /* The next tick retries renewals that got no response. */
     if (done < renewals->in_flight || submit_renewals(api, renewals)) {
         resume_stream(api, renewals);
     }
@@ -135,7 +132,7 @@ static void half_close(struct sr_api *api, struct api_stream *stream)
     resume_stream(api, renewals);
 }
 
-/* Go on with what could not be answered: a lease is not gone yet, or the client takes nothing. */
+/* Retries renewals that wait for a revocation or for a slow client. */
 static void tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 {
     struct renewals *renewals = sr_container(stream, struct renewals, stream);

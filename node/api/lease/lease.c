@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd's Lease service, without the renewals (keepalive.c). Grants and revokes go through the
- * log. How long a lease still lives, only the leader knows: a read index brings that along.
+ * etcd's Lease service. Grants and revocations are proposed. Only the leader knows a lease's
+ * remaining TTL, and returns it with a read index. Renewals are in keepalive.c.
  */
 #include "node/api/lease/lease.h"
 
@@ -44,7 +44,7 @@ static void handle_lease_revoke(struct sr_api *api, struct sr_call *call, Protob
                                    .revoke = (Etcdserverpb__LeaseRevokeRequest *)message});
 }
 
-/* ---- How long, and which keys ---- */
+/* ---- LeaseTimeToLive ---- */
 
 struct ttl_read {
     int64_t lease;
@@ -128,7 +128,7 @@ static void handle_lease_time_to_live(struct sr_api *api, struct sr_call *call,
     }
 }
 
-/* ---- All of them ---- */
+/* ---- LeaseLeases ---- */
 
 static void handle_lease_leases(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd's Lock service, for clients that have no library for locks.
+ * etcd's Lock and Election services, both built on queue.h. In an election, the oldest key belongs
+ * to the leader, and its value is the proclaimed value.
  */
 #include "node/api/lock/lock.h"
 
@@ -15,7 +16,7 @@ static void on_locked(struct api_waiter *waiter, int64_t revision)
 {
     V3lockpb__LockResponse response = V3LOCKPB__LOCK_RESPONSE__INIT;
     struct sr_buf key = waiter->key;
-    waiter->key = (struct sr_buf){0}; /* the reply outlives the place */
+    waiter->key = (struct sr_buf){0}; /* the response outlives the waiter */
     response.key = api_binary_data(&key);
     api_subrequest_reply(&waiter->subrequest, revision, &response.base);
     sr_buf_close(&key);
@@ -53,10 +54,6 @@ static void handle_unlock(struct sr_api *api, struct sr_call *call, ProtobufCMes
     api_subrequest_start(api, &waiter->subrequest, call, api_queue_release);
 }
 
-/* etcd's Election service: the oldest key of a queue is the leader's, and its value says what he
- * proclaims.
- */
-
 #define TXN "/etcdserverpb.KV/Txn"
 
 static void free_message(void *message)
@@ -83,7 +80,7 @@ static void on_elected(struct api_waiter *waiter, int64_t revision)
     V3electionpb__LeaderKey leader = V3ELECTIONPB__LEADER_KEY__INIT;
     struct sr_buf name = campaign->name;
     struct sr_buf key = campaign->waiter.key;
-    campaign->name = campaign->waiter.key = (struct sr_buf){0}; /* they outlive the errand */
+    campaign->name = campaign->waiter.key = (struct sr_buf){0}; /* they outlive the waiter */
     leader.name = api_binary_data(&name);
     leader.key = api_binary_data(&key);
     leader.rev = campaign->waiter.revision;
@@ -94,7 +91,7 @@ static void on_elected(struct api_waiter *waiter, int64_t revision)
     sr_buf_close(&key);
 }
 
-/* Make a transaction that puts @value if the leader's key still is his. */
+/* Builds a transaction that puts the value if the leader's key is unchanged. */
 static void build_put(struct api_conditional_txn *conditional, Etcdserverpb__RequestOp *op,
                       Etcdserverpb__PutRequest *put, const struct api_waiter *waiter)
 {
@@ -108,7 +105,7 @@ static void build_put(struct api_conditional_txn *conditional, Etcdserverpb__Req
     api_conditional_txn_init(conditional, put->key, waiter->revision, op);
 }
 
-/* The revision of a guarded change. 0: it failed, and so has the errand. */
+/* Returns the revision of a conditional write. 0: it has failed, and so has the call. */
 static int64_t txn_revision(struct api_subrequest *subrequest, bool *ret_succeeded)
 {
     Etcdserverpb__TxnResponse *response =
@@ -143,7 +140,7 @@ static void handle_campaign(struct sr_api *api, struct sr_call *call, ProtobufCM
     api_queue_enter(api, waiter, call);
 }
 
-/* ---- Proclaim and Resign: by who leads, as his key says ---- */
+/* ---- Proclaim and Resign ---- */
 
 static const char no_leader_field[] = "\"leader\" field must be provided";
 
@@ -217,19 +214,15 @@ static void handle_resign(struct sr_api *api, struct sr_call *call, ProtobufCMes
     start_as_leader(api, call, request->leader, (ProtobufCBinaryData){0}, resign);
 }
 
-/* etcd's Election/Leader, who leads now, and Observe, who leads from now on:
- *
- *   look for the oldest key ──► tell ──► watch it ──put──► tell
- *        ▲        └─none─► watch for the first one    └─deleted─► look again
- *        └────────────────────────┘
- */
+/* Leader returns the oldest key. Observe sends it and watches it: a put is sent, and a delete
+ * starts the search again. If there is no key, Observe watches for the first one. */
 
 struct observer {
     struct api_subrequest subrequest;
     struct sr_buf prefix;
-    struct sr_buf unsent; /* an answer that the client does not take yet */
+    struct sr_buf unsent; /* a response that the client cannot receive yet */
     bool is_stream;       /* Observe */
-    bool has_leader;      /* it watches his key, or else for any key */
+    bool has_leader;      /* it watches the leader's key rather than the entire prefix */
 };
 
 static struct observer *observer_of(struct api_subrequest *subrequest)
@@ -239,7 +232,6 @@ static struct observer *observer_of(struct api_subrequest *subrequest)
 
 static void find_leader(struct api_subrequest *subrequest);
 
-/* Send what waits, if the client takes it. */
 static bool flush_unsent(struct api_subrequest *subrequest)
 {
     struct observer *observer = observer_of(subrequest);
@@ -248,7 +240,7 @@ static bool flush_unsent(struct api_subrequest *subrequest)
     return !subrequest->wants_tick;
 }
 
-/* A client that is slow hears only the newest. */
+/* A slow client receives only the newest value. */
 static void send_leader(struct observer *observer, int64_t revision, Mvccpb__KeyValue *leader)
 {
     V3electionpb__LeaderResponse response = V3ELECTIONPB__LEADER_RESPONSE__INIT;
@@ -259,7 +251,7 @@ static void send_leader(struct observer *observer, int64_t revision, Mvccpb__Key
     (void)flush_unsent(&observer->subrequest);
 }
 
-/* Take the events of @message. True: somebody else leads now. */
+/* Handles the events of @message. True: the leader has changed. */
 static bool on_events(struct api_subrequest *subrequest, const Etcdserverpb__WatchResponse *message)
 {
     struct observer *observer = observer_of(subrequest);
@@ -279,8 +271,6 @@ static void on_watch_response(struct api_subrequest *subrequest)
         .is_ready = flush_unsent, .on_events = on_events, .then = find_leader};
     api_queue_read_watch(subrequest, &reader);
 }
-
-/* ---- Who leads ---- */
 
 static void on_leader_read(struct api_subrequest *subrequest)
 {

@@ -59,7 +59,7 @@ Etcdserverpb__RangeRequest api_queue_range(const struct sr_buf *prefix, struct s
     return request;
 }
 
-/* Add the condition that the create or mod revision of @key is @revision. */
+/* Adds the condition that the create or mod revision of @key is @revision. */
 static void require(struct api_conditional_txn *conditional, ProtobufCBinaryData key,
                     Etcdserverpb__Compare__CompareTarget target, int64_t revision)
 {
@@ -105,10 +105,10 @@ void api_queue_watch(struct api_subrequest *subrequest, ProtobufCBinaryData key,
 
 static void on_removed(struct api_subrequest *subrequest)
 {
-    api_subrequest_free(subrequest); /* if it did not work, the lease will end it */
+    api_subrequest_free(subrequest); /* if the delete failed, the lease's expiry removes the key */
 }
 
-/* Delete the key, unless a later call has written it. A call that found the key in the queue does
+/* Deletes the key, unless a later call has written it. A call that found the key in the queue does
  * not know whether the lock was granted with it, so it also requires that the key still waits. */
 static void remove_key(struct api_waiter *waiter, api_subrequest_step *step)
 {
@@ -136,7 +136,7 @@ static void remove_key(struct api_waiter *waiter, api_subrequest_step *step)
     api_subrequest_send(&waiter->subrequest, TXN, &conditional.txn.base, step);
 }
 
-/* The client is gone: remove its key from the queue. */
+/* Removes the key of a disconnected client from the queue. */
 static void on_client_gone(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = waiter_of(subrequest);
@@ -208,7 +208,7 @@ void api_queue_read_watch(struct api_subrequest *subrequest, const struct api_wa
         if (message == NULL) {
             break;
         }
-        if (message->created && message->canceled) { /* refused: another look would not help */
+        if (message->created && message->canceled) { /* rejected: a retry would not help */
             api_subrequest_fail(subrequest, message->cancel_reason);
             free_message(message);
             return;
@@ -267,7 +267,7 @@ static void on_predecessor_read(struct api_subrequest *subrequest)
     free_message(response);
 }
 
-/* Read this call's key and its predecessor, both at one revision. */
+/* Reads this call's key and its predecessor, both at one revision. */
 static void find_predecessor(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = waiter_of(subrequest);
@@ -313,7 +313,7 @@ static void enqueue(struct api_subrequest *subrequest)
     Etcdserverpb__RequestOp get_op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     Etcdserverpb__RangeRequest get = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    char lease[24]; /* as Go writes it: a number below 0 with a minus */
+    char lease[24]; /* formatted as in Go: negative numbers have a minus sign */
     uint64_t number = waiter->lease < 0 ? -(uint64_t)waiter->lease : (uint64_t)waiter->lease;
     int size = snprintf(lease, sizeof(lease), "%s%" PRIx64, waiter->lease < 0 ? "-" : "", number);
     sr_buf_append(&waiter->key, waiter->prefix.data, waiter->prefix.size);
@@ -334,7 +334,8 @@ static void enqueue(struct api_subrequest *subrequest)
     conditional.otherwise[1] = &claim_op;
     conditional.txn.failure = conditional.otherwise;
     conditional.txn.n_failure = 2;
-    subrequest->run_to_completion = true; /* whoever gets a place has to give it up */
+    subrequest->run_to_completion =
+        true; /* a key that is created must be removed if the client disconnects */
     api_subrequest_send(subrequest, TXN, &conditional.txn.base, on_enqueued);
 }
 

@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd's Maintenance/Snapshot: the state as a file that etcd can restore (storage/etcd/export.h).
- *
- *   a thread reads the state ──► ready, bounded ──► the loop ──► messages to the client
- *
- * The thread waits while the client does not take what is ready.
+ * etcd's Maintenance/Snapshot: streams the state as a file that etcd can restore
+ * (storage/etcd/export.h). A worker thread fills a bounded buffer, and waits while it is full.
  */
 #include "base/log.h"
 #include "node/api/auth/auth.h"
@@ -13,22 +10,22 @@
 #include "proto/gateway.h"
 #include "storage/etcd/export.h"
 
-/* As large as etcd's. */
+/* The same as in etcd. */
 #define BLOB_BYTES_MAX  ((size_t)32 * 1024)
 #define READY_BYTES_MAX ((size_t)1024 * 1024)
-/* The SHA-256 of the file has a message of its own, the last one. */
+/* The file's SHA-256 is sent alone in the last message. */
 #define DIGEST_BYTES ((uint64_t)32)
 
 struct export
 {
     struct api_worker worker;
-    uint64_t remaining; /* bytes that the client has not been sent */
+    uint64_t remaining; /* bytes not sent yet */
 
-    pthread_mutex_t mutex; /* for what follows */
+    pthread_mutex_t mutex; /* guards the fields below */
     pthread_cond_t drained;
     struct sr_buf ready;
     uint64_t bytes; /* of the file; 0: not known yet */
-    int status;     /* once it has ended */
+    int status;     /* once the thread has exited */
 };
 
 /* ---- The thread ---- */
@@ -57,8 +54,9 @@ static int put_bytes(void *arg, struct sr_bytes data, struct sr_err *err)
     if (should_wake) {
         sr_mailbox_wake(export->worker.mailbox);
     }
-    return atomic_load(&export->worker.stopping) ? sr_err_set(err, SR_CLOSED, "the client is gone")
-                                                 : SR_OK;
+    return atomic_load(&export->worker.stopping)
+               ? sr_err_set(err, SR_CLOSED, "the client disconnected")
+               : SR_OK;
 }
 
 static void run_export(struct api_worker *worker)
@@ -71,7 +69,8 @@ static void run_export(struct api_worker *worker)
         status = sr_export(worker->store, &sink, &worker->stopping, &err);
     }
     if (status != SR_OK && !atomic_load(&export->worker.stopping)) {
-        sr_log(SR_LOG_WARN, "service", "no snapshot for etcd", "reason=\"%s\"", err.text);
+        sr_log(SR_LOG_WARN, "api", "failed to export an etcd snapshot", "reason=\"%s\"",
+               err.text);
     }
     pthread_mutex_lock(&export->mutex);
     export->status = status;
@@ -80,12 +79,12 @@ static void run_export(struct api_worker *worker)
 
 /* ---- The loop ---- */
 
-/* Pack the next message, if all of it is ready. Returns how many bytes of the file it has. */
+/* Packs the next message, if all of it is ready. Returns the number of file bytes in it. */
 static size_t pack_blob(struct export *export, struct sr_buf *out)
 {
     pthread_mutex_lock(&export->mutex);
     if (export->remaining == 0) {
-        export->remaining = export->bytes; /* it has just begun, or not yet */
+        export->remaining = export->bytes; /* nothing has been sent yet */
     }
     uint64_t data =
         export->remaining > DIGEST_BYTES ? export->remaining - DIGEST_BYTES : export->remaining;
@@ -104,7 +103,7 @@ static size_t pack_blob(struct export *export, struct sr_buf *out)
     return size;
 }
 
-/* Send what is ready and what the client takes. True: that was the last of it. */
+/* Sends as much as is ready and the client can receive. True: the file is complete. */
 static bool send_blobs(struct sr_api *api, struct export *export)
 {
     for (;;) {
@@ -141,7 +140,7 @@ static void poll_export(struct sr_api *api, struct api_stream *stream)
     }
 }
 
-/* The thread still uses the export. */
+/* Stops the thread, which may still use the export. */
 static void cancel_export(struct sr_api *api, struct api_stream *stream)
 {
     struct export *export = sr_container(stream, struct export, worker.stream);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd's Hash and HashKV: whether members have the same state. HashKV reads all of it, on a thread
- * of its own. Hash is about the files of etcd, and means little there. Ours is a part of the state
- * hash, which all members have in common at the same point of the log.
+ * etcd's Hash and HashKV, for comparing members. HashKV reads the entire state on a worker thread.
+ * Hash returns part of the state hash, which is equal on all members at the same log index.
  *
  * Both reveal values to a client that can guess them, so they count as reads of all keys.
  */
@@ -14,8 +13,8 @@
 
 struct hash_worker {
     struct api_worker worker;
-    int64_t revision;           /* the revision; 0: the newest */
-    struct sr_etcd_hash result; /* these two: once the thread has ended */
+    int64_t revision;           /* 0: the newest */
+    struct sr_etcd_hash result; /* this and status are valid once the thread has exited */
     int status;
 };
 
@@ -41,7 +40,7 @@ static void run_hash(struct api_worker *worker)
             sr_etcd_hash(worker->store, task->revision, &worker->stopping, &task->result, &err);
     }
     if (task->status != SR_OK && !atomic_load(&worker->stopping)) {
-        sr_log(SR_LOG_WARN, "service", "no hash for etcd", "reason=\"%s\"", err.text);
+        sr_log(SR_LOG_WARN, "api", "failed to compute HashKV", "reason=\"%s\"", err.text);
     }
 }
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * grpc.health.v1. A node whose store has failed, or whose state was found to differ, still answers
- * this: it says that it does not serve.
+ * grpc.health.v1. A node that is quarantined, or whose store has failed, reports NOT_SERVING.
  */
 #include "base/alloc.h"
 #include "node/api/maintenance/maintenance.h"
@@ -38,12 +37,12 @@ static void handle_health(struct sr_api *api, struct sr_call *call, ProtobufCMes
     sr_call_reply(call, pack_status(api, status_now(api)));
 }
 
-/* ---- Watch: the status now, and again whenever it changes ---- */
+/* ---- Watch: sends the current status, and every change ---- */
 
 struct health_watch {
     struct api_stream stream;
     serving_status reported;
-    bool is_unknown; /* nobody has the service that it asked for, and nobody ever will */
+    bool is_unknown; /* the requested service does not exist */
 };
 
 static void send_status(struct sr_api *api, struct health_watch *watch, serving_status status)
@@ -72,7 +71,7 @@ static void handle_health_watch(struct sr_api *api, struct sr_call *call, Protob
         .tick = health_tick, .free = health_free, .ignores_node_state = true};
     const Grpc__Health__V1__HealthCheckRequest *request =
         (Grpc__Health__V1__HealthCheckRequest *)message;
-    struct health_watch *watch = sr_zalloc(sizeof(*watch)); /* told: UNKNOWN */
+    struct health_watch *watch = sr_zalloc(sizeof(*watch)); /* reported starts as UNKNOWN */
     watch->is_unknown = request->service[0] != '\0';
     api_stream_open(api, &watch->stream, call, &kind);
     health_tick(api, &watch->stream, 0);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Defragment and Downgrade. Defragment is answered when the compact copy of the state is complete
- * and this node holds the restart lock, since the restart that installs the copy closes the call.
+ * etcd's Maintenance service. Defragment responds once the compacted copy is complete and this node
+ * holds the restart lock, since the restart that installs the copy would close the call.
  */
 #include "node/api/maintenance/maintenance.h"
 
@@ -34,10 +34,10 @@ static void poll_result(struct sr_api *api, struct api_stream *stream, uint64_t 
     }
     api_stream_cancel(api, stream);
     if (result.status == SR_OK) {
-        sr_call_reply(call, api_reply_buffer(api)); /* etcd's has no header either */
+        sr_call_reply(call, api_reply_buffer(api)); /* no header, as in etcd */
         return;
     }
-    sr_err_prefix(&result, "strongroom: not defragmented");
+    sr_err_prefix(&result, "strongroom: defragmentation failed");
     sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, result.text);
 }
 
@@ -53,7 +53,7 @@ static void handle_defragment(struct sr_api *api, struct sr_call *call, Protobuf
         .tick = poll_result, .free = free_call, .ignores_node_state = true};
     (void)message;
     struct defragment_call *waiter = sr_zalloc(sizeof(*waiter));
-    sr_log(SR_LOG_INFO, "service", "defragmentation requested", "by=\"%s\"", call->actor);
+    sr_log(SR_LOG_INFO, "api", "defragmentation requested", "by=\"%s\"", call->actor);
     waiter->number = sr_defragment_request(api->env->defragment);
     api_stream_open(api, &waiter->stream, call, &kind);
 }
@@ -65,11 +65,9 @@ static void handle_downgrade(struct sr_api *api, struct sr_call *call, ProtobufC
     sr_call_fail_api(call, SR_API_NO_DOWNGRADE);
 }
 
-/* The Maintenance service's Alarm. The cluster record holds the alarms of all members. Most are
- * raised by the replica check or by hand, and stay until somebody clears them. But each member
- * raises and clears NOSPACE for itself, as space comes and goes on its disk (decision 0015). This
- * node shows its own NOSPACE even before the record has it.
- */
+/* Alarms are part of the membership. Most are raised by the consistency check or by an operator,
+ * and stay until they are cleared. Each member raises and clears its own NOSPACE (decision 0015),
+ * and lists it even before it is replicated. */
 
 /* The replicated alarms, and this member's own NOSPACE. */
 #define API_ALARMS_MAX (SR_ALARMS_MAX + 1)
@@ -186,10 +184,9 @@ static unsigned alarm_flags(unsigned flags, const ProtobufCMessage *message)
                : flags;
 }
 
-/* The Maintenance service's Status. It tells what this node knows itself, and asks no other one.
- */
+/* ---- Status: served from local state ---- */
 
-/* The errors in a Status: no leader, and each alarm. The texts are etcd's. */
+/* The errors in a Status, with etcd's texts: no leader, and each alarm. */
 struct status_errors {
     char texts[SR_ALARMS_MAX + 2][64];
     char *pointers[SR_ALARMS_MAX + 2];

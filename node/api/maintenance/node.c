@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom.v1.Node: what this node does by itself, also without a leader.
+ * strongroom.v1.Node: operations on this node alone, which need no leader.
  */
 #include <string.h>
 
@@ -47,7 +47,7 @@ struct addresses {
     Strongroom__V1__NodeAddress *pointers[SR_MEMBERS_MAX];
 };
 
-/* Returns their number. The texts stay in @membership. */
+/* Returns the number of addresses. The strings point into @membership. */
 static size_t list_addresses(const Strongroom__Membership *membership, struct addresses *out)
 {
     size_t count = 0;
@@ -59,15 +59,15 @@ static size_t list_addresses(const Strongroom__Membership *membership, struct ad
         to->name = from->name;
         to->client_urls = from->client_urls;
         to->n_client_urls = from->n_client_urls;
-        count += from->n_client_urls > 0; /* or no node has taken the place */
+        count += from->n_client_urls > 0; /* skips members that have not started */
     }
     return count;
 }
 
 /* ---- Seal ---- */
 
-/* Only this node's own file counts: a member that was taken over can forge users and roles, and a
- * login needs a majority. */
+/* Uses only the local configuration: a compromised member can forge users and roles, and a login
+ * needs a quorum. */
 static bool can_seal(const struct sr_api *api, const struct sr_call *call)
 {
     const struct sr_config *config = api->env->config;
@@ -92,7 +92,7 @@ static void handle_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessa
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: reason: longer than 200 bytes");
         return;
     }
-    if (!atomic_load(api->env->sealing)) { /* the command asks until the port is closed */
+    if (!atomic_load(api->env->sealing)) { /* the CLI repeats the call until the port is closed */
         (void)api->hooks->audit(api, call, message, AUDITED_ASYNC);
     }
     api->env->seal(api->env->arg, call->actor, reason);
@@ -110,7 +110,7 @@ static void handle_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessa
 struct reload_worker {
     struct api_worker worker;
     const struct sr_api_env *env;
-    struct sr_config_changes changes; /* these two: once the thread has ended */
+    struct sr_config_changes changes; /* this and err are valid once the thread has exited */
     struct sr_err err;
 };
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The treap of ranges. It adds and removes a node by splitting and joining subtrees, and each node
- * on the way learns again which range below it ends last.
+ * Adds and removes nodes by splitting and joining subtrees, and updates `last` along the path.
  */
 #include "node/api/watch/interval_tree.h"
 
@@ -31,7 +30,7 @@ static bool ends_by(const struct sr_interval *interval, struct sr_bytes key)
     return !is_open_ended(interval) && sr_bytes_compare(interval->end, key) <= 0;
 }
 
-/* The children of @node have changed. */
+/* Call it after the children of @node have changed. */
 static void update_last(struct interval_node *node)
 {
     node->last = node;
@@ -45,7 +44,7 @@ static void update_last(struct interval_node *node)
     }
 }
 
-/* Divide the tree @root into the nodes before @interval and those after it. */
+/* Splits the tree @root into the nodes before and after @interval. */
 static void split_tree(struct interval_node *root, const struct sr_interval *interval,
                        struct interval_node **ret_before, struct interval_node **ret_after)
 {
@@ -64,7 +63,7 @@ static void split_tree(struct interval_node *root, const struct sr_interval *int
     update_last(root);
 }
 
-/* Join two trees. All nodes of @before come before those of @after. */
+/* Joins two trees. All nodes of @before must precede those of @after. */
 static struct interval_node *join_trees(struct interval_node *before, struct interval_node *after)
 {
     if (before == NULL || after == NULL) {

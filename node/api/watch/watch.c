@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd's Watch: one call has many watchers. Its client creates and cancels them, and asks how far
- * they are. A request whose answer the client does not take now has no effect. It comes again.
+ * etcd's Watch service. One stream has many watchers. A request whose response cannot be sent yet
+ * has no effect, and is handled again later.
+ *
+ * A watcher is authorized when it is created, and again after each change of users, roles, or
+ * permissions. A denial at creation is final only after a read index.
+ *
+ * A stream cannot change its token, so the entire stream fails when the token expires, and the
+ * client resumes on a new one (decision 0077). An open stream counts as a use of its token.
  */
 #include "node/api/watch/watch.h"
 
@@ -18,17 +24,9 @@
 #include "storage/audit/key_list.h"
 #include "storage/encryption/aead.h"
 
-/* What users may watch. It is asked when a watcher is created, and again whenever users, roles or
- * permissions have changed: a watcher that is not permitted any more gets no event from then on.
- *
- * A call cannot change its token. When that is no longer valid, the whole call ends, so that its
- * client resumes on a new one (decision 0077). An open call counts as a use of its token.
- *
- * This node may not have heard yet of a login or a permission. So before it refuses a watcher, it
- * catches up, and the request comes again.
- */
+/* ---- Authorization and auditing ---- */
 
-/* As etcd gives it, and as clients look for it: the text of an error of Go's gRPC. */
+/* Formats @error like a grpc-go error, as etcd does and its clients expect. */
 static void format_rejection(enum sr_api_error error, char out[WATCH_REJECTION_MAX])
 {
     const char *code = error == SR_API_INVALID_TOKEN ? "Unauthenticated"
@@ -50,12 +48,12 @@ static void resume_request(struct sr_api *api, struct api_pending *pending,
                            struct sr_result *result);
 static void handle_first(struct api_watches *watches, struct watch_stream *watch);
 
-/* False: too many calls wait already. */
+/* False: too many calls are pending. */
 static bool catch_up(struct sr_api *api, struct watch_stream *stream)
 {
     struct sr_call *call = stream->stream.call;
     if (call->state != NULL) {
-        return true; /* it does so already */
+        return true; /* already waiting */
     }
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
                                                .resume = resume_request};
@@ -107,7 +105,7 @@ static void on_recorded(struct sr_api *api, struct api_pending *pending, struct 
     resume_request(api, pending, result);
 }
 
-/* Begin a note for the audit log. Returns the user. */
+/* Starts an audit event. Returns the user name. */
 static const char *describe_watcher(struct sr_api *api, const struct sr_call *call,
                                     const struct sr_interval *interval, int64_t start_revision)
 {
@@ -160,7 +158,7 @@ static enum watch_permission watch_authorize(struct api_watches *watches,
     struct sr_call *call = stream->stream.call;
     if (error == SR_API_NONE && !is_recorded && api_audit_covers(api, interval)) {
         if (!api_audit_is_on(api)) {
-            stream->denied = SR_API_MEMBERSHIP_UNKNOWN; /* the client tries again */
+            stream->denied = SR_API_MEMBERSHIP_UNKNOWN; /* the client retries */
             return WATCH_DEFERRED;
         }
         return record_watcher(api, call, interval, start_revision, ret_reason);
@@ -177,8 +175,6 @@ static enum watch_permission watch_authorize(struct api_watches *watches,
     return WATCH_PERMITTED;
 }
 
-/* ---- Later ---- */
-
 static void watch_check_token(struct api_watches *watches, struct watch_stream *stream)
 {
     Strongroom__Caller caller;
@@ -190,7 +186,7 @@ static void watch_check_token(struct api_watches *watches, struct watch_stream *
     }
 }
 
-/* Cancel what the user of @stream may not watch any more. */
+/* Cancels the watchers of @stream that its user may no longer read. */
 static void check_stream(struct api_watches *watches, struct watch_stream *stream)
 {
     struct sr_api *api = watches->api;
@@ -214,7 +210,7 @@ static void check_stream(struct api_watches *watches, struct watch_stream *strea
         enum sr_api_error error = auth_error != SR_API_NONE ? auth_error : SR_API_PERMISSION_DENIED;
         format_rejection(error, watches->rejection);
         watcher_abort(watches, watcher, 0, watches->rejection);
-        if (watcher->state != WATCHER_ABORTED) { /* its client does not take the message */
+        if (watcher->state != WATCHER_ABORTED) { /* the client cannot receive the cancellation */
             stream->denied = error;
             return;
         }
@@ -254,12 +250,11 @@ static bool watch_needs_audit(struct api_watches *watches, struct watch_stream *
     return needs_audit;
 }
 
-/* The turns of a loop in which its watchers get events. All in one turn read through one view.
- */
+/* ---- Polling: all watchers share one view per iteration ---- */
 
-/* How long the loop reads events before it looks at its sockets again. */
+/* How long the loop reads events before it polls its sockets again. */
 #define POLL_BUDGET_NS UINT64_C(4000000)
-/* How many blocked calls are looked at each time. A tick looks at all. */
+/* How many blocked streams each wakeup checks. A tick checks all. */
 #define UNBLOCKED_MAX 16
 
 static void *open_watches(struct sr_api *api)
@@ -312,7 +307,7 @@ static void watches_unblock(struct sr_api *api)
     }
 }
 
-/* What comes after this rings the bell, and all that came before is in the next view. */
+/* Later revisions trigger the notifier, and earlier ones are in the next view. */
 static void arm_notifier(struct api_watches *watches)
 {
     if (!watches->notifier_armed && watches->live_count > 0) {
@@ -346,11 +341,11 @@ static void watches_poll(struct sr_api *api)
     struct sr_err err = {0};
     int status = sr_view_open(api->env->store, &view, &err);
     if (status == SR_LIMIT) {
-        return; /* all views are in use: the next tick tries again */
+        return; /* all views are in use: the next tick retries */
     }
     if (status != SR_OK) {
-        sr_log(SR_LOG_ERROR, "service", "reading events failed", "reason=\"%s\"", err.text);
-        return; /* the next tick ends all calls */
+        sr_log(SR_LOG_ERROR, "api", "failed to read watch events", "reason=\"%s\"", err.text);
+        return; /* the next tick fails all calls */
     }
     watches->has_new_events = false;
     watch_check_users(watches);
@@ -393,7 +388,7 @@ static void watch_progress_compacted(struct api_watches *watches, struct watch_s
         return;
     }
     notify(watches, stream, false);
-    if (!watch_is_blocked(stream, NULL)) { /* otherwise the next tick tries again */
+    if (!watch_is_blocked(stream, NULL)) { /* otherwise the next tick retries */
         stream->compacted = compacted;
     }
 }
@@ -411,11 +406,10 @@ static void watches_drain(struct sr_api *api)
     }
 }
 
-/* How long a call stays open when nothing can come any more. Who is refused may ask again at once.
- */
+/* How long a finished stream stays open, since a rejected client may retry immediately. */
 #define IDLE_NS UINT64_C(1000000000)
 
-/* In answers that are about no watcher, or about one that was not created. */
+/* For responses that concern no watcher, or one that was not created. */
 #define NO_WATCH_ID (-1)
 
 static int64_t published_revision(const struct api_watches *watches)
@@ -423,7 +417,7 @@ static int64_t published_revision(const struct api_watches *watches)
     return sr_store_revision(watches->api->env->store);
 }
 
-/* ---- Requests: false when the client does not take the answer now ---- */
+/* ---- Requests: these return false if the response cannot be sent yet ---- */
 
 static bool reject_watcher(struct api_watches *watches, struct watch_stream *stream,
                            int64_t published, const char *reason)
@@ -436,7 +430,7 @@ static bool reject_watcher(struct api_watches *watches, struct watch_stream *str
     return watch_send(watches, stream, published, &response);
 }
 
-/* An empty key is the smallest there is, the byte 0. */
+/* An empty key means the smallest key, a single zero byte. */
 static struct sr_interval interval_of(const Etcdserverpb__WatchCreateRequest *request)
 {
     static const uint8_t smallest[] = {0};
@@ -448,7 +442,6 @@ static struct sr_interval interval_of(const Etcdserverpb__WatchCreateRequest *re
     return interval;
 }
 
-/* Nothing can be in it: it ends where it begins, or before. */
 static bool is_empty(const struct sr_interval *interval)
 {
     bool is_open_ended = interval->end.size == 1 && interval->end.data[0] == 0;
@@ -521,8 +514,7 @@ static bool cancel_watcher(struct api_watches *watches, struct watch_stream *str
     return true;
 }
 
-/* Tell how far all watchers of the call are, if all are in sync. Otherwise say nothing: the client
- * asks again. */
+/* Sends the stream's progress if all its watchers are synced. Otherwise the client must retry. */
 static bool send_progress(struct api_watches *watches, struct watch_stream *stream)
 {
     watches->has_new_events = true;
@@ -558,11 +550,11 @@ static bool handle_request(struct api_watches *watches, struct watch_stream *str
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST:
         return send_progress(watches, stream);
     default:
-        return true; /* etcd ignores what it does not know */
+        return true; /* etcd ignores unknown requests */
     }
 }
 
-/* ---- The call ---- */
+/* ---- The stream ---- */
 
 static struct watch_stream *stream_of(struct api_stream *stream)
 {
@@ -578,7 +570,7 @@ static bool on_message(struct sr_api *api, struct api_stream *stream, ProtobufCM
     return !watch->has_deferred;
 }
 
-/* A tenth more at random: those that began together do not stay together. */
+/* Adds up to 10 % of jitter, so that streams that started together spread out. */
 static uint64_t progress_interval_ns(const struct api_watches *watches)
 {
     uint64_t interval_ns = watches->api->env->watch_progress_interval_ms * UINT64_C(1000000);
@@ -593,9 +585,8 @@ static void on_half_close(struct sr_api *api, struct api_stream *stream)
     stream_of(stream)->is_half_closed = true;
 }
 
-/* Whether nothing can come any more: the client sends no more requests, and the watchers that it
- * had are cancelled. etcd leaves such a call open. But a client that only reads, as with JSON, may
- * take a call that stays open for a watch that works. */
+/* Whether the client has half-closed the stream and all its watchers are canceled. etcd leaves such
+ * a stream open, but a client that only reads, as with JSON, would take it for a live watch. */
 static bool is_finished(const struct watch_stream *stream)
 {
     if (!stream->is_half_closed || !stream->has_canceled) {
@@ -609,7 +600,7 @@ static bool is_finished(const struct watch_stream *stream)
     return true;
 }
 
-/* Go clients give up on UNAUTHENTICATED. On UNAVAILABLE they log in again and resume. */
+/* Go clients abort on UNAUTHENTICATED. On UNAVAILABLE they log in again and resume. */
 static void fail_denied(struct sr_api *api, struct watch_stream *watch)
 {
     struct sr_call *call = watch->stream.call;
@@ -626,7 +617,7 @@ static void on_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_
 {
     struct watch_stream *watch = stream_of(stream);
     if (watch_needs_audit(watches_of(api), watch)) {
-        watch->denied = SR_API_LEADER_CHANGED; /* which makes every client watch again */
+        watch->denied = SR_API_LEADER_CHANGED; /* makes every client watch again */
     }
     watch_check_token(watches_of(api), watch);
     if (watch->denied != SR_API_NONE) {
@@ -647,7 +638,7 @@ static void on_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_
         watch_progress_periodic(watches_of(api), watch);
     }
     watch_progress_compacted(watches_of(api), watch);
-    watch_unblock(watches_of(api), watch); /* comes last: it may end the call */
+    watch_unblock(watches_of(api), watch); /* last, because it may close the stream */
 }
 
 static void on_free(struct sr_api *api, struct api_stream *stream)
@@ -664,7 +655,7 @@ static void on_free(struct sr_api *api, struct api_stream *stream)
     sr_free(watch);
 }
 
-/* Keep the first request while it waits for this node to catch up: only further ones come again. */
+/* Saves the first request if it was deferred. The RPC layer redelivers only later ones. */
 static bool save_first(struct watch_stream *watch)
 {
     const struct sr_call *call = watch->stream.call;
@@ -685,7 +676,7 @@ static void handle_first(struct api_watches *watches, struct watch_stream *watch
     bool accepted = request != NULL && handle_request(watches, watch, request);
     if (!accepted && watch->stream.call->state != NULL) {
         sr_arena_reset(arena);
-        return; /* now it waits for its entry in the audit log */
+        return; /* it now waits for its audit event */
     }
     sr_buf_close(&watch->first);
     if (watch->denied != SR_API_NONE) {
@@ -693,7 +684,7 @@ static void handle_first(struct api_watches *watches, struct watch_stream *watch
     } else if (!accepted) {
         api_stream_fail(watches->api, &watch->stream, SR_API_TOO_MANY_REQUESTS);
     } else {
-        sr_call_resume(watch->stream.call); /* further requests have waited meanwhile */
+        sr_call_resume(watch->stream.call); /* delivers the requests that arrived meanwhile */
     }
     sr_arena_reset(arena);
 }

@@ -1,36 +1,33 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Watchers that are behind read the history for themselves, one slice after the other, each in its
- * turn. A slice gives one message: as many whole revisions as it has, with the store's revision in
- * the header.
+ * Catches up unsynced watchers, which take turns reading one batch of history each. A batch yields
+ * one message of complete revisions, with the store's revision in the header.
  *
- * If a revision takes more than a slice, its events have to be gathered, as they belong into one
- * message. That takes memory, so only one watcher of a loop does this at a time.
+ * A revision that spans batches must be buffered, since its events belong in one message. To bound
+ * memory, only one watcher of a loop does that at a time.
  */
 #include "base/log.h"
 #include "node/api/watch/watch_internal.h"
 #include "proto/budgets.h"
 
-/* A message is full after so many revisions, as in etcd, or bytes. */
+/* Limits for one message. The number of revisions is etcd's. */
 #define REVISIONS_MAX 1000
 #define BATCH_BYTES   ((size_t)64 * 1024)
-/* A watcher that asked for fragments gets pieces of at most this, if there is more than one event
- * in them. */
+/* The maximum size of a fragment that has more than one event. */
 #define FRAGMENT_BYTES ((size_t)SR_MESSAGE_BYTES_MAX)
 
-/* A slice that is being read. */
 struct batch {
     struct api_watches *watches;
     struct watcher *watcher;
-    int64_t view_revision; /* the revision of the view */
+    int64_t view_revision;
     struct sr_buf body;
     int64_t revision;                /* of the last event in the body; 0: it is empty */
-    size_t complete_bytes;           /* so many bytes of the body are whole revisions ... */
-    struct sr_event_position resume; /* ... and the watcher goes on here when it has had them */
+    size_t complete_bytes;           /* the prefix of the body that holds complete revisions */
+    struct sr_event_position resume; /* where the watcher continues after that prefix */
     size_t events;
 };
 
-/* Send the first @size bytes of the body. False: the client does not take them now. */
+/* Sends the first @size bytes of the body. False: the client cannot receive them yet. */
 static bool send_events(struct batch *batch, size_t size, bool is_fragment)
 {
     struct sr_buf *message = api_reply_buffer(batch->watches->api);
@@ -45,7 +42,7 @@ static bool send_events(struct batch *batch, size_t size, bool is_fragment)
     return true;
 }
 
-/* Pack the current event of @iter. SR_LIMIT: the client does not take what came before it. */
+/* Packs the current event of @iter. SR_LIMIT: the client cannot receive the previous fragment. */
 static int add_event(struct batch *batch, struct sr_event_iter *iter,
                      struct sr_event_position before, struct sr_err *err)
 {
@@ -63,8 +60,7 @@ static int add_event(struct batch *batch, struct sr_event_iter *iter,
     return status;
 }
 
-/* Read until the message is full (SR_OK), no work is left (SR_AGAIN), or there is nothing more
- * (SR_NOT_FOUND). */
+/* Reads until the message is full (SR_OK), the batch is (SR_AGAIN), or the end (SR_NOT_FOUND). */
 static int read_events(struct batch *batch, struct sr_event_iter *iter, struct sr_err *err)
 {
     size_t work = SR_READ_BATCH_KEYS;
@@ -94,18 +90,16 @@ static int read_events(struct batch *batch, struct sr_event_iter *iter, struct s
     }
 }
 
-/* ---- What becomes of a slice ---- */
-
-/* Keep what there is of a revision, and go on with it in the next turn. */
+/* Saves a partial revision, to be continued in the next iteration. */
 static void save_partial(struct batch *batch, struct sr_event_position next)
 {
     struct api_watches *watches = batch->watches;
     struct watcher *watcher = batch->watcher;
     if (batch->body.size > SR_RESPONSE_BYTES_MAX ||
         batch->body.size > sr_budget(SR_BUDGET_RESPONSES)) {
-        watcher_abort(watches, watcher, 0,
-                      "strongroom: one revision has more events than a message can hold: "
-                      "ask for fragments");
+        watcher_abort(
+            watches, watcher, 0,
+            "strongroom: one revision has more events than a message can hold: request fragments");
         return;
     }
     sr_list_remove(&watcher->link);
@@ -114,7 +108,7 @@ static void save_partial(struct batch *batch, struct sr_event_position next)
         return;
     }
     if (!sr_call_reserve(watcher->stream->stream.call, batch->body.size)) {
-        watch_block(watches, watcher->stream); /* until others need less memory */
+        watch_block(watches, watcher->stream); /* until memory is available */
         watcher_set_unsynced(watches, watcher);
         return;
     }
@@ -145,7 +139,7 @@ static void finish_batch(struct batch *batch, int status, struct sr_event_positi
     if (watcher->position.revision > batch->view_revision) {
         watcher_set_live(watches, watcher, batch->view_revision);
     } else {
-        watcher_set_unsynced(watches, watcher); /* its next turn comes after those of the others */
+        watcher_set_unsynced(watches, watcher); /* moves it to the back of the list */
     }
 }
 
@@ -182,8 +176,8 @@ void watch_history_read(struct api_watches *watches, struct sr_view *view)
     } else if (status == SR_LIMIT) {
         watcher_set_unsynced(watches, watcher); /* it waits for its client */
     } else {
-        sr_log(SR_LOG_ERROR, "service", "reading events failed", "reason=\"%s\"", err.text);
-        sr_list_remove(&watcher->link); /* no further turn: the next tick ends all calls */
+        sr_log(SR_LOG_ERROR, "api", "failed to read watch events", "reason=\"%s\"", err.text);
+        sr_list_remove(&watcher->link); /* stop reading: the next tick fails all calls */
         sr_list_append(&watches->stalled, &watcher->link);
     }
     sr_buf_wipe(&batch.body);

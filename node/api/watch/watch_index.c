@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Makes, finds and releases the sets of watchers. The interval of a set decides whether it is in
- * the hash table or in the tree.
+ * Maintains the sets of watchers: single keys in a hash table, and ranges in an interval tree.
  */
 #include "node/api/watch/watch_index.h"
 
@@ -10,7 +9,7 @@
 #include "base/alloc.h"
 #include "storage/encryption/aead.h"
 
-/* Most sets are of one key, and there may be hundreds of thousands: so these are small. */
+/* Kept small, because there may be hundreds of thousands. */
 struct key_set {
     struct watch_set set;
     struct sr_hashmap_item item;
@@ -119,7 +118,7 @@ void watch_index_release(struct watch_index *index, struct watch_set *set)
     } else {
         interval_tree_remove(&index->ranges, &sr_container(set, struct range_set, set)->node);
     }
-    sr_free(set); /* it comes first in both */
+    sr_free(set); /* the first field of both structs */
 }
 
 struct match {

@@ -1,26 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * New events, for all watchers that are in sync. Each event is read, looked up and packed once, and
- * then copied into the message of each watcher that wants it. A watcher gets one message for each
- * revision.
+ * Delivers new events to live watchers, in one message per revision. Each event is read, matched,
+ * and packed once, and then copied into each watcher's message.
  *
- * A revision with very many events (one delete can remove a million keys) is not delivered here:
- * those that want some of it read it by themselves.
+ * A very large revision (one delete can remove a million keys) is not delivered here: the watchers
+ * that match it become unsynced, and read it separately.
  */
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/api/watch/watch_internal.h"
 
-/* The most that is delivered of one revision. */
+/* Limits for a revision that is delivered live. */
 #define EVENTS_MAX  1000
 #define BYTES_MAX   SR_STREAM_BYTES_WAITING_MAX
 #define MATCHES_MAX ((size_t)1 << 20)
 _Static_assert(MATCHES_MAX + SR_WATCHERS_MAX <= 1 << 22, "watcher.last_match holds each number");
-/* How many events are read before the clock is looked at. */
+/* How many events are read between checks of the clock. */
 #define STEP_EVENTS 1000
 
-/* ---- Who wants an event ---- */
+/* ---- Matching ---- */
 
 struct search {
     struct api_watches *watches;
@@ -61,7 +60,7 @@ static void on_set(void *arg, struct watch_set *set)
     }
 }
 
-/* Find who wants the current event of @iter, and pack it for them. */
+/* Finds the watchers of the current event of @iter, and packs it for them. */
 static int match_event(struct api_watches *watches, struct sr_event_iter *iter,
                        const struct sr_watch_event *event, struct sr_err *err)
 {
@@ -99,7 +98,7 @@ static void append_event(const struct api_watches *watches, const struct watch_m
     }
 }
 
-/* Send the events of @revision that begin with @match to their watcher. */
+/* Sends the events of @revision, starting at @match, to their watcher. */
 static void deliver_to(struct api_watches *watches, const struct watch_match *match,
                        int64_t revision, bool is_long)
 {
@@ -122,7 +121,7 @@ static void deliver_to(struct api_watches *watches, const struct watch_match *ma
     watcher_set_unsynced(watches, watcher);
 }
 
-/* What was found belongs to @revision. With @is_long, nobody gets it here. */
+/* Delivers the matches of @revision. With @is_long, their watchers become unsynced instead. */
 static void deliver_revision(struct api_watches *watches, int64_t revision, bool is_long)
 {
     for (size_t i = 0; i < watches->match_count; i++) {
@@ -143,19 +142,19 @@ static bool is_at_limit(const struct api_watches *watches)
 
 /* ---- Reading ---- */
 
-/* This revision takes too long, or too much memory: whoever wants some of it reads it alone. */
+/* Leaves a revision that takes too much time or memory to the history reader. */
 static void defer_revision(struct api_watches *watches, int64_t revision)
 {
     watches->is_long = true;
     deliver_revision(watches, revision, true);
 }
 
-/* Deliver what @iter has, until @deadline_ns. SR_NOT_FOUND: that was all. SR_AGAIN: there is more.
- * Between two turns nothing is kept of a revision, since watchers may go meanwhile. */
+/* Delivers events until @deadline_ns (SR_AGAIN) or the end (SR_NOT_FOUND). No matches are kept
+ * between iterations, since watchers may be freed meanwhile. */
 static int read_events(struct api_watches *watches, struct sr_event_iter *iter,
                        uint64_t deadline_ns, struct sr_err *err)
 {
-    int64_t revision = watches->next.revision; /* that what was found belongs to */
+    int64_t revision = watches->next.revision; /* of the current matches */
     size_t work = STEP_EVENTS;
     int status = SR_OK;
     while (status == SR_OK) {
@@ -189,7 +188,7 @@ static int read_events(struct api_watches *watches, struct sr_event_iter *iter,
     return status;
 }
 
-/* Events that they have not had are gone. Each finds that out for itself. */
+/* The next events have been compacted. The history reader handles that for each watcher. */
 static void unsync_all(struct api_watches *watches)
 {
     for (struct sr_list *at = watches->streams.next; at != &watches->streams; at = at->next) {
@@ -227,7 +226,7 @@ void watch_live_read(struct api_watches *watches, struct sr_view *view, uint64_t
     if (status == SR_AGAIN) {
         watches->has_new_events = true;
     } else if (status != SR_NOT_FOUND) {
-        deliver_revision(watches, watches->next.revision, true); /* the next tick ends all calls */
-        sr_log(SR_LOG_ERROR, "service", "reading events failed", "reason=\"%s\"", err.text);
+        deliver_revision(watches, watches->next.revision, true); /* the next tick fails all calls */
+        sr_log(SR_LOG_ERROR, "api", "failed to read watch events", "reason=\"%s\"", err.text);
     }
 }

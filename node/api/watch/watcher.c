@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Watchers, and how they go from one state to another (watch_internal.h).
+ * Implements the state transitions of watchers (watch_internal.h), and sends their messages.
  */
 #include "node/api/watch/watch_internal.h"
 
@@ -9,7 +9,7 @@ static struct sr_watch_metrics *metrics_of(const struct api_watches *watches)
     return watches->api->env->watch_metrics;
 }
 
-/* ---- From one state to another ---- */
+/* ---- State transitions ---- */
 
 void watcher_unlink(struct api_watches *watches, struct watcher *watcher)
 {
@@ -22,7 +22,7 @@ void watcher_unlink(struct api_watches *watches, struct watcher *watcher)
     watch_history_discard(watches, watcher);
 }
 
-/* @watcher was in no state before. */
+/* @watcher must be unlinked. */
 static void enter_state(struct api_watches *watches, struct watcher *watcher,
                         enum watcher_state state)
 {
@@ -46,8 +46,8 @@ void watcher_set_unsynced(struct api_watches *watches, struct watcher *watcher)
                 watch_is_blocked(watcher->stream, watcher) ? WATCHER_WAITING : WATCHER_UNSYNCED);
 }
 
-/* @watcher was in no state before, and has had everything up to @revision. The store may be further
- * by now: the live reader must not start there, since other watchers join it from the same view. */
+/* @watcher must be unlinked, and have received everything up to @revision. The live reader must
+ * start there even if the store has advanced, since other watchers join it from the same view. */
 static void enter_live(struct api_watches *watches, struct watcher *watcher, int64_t revision)
 {
     watcher->state = WATCHER_LIVE;
@@ -76,7 +76,7 @@ void watcher_abort(struct api_watches *watches, struct watcher *watcher, int64_t
     response.compact_revision = compact_revision;
     response.cancel_reason = api_unconst(reason);
     if (!watch_send(watches, stream, 0, &response)) {
-        watcher_set_unsynced(watches, watcher); /* it waits, and will be told later */
+        watcher_set_unsynced(watches, watcher); /* the cancellation is sent later */
         return;
     }
     if (stream->fragmenting == watcher) {
@@ -113,7 +113,7 @@ struct watcher *watcher_find(const struct api_watches *watches, const struct wat
     return NULL;
 }
 
-/* Count @watcher, with @sign 1, or stop counting it, with -1. */
+/* Adds @watcher to the metrics (@sign 1), or removes it (-1). */
 static void count_watcher(struct api_watches *watches, const struct watcher *watcher, int sign)
 {
     struct sr_interval interval = watch_set_interval(watcher->set);
@@ -185,9 +185,7 @@ void watch_history_discard(struct api_watches *watches, const struct watcher *wa
     }
 }
 
-/* What a watch sends, and what happens when the client does not take it. Then the sender keeps
- * nothing but its place. It goes on when there is room for the message that was refused.
- */
+/* ---- Sending: if the client is slow, a watcher keeps only its position ---- */
 
 #define FIELD_WATCH_ID 0x10
 #define FIELD_FRAGMENT 0x38
@@ -243,7 +241,7 @@ bool watch_send(struct api_watches *watches, struct watch_stream *stream, int64_
     return accepted;
 }
 
-/* Let those go on that wait and are not blocked any more. */
+/* Resumes the waiting watchers that are no longer blocked. */
 static void wake_waiting(struct api_watches *watches, struct watch_stream *stream)
 {
     struct sr_list *next = NULL;
@@ -265,6 +263,6 @@ void watch_unblock(struct api_watches *watches, struct watch_stream *stream)
     wake_waiting(watches, stream);
     if (stream->has_deferred && !watch_is_blocked(stream, NULL)) {
         stream->has_deferred = false;
-        sr_call_resume(stream->stream.call); /* may end the call */
+        sr_call_resume(stream->stream.call); /* may close the stream */
     }
 }
