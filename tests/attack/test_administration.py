@@ -98,5 +98,5 @@ def test_an_application_cannot_stop_or_change_the_cluster(guarded):
     follower = cluster.followers()[0]
     cluster.strongroom("member", "drain", follower.name, client="admin")
     assert follower.wait_exit() == 0
-    wait_for(lambda: any("refused: not an administrator" in node.log()
+    wait_for(lambda: any("call denied: the client is not an administrator" in node.log()
                          for node in cluster.nodes), "the audit to tell of it")

@@ -7,9 +7,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "node/api/auth/auth.h"
-#include "proto/command.h"
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
 

@@ -7,7 +7,7 @@
 #ifndef SR_NODE_API_AUDIT_AUDIT_H
 #define SR_NODE_API_AUDIT_AUDIT_H
 
-#include "base/log_rate.h"
+#include "base/log.h"
 #include "node/api/core/core.h"
 #include "storage/audit/describe.h"
 #include "storage/mvcc/interval.h"

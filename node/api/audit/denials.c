@@ -53,7 +53,7 @@ static const char *kind_of(const char *outcome)
             return sr_audit_outcome(separate[i]);
         }
     }
-    return "REFUSED";
+    return "REJECTED";
 }
 
 /* The identity in the certificate of @call, or else its user. */
@@ -155,7 +155,8 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code 
     if (error == SR_API_NONE) {
         sr_audit_detail(&api_audit(api)->description, "reason", "%.200s", text);
     }
-    api_audit_rejected(api, call, user, error == SR_API_NONE ? "REFUSED" : sr_audit_outcome(error));
+    api_audit_rejected(api, call, user,
+                       error == SR_API_NONE ? "REJECTED" : sr_audit_outcome(error));
     wipe_password(message);
     sr_arena_close(&arena);
 }
@@ -166,9 +167,9 @@ static bool record_suppressed(struct sr_api *api, const struct api_audit_budget 
     struct sr_audit_description *description = &api_audit(api)->description;
     sr_audit_description_clear(description);
     sr_buf_append(&description->operation, operation, strlen(operation));
-    sr_audit_detail(description, "refusals", "%" PRIu64, budget->suppressed);
+    sr_audit_detail(description, "rejections", "%" PRIu64, budget->suppressed);
     return api_audit_propose(api, &(struct sr_call){.actor = budget->actor}, "",
-                             budget->kind != NULL ? budget->kind : "REFUSED", NULL) == SR_API_NONE;
+                             budget->kind != NULL ? budget->kind : "REJECTED", NULL) == SR_API_NONE;
 }
 
 void api_audit_tick(struct sr_api *api, uint64_t now_ns)

@@ -28,9 +28,7 @@ static void handle_audit_status(struct sr_api *api, struct sr_call *call, Protob
     struct sr_buf checkpoint = {0};
     struct sr_err err = {0};
     (void)message;
-    if (!api_is_caught_up(api, call)) {
-        return;
-    }
+
     response.policy = api_audit_state(api)->policy;
     response.configured = api_unconst(&api->env->audit);
     int status = sr_audit_sign_checkpoint(api->env->store, sr_clock_wall_ms(), &checkpoint, &err);
@@ -98,7 +96,7 @@ static void drain_audit(struct sr_api *api)
 
 static const struct api_method methods[] = {
     {"/strongroom.v1.Audit/Status", &strongroom__v1__audit_status_request__descriptor,
-     handle_audit_status, .flags = ON_ANY | ADMIN_ONLY},
+     handle_audit_status, .flags = ON_ANY | ADMIN_ONLY | LINEARIZABLE},
     {"/strongroom.v1.Audit/Read", &strongroom__v1__audit_read_request__descriptor,
      handle_audit_read, .flags = ON_ANY | ADMIN_ONLY | AUDITED},
     {"/strongroom.v1.Audit/ApplyPolicy", &strongroom__v1__audit_apply_policy_request__descriptor,

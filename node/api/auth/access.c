@@ -18,7 +18,6 @@
 #include "base/log.h"
 #include "node/api/auth/auth.h"
 #include "node/cluster/join_token.h"
-#include "storage/state/auth/users_command.h"
 
 _Static_assert(SR_TOKEN_HASH_BYTES == SR_SESSION_TOKEN_BYTES, "both are SHA-256");
 

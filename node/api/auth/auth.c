@@ -16,32 +16,9 @@
 #include "node/api/auth/passwords.h"
 #include "node/api/core/request_id.h"
 #include "proto/auth.pb-c.h"
-#include "proto/message.h"
 #include "proto/strongroom.pb-c.h"
 
 /* ---- Changes ---- */
-
-static const struct {
-    const ProtobufCMessageDescriptor *request;
-    Strongroom__AuthChange__ChangeCase change;
-} changes[] = {
-    {&etcdserverpb__auth_enable_request__descriptor, STRONGROOM__AUTH_CHANGE__CHANGE_ENABLE},
-    {&etcdserverpb__auth_disable_request__descriptor, STRONGROOM__AUTH_CHANGE__CHANGE_DISABLE},
-    {&etcdserverpb__auth_user_delete_request__descriptor,
-     STRONGROOM__AUTH_CHANGE__CHANGE_USER_DELETE},
-    {&etcdserverpb__auth_user_grant_role_request__descriptor,
-     STRONGROOM__AUTH_CHANGE__CHANGE_USER_GRANT},
-    {&etcdserverpb__auth_user_revoke_role_request__descriptor,
-     STRONGROOM__AUTH_CHANGE__CHANGE_USER_REVOKE},
-    {&etcdserverpb__auth_role_add_request__descriptor, STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_ADD},
-    {&etcdserverpb__auth_role_delete_request__descriptor,
-     STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_DELETE},
-    {&etcdserverpb__auth_role_grant_permission_request__descriptor,
-     STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_GRANT},
-    {&etcdserverpb__auth_role_revoke_permission_request__descriptor,
-     STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_REVOKE},
-};
-#define CHANGE_COUNT (sizeof(changes) / sizeof(changes[0]))
 
 static void auth_propose(struct sr_api *api, struct sr_call *call, Strongroom__AuthChange *change)
 {
@@ -54,9 +31,10 @@ static void auth_propose(struct sr_api *api, struct sr_call *call, Strongroom__A
 static void handle_auth_change(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
-    for (size_t i = 0; i < CHANGE_COUNT; i++) {
-        if (changes[i].request == message->descriptor) {
-            change.change_case = changes[i].change;
+    const ProtobufCMessageDescriptor *cases = change.base.descriptor;
+    for (size_t i = 0; i < cases->n_fields; i++) { /* each request type has its own case */
+        if (cases->fields[i].descriptor == message->descriptor) {
+            change.change_case = (Strongroom__AuthChange__ChangeCase)cases->fields[i].id;
         }
     }
     sr_check(change.change_case != STRONGROOM__AUTH_CHANGE__CHANGE__NOT_SET);
@@ -68,9 +46,7 @@ static void handle_user_unlock(struct sr_api *api, struct sr_call *call, Protobu
 {
     const Strongroom__V1__UserUnlockRequest *request =
         (const Strongroom__V1__UserUnlockRequest *)message;
-    if (!api_is_caught_up(api, call)) {
-        return;
-    }
+
     if (sr_access_user(api_access(api), request->name) == NULL) {
         sr_call_fail_api(call, SR_API_USER_NOT_FOUND);
         return;
@@ -92,9 +68,7 @@ static void reply(struct sr_api *api, struct sr_call *call, const ProtobufCMessa
 static void handle_auth_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
-    if (!api_is_caught_up(api, call)) {
-        return;
-    }
+
     Strongroom__Caller caller;
     if (api_identify(api, call, &caller) == SR_API_INVALID_TOKEN) {
         sr_call_fail_api(call, SR_API_INVALID_TOKEN);
@@ -113,9 +87,7 @@ static void handle_user_get(struct sr_api *api, struct sr_call *call, ProtobufCM
     const Etcdserverpb__AuthUserGetRequest *request =
         (const Etcdserverpb__AuthUserGetRequest *)message;
     Strongroom__Caller caller;
-    if (!api_is_caught_up(api, call)) {
-        return;
-    }
+
     enum sr_api_error error = api_identify(api, call, &caller);
     const Strongroom__User *user = sr_access_user(api_access(api), request->name);
     if (error == SR_API_NONE && strcmp(caller.user, request->name) != 0) {
@@ -135,9 +107,7 @@ static void handle_user_get(struct sr_api *api, struct sr_call *call, ProtobufCM
 static void handle_user_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
-    if (!api_is_caught_up(api, call)) {
-        return;
-    }
+
     const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(api));
     Etcdserverpb__AuthUserListResponse response = ETCDSERVERPB__AUTH_USER_LIST_RESPONSE__INIT;
     response.users = sr_calloc(auth_state->n_users + 1, sizeof(char *));
@@ -169,9 +139,7 @@ static void handle_role_get(struct sr_api *api, struct sr_call *call, ProtobufCM
 {
     const Etcdserverpb__AuthRoleGetRequest *request =
         (const Etcdserverpb__AuthRoleGetRequest *)message;
-    if (!api_is_caught_up(api, call)) {
-        return;
-    }
+
     enum sr_api_error error = authorize_role_get(api, call, request->role);
     const Strongroom__Role *role = sr_access_role(api_access(api), request->role);
     error = error == SR_API_NONE && role == NULL ? SR_API_ROLE_NOT_FOUND : error;
@@ -197,9 +165,7 @@ static void handle_role_get(struct sr_api *api, struct sr_call *call, ProtobufCM
 static void handle_role_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
-    if (!api_is_caught_up(api, call)) {
-        return;
-    }
+
     const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(api));
     Etcdserverpb__AuthRoleListResponse response = ETCDSERVERPB__AUTH_ROLE_LIST_RESPONSE__INIT;
     response.roles = sr_calloc(auth_state->n_roles + 1, sizeof(char *));
@@ -334,13 +300,13 @@ static const struct api_method methods[] = {
     {"/etcdserverpb.Auth/AuthDisable", &etcdserverpb__auth_disable_request__descriptor,
      handle_auth_change, .flags = ROOT, .audit_name = "auth.disable"},
     {"/etcdserverpb.Auth/AuthStatus", &etcdserverpb__auth_status_request__descriptor,
-     handle_auth_status, .flags = OPEN},
+     handle_auth_status, .flags = OPEN | LINEARIZABLE},
     {"/etcdserverpb.Auth/UserAdd", &etcdserverpb__auth_user_add_request__descriptor,
      handle_user_password, .flags = ROOT},
     {"/etcdserverpb.Auth/UserGet", &etcdserverpb__auth_user_get_request__descriptor,
-     handle_user_get, .flags = 0},
+     handle_user_get, .flags = LINEARIZABLE},
     {"/etcdserverpb.Auth/UserList", &etcdserverpb__auth_user_list_request__descriptor,
-     handle_user_list, .flags = ROOT},
+     handle_user_list, .flags = ROOT | LINEARIZABLE},
     {"/etcdserverpb.Auth/UserDelete", &etcdserverpb__auth_user_delete_request__descriptor,
      handle_auth_change, .flags = ROOT},
     {"/etcdserverpb.Auth/UserChangePassword",
@@ -353,9 +319,9 @@ static const struct api_method methods[] = {
     {"/etcdserverpb.Auth/RoleAdd", &etcdserverpb__auth_role_add_request__descriptor,
      handle_auth_change, .flags = ROOT},
     {"/etcdserverpb.Auth/RoleGet", &etcdserverpb__auth_role_get_request__descriptor,
-     handle_role_get, .flags = 0},
+     handle_role_get, .flags = LINEARIZABLE},
     {"/etcdserverpb.Auth/RoleList", &etcdserverpb__auth_role_list_request__descriptor,
-     handle_role_list, .flags = ROOT},
+     handle_role_list, .flags = ROOT | LINEARIZABLE},
     {"/etcdserverpb.Auth/RoleDelete", &etcdserverpb__auth_role_delete_request__descriptor,
      handle_auth_change, .flags = ROOT},
     {"/etcdserverpb.Auth/RoleGrantPermission",
@@ -365,7 +331,7 @@ static const struct api_method methods[] = {
      &etcdserverpb__auth_role_revoke_permission_request__descriptor, handle_auth_change,
      .flags = ROOT, .audit_name = "auth.role_revoke"},
     {"/strongroom.v1.Auth/UserUnlock", &strongroom__v1__user_unlock_request__descriptor,
-     handle_user_unlock, .flags = ADMIN_ONLY, .audit_name = "auth.unlock"},
+     handle_user_unlock, .flags = ADMIN_ONLY | LINEARIZABLE, .audit_name = "auth.unlock"},
     {0},
 };
 

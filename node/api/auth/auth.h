@@ -7,7 +7,7 @@
 #ifndef SR_NODE_API_AUTH_AUTH_H
 #define SR_NODE_API_AUTH_AUTH_H
 
-#include "base/log_rate.h"
+#include "base/log.h"
 #include "node/api/core/core.h"
 #include "storage/state/auth/users.h"
 

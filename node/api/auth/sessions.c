@@ -4,9 +4,7 @@
  * leader, the login policy.
  */
 #include "base/alloc.h"
-#include "base/clock.h"
 #include "node/api/auth/auth.h"
-#include "proto/command.h"
 #include "storage/state/audit/audit.h"
 
 #define SECOND_NS UINT64_C(1000000000)
@@ -21,8 +19,8 @@ bool api_propose_auth_async(struct sr_api *api, Strongroom__AuthChange *change)
     return api_propose_internal(api, &command, NULL) == SR_API_NONE;
 }
 
-/* Whether the leader should replicate its rules. With auth.required they open the cluster to
- * clients, so they wait for the audit log if that is configured. */
+/* Whether the leader should replicate its policy. With auth.required, that opens the cluster to
+ * clients, so it waits until a configured audit log has started. */
 static bool should_propose_rules(struct sr_api *api)
 {
     const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(api));

@@ -139,8 +139,9 @@ static void add_progress(struct view *view, const struct sr_api *api,
             member->role = member->desired_role;
         }
     }
-    struct sr_zone_member zones[SR_MEMBERS_MAX];
-    if (api_zone_members(api, membership, zones)) {
+    if (count > 0) {
+        struct sr_zone_member zones[SR_MEMBERS_MAX];
+        sr_restart_lock_health(membership, progress, count, 0, zones);
         view->response.zone_failure_tolerance = sr_zones_survivable(zones, membership->n_members);
     }
 }
@@ -281,7 +282,8 @@ static void handle_member_add(struct sr_api *api, struct sr_call *call, Protobuf
     }
 }
 
-static void reply_removed(struct sr_api *api, struct sr_call *call, uint64_t member,
+/* The responses of MemberRemove, MemberUpdate, and MemberPromote have the same fields. */
+static void reply_changed(struct sr_api *api, struct sr_call *call, uint64_t member,
                           const struct sr_result *result)
 {
     (void)result;
@@ -297,27 +299,10 @@ static void handle_member_remove(struct sr_api *api, struct sr_call *call,
     Strongroom__Membership *membership = api_change_open(api, call);
     const Strongroom__MemberInfo *member =
         membership == NULL ? NULL : find_member(api, call, membership, request->id, request->name);
-    if (member != NULL && api_change_validate(api, call, membership, SR_ACTION_REMOVE, member->id,
-                                              "", request->force)) {
-        Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-        change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE;
-        change.remove = member->id;
-        change.forced = request->force;
-        api_change(api, call, membership, &change,
-                   &(struct api_change){.finish = reply_removed,
-                                        .member = member->id,
-                                        .waits_for_role = true,
-                                        .role = SR_ROLE_NONE});
+    if (member != NULL) {
+        api_remove_member(api, call, membership, member->id, request->force, reply_changed);
     }
     strongroom__membership__free_unpacked(membership, NULL);
-}
-
-static void reply_updated(struct sr_api *api, struct sr_call *call, uint64_t member,
-                          const struct sr_result *result)
-{
-    (void)result;
-    Strongroom__V1__MemberUpdateResponse response = STRONGROOM__V1__MEMBER_UPDATE_RESPONSE__INIT;
-    reply_member(api, call, member, &response.base, &response.member);
 }
 
 static void handle_member_update(struct sr_api *api, struct sr_call *call,
@@ -328,27 +313,11 @@ static void handle_member_update(struct sr_api *api, struct sr_call *call,
     Strongroom__Membership *membership = api_change_open(api, call);
     const Strongroom__MemberInfo *member =
         membership == NULL ? NULL : find_member(api, call, membership, request->id, request->name);
-    if (member != NULL && api_address_check(api, call, membership, member->id,
-                                            request->peer_address, request->force)) {
-        Strongroom__MemberAddress to = STRONGROOM__MEMBER_ADDRESS__INIT;
-        to.id = member->id;
-        to.peer_address = request->peer_address;
-        Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-        change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE;
-        change.update = &to;
-        change.forced = request->force;
-        api_change(api, call, membership, &change,
-                   &(struct api_change){.finish = reply_updated, .member = member->id});
+    if (member != NULL) {
+        api_update_member(api, call, membership, member->id, request->peer_address, request->force,
+                          reply_changed);
     }
     strongroom__membership__free_unpacked(membership, NULL);
-}
-
-static void reply_promoted(struct sr_api *api, struct sr_call *call, uint64_t member,
-                           const struct sr_result *result)
-{
-    (void)result;
-    Strongroom__V1__MemberPromoteResponse response = STRONGROOM__V1__MEMBER_PROMOTE_RESPONSE__INIT;
-    reply_member(api, call, member, &response.base, &response.member);
 }
 
 static void handle_member_promote(struct sr_api *api, struct sr_call *call,
@@ -359,21 +328,8 @@ static void handle_member_promote(struct sr_api *api, struct sr_call *call,
     Strongroom__Membership *membership = api_change_open(api, call);
     const Strongroom__MemberInfo *member =
         membership == NULL ? NULL : find_member(api, call, membership, request->id, request->name);
-    enum sr_api_error error =
-        member == NULL ? SR_API_NONE : api_check_promotion(api, membership, member->id);
-    if (error != SR_API_NONE) {
-        api_reject_after_catch_up(api, call, error);
-    } else if (member != NULL && api_change_validate(api, call, membership, SR_ACTION_PROMOTE,
-                                                     member->id, "", request->force)) {
-        Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-        change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE;
-        change.promote = member->id;
-        change.forced = request->force;
-        api_change(api, call, membership, &change,
-                   &(struct api_change){.finish = reply_promoted,
-                                        .member = member->id,
-                                        .waits_for_role = true,
-                                        .role = SR_ROLE_VOTER});
+    if (member != NULL) {
+        api_promote_member(api, call, membership, member->id, request->force, reply_changed);
     }
     strongroom__membership__free_unpacked(membership, NULL);
 }

@@ -33,16 +33,15 @@ const Strongroom__MemberInfo *api_membership_find(const Strongroom__Membership *
 bool api_progress(const struct sr_api *api, struct sr_member_progress *out, size_t *ret_count);
 const struct sr_member_progress *api_progress_find(const struct sr_member_progress *list,
                                                    size_t count, uint64_t id);
-/* Converts @membership for the safety rules; @out points into it. False: as api_progress. */
-bool api_zone_members(const struct sr_api *api, const Strongroom__Membership *membership,
-                      struct sr_zone_member out[SR_MEMBERS_MAX]);
 
 /* ---- member_changes.c ---- */
 
+/* Responds to @call. @result is from apply. */
+typedef void api_change_finish(struct sr_api *api, struct sr_call *call, uint64_t member,
+                               const struct sr_result *result);
+
 struct api_change {
-    /* Responds to @call. @result is from apply. */
-    void (*finish)(struct sr_api *api, struct sr_call *call, uint64_t member,
-                   const struct sr_result *result);
+    api_change_finish *finish;
     uint64_t member;
     bool waits_for_role; /* respond once libraft gives the member this role, or at reply_by_ns */
     enum sr_role role;
@@ -57,13 +56,16 @@ Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call
 bool api_change_validate(struct sr_api *api, struct sr_call *call,
                          const Strongroom__Membership *membership, enum sr_rule_action action,
                          uint64_t target, const char *target_zone, bool forced);
-/* Checks a new address of @member. False: @call has failed, or will be retried after a probe. */
-bool api_address_check(struct sr_api *api, struct sr_call *call,
-                       const Strongroom__Membership *membership, uint64_t member,
-                       const char *address, bool forced);
-/* Returns why @id cannot be promoted, or SR_API_NONE if it is a learner that has caught up. */
-enum sr_api_error api_check_promotion(const struct sr_api *api,
-                                      const Strongroom__Membership *membership, uint64_t id);
+/* Validate and propose one change of member @id. */
+void api_remove_member(struct sr_api *api, struct sr_call *call,
+                       const Strongroom__Membership *membership, uint64_t id, bool forced,
+                       api_change_finish *finish);
+void api_update_member(struct sr_api *api, struct sr_call *call,
+                       const Strongroom__Membership *membership, uint64_t id, const char *address,
+                       bool forced, api_change_finish *finish);
+void api_promote_member(struct sr_api *api, struct sr_call *call,
+                        const Strongroom__Membership *membership, uint64_t id, bool forced,
+                        api_change_finish *finish);
 /* Proposes @change at the epoch of @membership. If the epoch has changed, @call is retried. */
 void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Membership *membership,
                 Strongroom__ClusterChange *change, const struct api_change *params);

@@ -231,9 +231,10 @@ static void on_probed(struct sr_api *api, struct api_pending *pending, struct sr
     api_dispatch(api, api_pending_drop(api, pending), 1);
 }
 
-bool api_address_check(struct sr_api *api, struct sr_call *call,
-                       const Strongroom__Membership *membership, uint64_t member,
-                       const char *address, bool forced)
+/* False: @call has failed, or will be retried after a probe. */
+static bool check_address(struct sr_api *api, struct sr_call *call,
+                          const Strongroom__Membership *membership, uint64_t member,
+                          const char *address, bool forced)
 {
     const struct sr_api_env *env = api->env;
     const Strongroom__MemberInfo *known = api_membership_find(membership, member);
@@ -257,8 +258,8 @@ bool api_address_check(struct sr_api *api, struct sr_call *call,
     return false;
 }
 
-enum sr_api_error api_check_promotion(const struct sr_api *api,
-                                      const Strongroom__Membership *membership, uint64_t id)
+static enum sr_api_error check_promotion(const struct sr_api *api,
+                                         const Strongroom__Membership *membership, uint64_t id)
 {
     const Strongroom__MemberInfo *member = api_membership_find(membership, id);
     if (member == NULL) {
@@ -277,4 +278,58 @@ enum sr_api_error api_check_promotion(const struct sr_api *api,
     }
     const struct sr_member_progress *one = api_progress_find(progress, count, id);
     return one != NULL && one->up && one->caught_up ? SR_API_NONE : SR_API_LEARNER_NOT_READY;
+}
+
+void api_remove_member(struct sr_api *api, struct sr_call *call,
+                       const Strongroom__Membership *membership, uint64_t id, bool forced,
+                       api_change_finish *finish)
+{
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE;
+    change.remove = id;
+    change.forced = forced;
+    if (api_membership_find(membership, id) == NULL) {
+        api_reject_after_catch_up(api, call, SR_API_MEMBER_NOT_FOUND);
+    } else if (api_change_validate(api, call, membership, SR_ACTION_REMOVE, id, "", forced)) {
+        api_change(
+            api, call, membership, &change,
+            &(struct api_change){
+                .finish = finish, .member = id, .waits_for_role = true, .role = SR_ROLE_NONE});
+    }
+}
+
+void api_update_member(struct sr_api *api, struct sr_call *call,
+                       const Strongroom__Membership *membership, uint64_t id, const char *address,
+                       bool forced, api_change_finish *finish)
+{
+    Strongroom__MemberAddress to = STRONGROOM__MEMBER_ADDRESS__INIT;
+    to.id = id;
+    to.peer_address = api_unconst(address);
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE;
+    change.update = &to;
+    change.forced = forced;
+    if (check_address(api, call, membership, id, address, forced)) {
+        api_change(api, call, membership, &change,
+                   &(struct api_change){.finish = finish, .member = id});
+    }
+}
+
+void api_promote_member(struct sr_api *api, struct sr_call *call,
+                        const Strongroom__Membership *membership, uint64_t id, bool forced,
+                        api_change_finish *finish)
+{
+    enum sr_api_error error = check_promotion(api, membership, id);
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE;
+    change.promote = id;
+    change.forced = forced;
+    if (error != SR_API_NONE) {
+        api_reject_after_catch_up(api, call, error);
+    } else if (api_change_validate(api, call, membership, SR_ACTION_PROMOTE, id, "", forced)) {
+        api_change(
+            api, call, membership, &change,
+            &(struct api_change){
+                .finish = finish, .member = id, .waits_for_role = true, .role = SR_ROLE_VOTER});
+    }
 }

@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "node/api/cluster/cluster.h"
 #include "proto/member.h"
-#include "storage/encryption/aead.h"
 
 /* As in etcd, the responses of this service have revision 0 in their header. */
 static void reply_change(struct sr_api *api, struct sr_call *call, uint64_t member,
@@ -52,75 +51,40 @@ static void handle_member_add(struct sr_api *api, struct sr_call *call, Protobuf
 static void handle_member_remove(struct sr_api *api, struct sr_call *call,
                                  ProtobufCMessage *message)
 {
-    uint64_t id = ((const Etcdserverpb__MemberRemoveRequest *)message)->id;
+    const Etcdserverpb__MemberRemoveRequest *request = (Etcdserverpb__MemberRemoveRequest *)message;
     Strongroom__Membership *membership = api_change_open(api, call);
-    if (membership == NULL) {
-        return;
+    if (membership != NULL) {
+        api_remove_member(api, call, membership, request->id, false, reply_change);
+        strongroom__membership__free_unpacked(membership, NULL);
     }
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE;
-    change.remove = id;
-    if (api_membership_find(membership, id) == NULL) {
-        api_reject_after_catch_up(api, call, SR_API_MEMBER_NOT_FOUND);
-    } else if (api_change_validate(api, call, membership, SR_ACTION_REMOVE, id, "", false)) {
-        api_change(api, call, membership, &change,
-                   &(struct api_change){.finish = reply_change,
-                                        .member = id,
-                                        .waits_for_role = true,
-                                        .role = SR_ROLE_NONE});
-    }
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static void handle_member_update(struct sr_api *api, struct sr_call *call,
                                  ProtobufCMessage *message)
 {
-    const Etcdserverpb__MemberUpdateRequest *request =
-        (const Etcdserverpb__MemberUpdateRequest *)message;
+    const Etcdserverpb__MemberUpdateRequest *request = (Etcdserverpb__MemberUpdateRequest *)message;
     const char *address = only_address(request->n_peerurls, request->peerurls);
     if (address == NULL) {
         sr_call_fail_api(call, SR_API_MEMBER_URLS_INVALID);
         return;
     }
     Strongroom__Membership *membership = api_change_open(api, call);
-    if (membership == NULL) {
-        return;
+    if (membership != NULL) {
+        api_update_member(api, call, membership, request->id, address, false, reply_change);
+        strongroom__membership__free_unpacked(membership, NULL);
     }
-    Strongroom__MemberAddress to = STRONGROOM__MEMBER_ADDRESS__INIT;
-    to.id = request->id;
-    to.peer_address = api_unconst(address);
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE;
-    change.update = &to;
-    if (api_address_check(api, call, membership, request->id, address, false)) {
-        api_change(api, call, membership, &change,
-                   &(struct api_change){.finish = reply_change, .member = request->id});
-    }
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static void handle_member_promote(struct sr_api *api, struct sr_call *call,
                                   ProtobufCMessage *message)
 {
-    uint64_t id = ((const Etcdserverpb__MemberPromoteRequest *)message)->id;
+    const Etcdserverpb__MemberPromoteRequest *request =
+        (Etcdserverpb__MemberPromoteRequest *)message;
     Strongroom__Membership *membership = api_change_open(api, call);
-    if (membership == NULL) {
-        return;
+    if (membership != NULL) {
+        api_promote_member(api, call, membership, request->id, false, reply_change);
+        strongroom__membership__free_unpacked(membership, NULL);
     }
-    enum sr_api_error error = api_check_promotion(api, membership, id);
-    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE;
-    change.promote = id;
-    if (error != SR_API_NONE) {
-        api_reject_after_catch_up(api, call, error);
-    } else if (api_change_validate(api, call, membership, SR_ACTION_PROMOTE, id, "", false)) {
-        api_change(api, call, membership, &change,
-                   &(struct api_change){.finish = reply_change,
-                                        .member = id,
-                                        .waits_for_role = true,
-                                        .role = SR_ROLE_VOTER});
-    }
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 /* ---- MemberList: roles come from the leader's recent report, or else from the membership ---- */
@@ -173,23 +137,11 @@ static void reply_members(struct sr_api *api, struct sr_call *call)
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
-static void on_read_index(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
-{
-    (void)result;
-    reply_members(api, api_pending_drop(api, pending));
-}
-
 static void handle_member_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    const Etcdserverpb__MemberListRequest *request = (Etcdserverpb__MemberListRequest *)message;
-    if (!request->linearizable) {
+    if (!((Etcdserverpb__MemberListRequest *)message)->linearizable ||
+        api_is_caught_up(api, call)) {
         reply_members(api, call);
-        return;
-    }
-    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_read_index};
-    struct api_pending *pending = api_suspend(api, call, &ops);
-    if (pending != NULL) {
-        (void)api_read_index(api, pending);
     }
 }
 

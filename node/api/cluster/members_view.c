@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "node/api/cluster/cluster.h"
 #include "node/cluster/initial_members.h"
-#include "node/cluster/restart_lock.h"
 #include "storage/state/cluster/cluster.h"
 
 static Strongroom__MemberInfo *initial_member(const struct sr_initial_member *from)
@@ -79,16 +78,4 @@ const struct sr_member_progress *api_progress_find(const struct sr_member_progre
         }
     }
     return NULL;
-}
-
-bool api_zone_members(const struct sr_api *api, const Strongroom__Membership *membership,
-                      struct sr_zone_member out[SR_MEMBERS_MAX])
-{
-    struct sr_member_progress progress[SR_MEMBERS_MAX];
-    size_t count = 0;
-    if (!api_progress(api, progress, &count)) {
-        return false;
-    }
-    sr_restart_lock_health(membership, progress, count, 0, out);
-    return true;
 }

@@ -46,20 +46,22 @@ enum api_method_flags {
     ON_ANY = ON_LEARNER | ON_QUARANTINED,
     ON_FAILED_STORE = 1 << 2,
     ALWAYS = 1 << 3, /* in every state, even while the node is being sealed */
+    /* The handler runs after a read index, so it sees all that was committed before the call. */
+    LINEARIZABLE = 1 << 4,
     /* The client may send several messages. Only the first passes through the pipeline. */
-    STREAM = 1 << 4,
+    STREAM = 1 << 5,
     /* Authentication of clients without a certificate. */
-    LOGIN = 1 << 5,        /* needs no token */
-    CHECKS_TOKEN = 1 << 6, /* needs a token, which the handler validates */
+    LOGIN = 1 << 6,        /* needs no token */
+    CHECKS_TOKEN = 1 << 7, /* needs a token, which the handler validates */
     /* Authorization. */
-    OPEN = 1 << 7,            /* none here: the handler checks whatever is needed */
-    ROOT = 1 << 8,            /* the role root; administrators while authentication is disabled */
-    ADMIN_ONLY = 1 << 9,      /* cluster.administrators; the role root if that list is empty */
-    READS_ALL_KEYS = 1 << 10, /* with ADMIN_ONLY: also read permission for all keys */
-    COMPACTS = 1 << 11,       /* with ADMIN_ONLY: the role SR_ROLE_COMPACT is sufficient */
+    OPEN = 1 << 8,            /* none here: the handler checks whatever is needed */
+    ROOT = 1 << 9,            /* the role root; administrators while authentication is disabled */
+    ADMIN_ONLY = 1 << 10,     /* cluster.administrators; the role root if that list is empty */
+    READS_ALL_KEYS = 1 << 11, /* with ADMIN_ONLY: also read permission for all keys */
+    COMPACTS = 1 << 12,       /* with ADMIN_ONLY: the role SR_ROLE_COMPACT is sufficient */
     /* Auditing of methods that propose no command. Apply audits the others. */
-    AUDITED = 1 << 12,       /* runs after its audit event is committed */
-    AUDITED_ASYNC = 1 << 13, /* does not wait for the event, so it works without a quorum */
+    AUDITED = 1 << 13,       /* runs after its audit event is committed */
+    AUDITED_ASYNC = 1 << 14, /* does not wait for the event, so it works without a quorum */
 };
 
 /* Responds to @call, suspends it, or opens a stream. @message is valid until it returns. */

@@ -85,7 +85,8 @@ void api_dispatch(struct sr_api *api, struct sr_call *call, unsigned tries)
     } else if ((error = api_admit(api, call, flags)) != SR_API_NONE) {
         sr_call_fail_api(call, error);
     } else if (hooks->authorize(api, call, message, flags) &&
-               hooks->audit(api, call, message, flags)) {
+               hooks->audit(api, call, message, flags) &&
+               ((flags & LINEARIZABLE) == 0 || api_is_caught_up(api, call))) {
         method->handle(api, call, message);
     }
     sr_arena_reset(&api->arena);

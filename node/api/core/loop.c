@@ -4,7 +4,6 @@
  * subrequests, reads, and services run.
  */
 #include "node/api/core/internal.h"
-#include "proto/message.h"
 #include "storage/encryption/aead.h"
 
 static void handle_result(struct sr_api *api, struct sr_result *result)

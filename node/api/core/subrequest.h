@@ -58,7 +58,7 @@ void *api_subrequest_next_message(struct api_subrequest *subrequest,
 /* Cancels the subrequest that is in flight, if any. */
 void api_subrequest_cancel(struct api_subrequest *subrequest);
 
-/* Responds to the client. The object is then freed without on_client_gone. */
+/* Responds to the client. The next iteration frees the object, without on_client_gone. */
 void api_subrequest_reply(struct api_subrequest *subrequest, int64_t revision,
                           const ProtobufCMessage *response);
 /* Fail the client's call with UNKNOWN and @text (as in etcd), @error, or the subrequest's error. */

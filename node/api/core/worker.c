@@ -5,7 +5,6 @@
  */
 #include "node/api/core/worker.h"
 
-#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/api/core/internal.h"

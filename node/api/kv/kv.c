@@ -10,12 +10,10 @@
 
 #include <string.h>
 
-#include "base/check.h"
 #include "node/api/auth/auth.h"
 #include "proto/budgets.h"
 #include "proto/message.h"
 #include "proto/validate.h"
-#include "storage/state/cluster/cluster.h"
 #include "storage/state/kv/response.h"
 
 /* ---- Writes ---- */

@@ -123,12 +123,11 @@ static void read_stream(struct sr_api *api, struct api_stream *stream, struct sr
     }
 }
 
-static void start_stream(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
+static void start_stream(struct sr_api *api, struct sr_call *call)
 {
-    (void)result;
     static const struct api_stream_kind kind = {
         .poll = poll_range, .read = read_stream, .free = range_free};
-    struct sr_call *call = api_pending_drop(api, pending);
+
     if (api->is_draining) {
         sr_call_fail_api(call, SR_API_STOPPED);
         return;
@@ -141,14 +140,7 @@ static void start_stream(struct sr_api *api, struct api_pending *pending, struct
             &etcdserverpb__range_request__descriptor, &range_stream->arena, call->message.data,
             call->message.size, NULL);
     sr_check(request != NULL); /* it was unpacked successfully before */
-    api_access_refresh(api);
-    enum sr_api_error error = api_permits_request(api, call, &request->base);
-    if (error != SR_API_NONE) { /* the permission was revoked after the call arrived */
-        sr_arena_close(&range_stream->arena);
-        sr_free(range_stream);
-        sr_call_fail_api(call, error);
-        return;
-    }
+
     range_stream->request = request;
     range_stream->range = sr_range_new_chunked(request);
     api_stream_open(api, &range_stream->stream, call, &kind);
@@ -161,13 +153,7 @@ void api_range_stream(struct sr_api *api, struct sr_call *call, ProtobufCMessage
     enum sr_api_error error = validate_request(request);
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
-        return;
-    }
-    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = start_stream};
-    struct api_pending *pending = api_suspend(api, call, &ops);
-    if (pending != NULL && request->serializable) {
-        start_stream(api, pending, NULL);
-    } else if (pending != NULL) {
-        (void)api_read_index(api, pending);
+    } else if (request->serializable || api_is_caught_up(api, call)) {
+        start_stream(api, call);
     }
 }

@@ -4,7 +4,6 @@
  * thousands of leases, so renewals that arrive during a request to the leader form the next batch.
  * The renewal of a lease that has expired, but is not revoked yet, is retried.
  */
-#include "base/clock.h"
 #include "node/api/auth/auth.h"
 #include "node/api/lease/lease.h"
 #include "storage/mvcc/lease/leases.h"

@@ -15,11 +15,8 @@
 static void on_locked(struct api_waiter *waiter, int64_t revision)
 {
     V3lockpb__LockResponse response = V3LOCKPB__LOCK_RESPONSE__INIT;
-    struct sr_buf key = waiter->key;
-    waiter->key = (struct sr_buf){0}; /* the response outlives the waiter */
-    response.key = api_binary_data(&key);
+    response.key = api_binary_data(&waiter->key);
     api_subrequest_reply(&waiter->subrequest, revision, &response.base);
-    sr_buf_close(&key);
 }
 
 static void handle_lock(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
@@ -56,39 +53,19 @@ static void handle_unlock(struct sr_api *api, struct sr_call *call, ProtobufCMes
 
 #define TXN "/etcdserverpb.KV/Txn"
 
-static void free_message(void *message)
-{
-    protobuf_c_message_free_unpacked(message, NULL);
-}
-
 /* ---- Campaign ---- */
-
-struct campaign {
-    struct api_waiter waiter;
-    struct sr_buf name;
-};
-
-static struct campaign *campaign_of(struct api_subrequest *subrequest)
-{
-    return sr_container(subrequest, struct campaign, waiter.subrequest);
-}
 
 static void on_elected(struct api_waiter *waiter, int64_t revision)
 {
-    struct campaign *campaign = campaign_of(&waiter->subrequest);
     V3electionpb__CampaignResponse response = V3ELECTIONPB__CAMPAIGN_RESPONSE__INIT;
     V3electionpb__LeaderKey leader = V3ELECTIONPB__LEADER_KEY__INIT;
-    struct sr_buf name = campaign->name;
-    struct sr_buf key = campaign->waiter.key;
-    campaign->name = campaign->waiter.key = (struct sr_buf){0}; /* they outlive the waiter */
-    leader.name = api_binary_data(&name);
-    leader.key = api_binary_data(&key);
-    leader.rev = campaign->waiter.revision;
-    leader.lease = campaign->waiter.lease;
+    leader.name =
+        (ProtobufCBinaryData){waiter->prefix.size - 1, waiter->prefix.data}; /* no slash */
+    leader.key = api_binary_data(&waiter->key);
+    leader.rev = waiter->revision;
+    leader.lease = waiter->lease;
     response.leader = &leader;
-    api_subrequest_reply(&campaign->waiter.subrequest, revision, &response.base);
-    sr_buf_close(&name);
-    sr_buf_close(&key);
+    api_subrequest_reply(&waiter->subrequest, revision, &response.base);
 }
 
 /* Builds a transaction that puts the value if the leader's key is unchanged. */
@@ -115,39 +92,26 @@ static int64_t txn_revision(struct api_subrequest *subrequest, bool *ret_succeed
     }
     int64_t revision = response->header->revision;
     *ret_succeeded = response->succeeded;
-    free_message(response);
+    protobuf_c_message_free_unpacked(&response->base, NULL);
     return revision;
-}
-
-static void close_campaign(struct api_subrequest *subrequest)
-{
-    sr_buf_close(&campaign_of(subrequest)->name);
-    api_queue_close(subrequest);
 }
 
 static void handle_campaign(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const V3electionpb__CampaignRequest *request = (V3electionpb__CampaignRequest *)message;
-    struct campaign *campaign = sr_zalloc(sizeof(*campaign));
-    struct api_waiter *waiter = &campaign->waiter;
-    sr_buf_append(&campaign->name, request->name.data, request->name.len);
+    struct api_waiter *waiter = sr_zalloc(sizeof(*waiter));
     api_queue_prefix(&waiter->prefix, request->name);
     sr_buf_append(&waiter->value, request->value.data, request->value.len);
     waiter->lease = request->lease;
     waiter->expired_text = "election: not leader";
     waiter->on_done = on_elected;
-    waiter->subrequest.close = close_campaign;
+
     api_queue_enter(api, waiter, call);
 }
 
 /* ---- Proclaim and Resign ---- */
 
 static const char no_leader_field[] = "\"leader\" field must be provided";
-
-static struct api_waiter *waiter_of(struct api_subrequest *subrequest)
-{
-    return sr_container(subrequest, struct api_waiter, subrequest);
-}
 
 static void start_as_leader(struct sr_api *api, struct sr_call *call,
                             const V3electionpb__LeaderKey *leader, ProtobufCBinaryData value,
@@ -184,7 +148,7 @@ static void proclaim(struct api_subrequest *subrequest)
     struct api_conditional_txn conditional;
     Etcdserverpb__RequestOp op;
     Etcdserverpb__PutRequest put;
-    build_put(&conditional, &op, &put, waiter_of(subrequest));
+    build_put(&conditional, &op, &put, api_waiter_of(subrequest));
     api_subrequest_send(subrequest, TXN, &conditional.txn.base, on_proclaimed);
 }
 
@@ -202,7 +166,7 @@ static void on_resigned(struct api_waiter *waiter, int64_t revision)
 
 static void resign(struct api_subrequest *subrequest)
 {
-    struct api_waiter *waiter = waiter_of(subrequest);
+    struct api_waiter *waiter = api_waiter_of(subrequest);
     waiter->revision = waiter->revision > 0 ? waiter->revision : 0; /* never API_ANY_REVISION */
     waiter->on_done = on_resigned;
     api_queue_release(subrequest);
@@ -300,7 +264,7 @@ static void on_leader_read(struct api_subrequest *subrequest)
     } else {
         api_subrequest_fail(subrequest, "election: no leader");
     }
-    free_message(found);
+    protobuf_c_message_free_unpacked(&found->base, NULL);
 }
 
 static void find_leader(struct api_subrequest *subrequest)

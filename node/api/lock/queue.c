@@ -26,16 +26,6 @@
 #define CREATED       ETCDSERVERPB__COMPARE__COMPARE_TARGET__CREATE
 #define MODIFIED      ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD
 
-static struct api_waiter *waiter_of(struct api_subrequest *subrequest)
-{
-    return sr_container(subrequest, struct api_waiter, subrequest);
-}
-
-static void free_message(void *message)
-{
-    protobuf_c_message_free_unpacked(message, NULL);
-}
-
 /* ---- Requests ---- */
 
 void api_queue_prefix(struct sr_buf *prefix, ProtobufCBinaryData name)
@@ -139,7 +129,7 @@ static void remove_key(struct api_waiter *waiter, api_subrequest_step *step)
 /* Removes the key of a disconnected client from the queue. */
 static void on_client_gone(struct api_subrequest *subrequest)
 {
-    struct api_waiter *waiter = waiter_of(subrequest);
+    struct api_waiter *waiter = api_waiter_of(subrequest);
     if (!waiter->is_new && waiter->predecessor.size == 0) {
         api_subrequest_free(subrequest);
         return;
@@ -153,7 +143,7 @@ static void on_client_gone(struct api_subrequest *subrequest)
 
 static void on_released(struct api_subrequest *subrequest)
 {
-    struct api_waiter *waiter = waiter_of(subrequest);
+    struct api_waiter *waiter = api_waiter_of(subrequest);
     Etcdserverpb__TxnResponse *response =
         api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
     if (response == NULL) {
@@ -168,12 +158,12 @@ static void on_released(struct api_subrequest *subrequest)
     } else {
         waiter->on_done(waiter, response->header->revision);
     }
-    free_message(response);
+    protobuf_c_message_free_unpacked(&response->base, NULL);
 }
 
 static void on_key_read(struct api_subrequest *subrequest)
 {
-    struct api_waiter *waiter = waiter_of(subrequest);
+    struct api_waiter *waiter = api_waiter_of(subrequest);
     Etcdserverpb__RangeResponse *response =
         api_subrequest_response(subrequest, &etcdserverpb__range_response__descriptor);
     if (response == NULL) {
@@ -183,14 +173,14 @@ static void on_key_read(struct api_subrequest *subrequest)
         waiter->revision = response->n_kvs == 1 ? response->kvs[0]->create_revision : 0;
     }
     waiter->mod_revision = response->n_kvs == 1 ? response->kvs[0]->mod_revision : 0;
-    free_message(response);
+    protobuf_c_message_free_unpacked(&response->base, NULL);
     remove_key(waiter, on_released);
 }
 
 void api_queue_release(struct api_subrequest *subrequest)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    request.key = api_binary_data(&waiter_of(subrequest)->key);
+    request.key = api_binary_data(&api_waiter_of(subrequest)->key);
     request.keys_only = 1;
     api_subrequest_send(subrequest, RANGE, &request.base, on_key_read);
 }
@@ -210,11 +200,11 @@ void api_queue_read_watch(struct api_subrequest *subrequest, const struct api_wa
         }
         if (message->created && message->canceled) { /* rejected: a retry would not help */
             api_subrequest_fail(subrequest, message->cancel_reason);
-            free_message(message);
+            protobuf_c_message_free_unpacked(&message->base, NULL);
             return;
         }
         is_done = reader->on_events(subrequest, message) || message->canceled;
-        free_message(message);
+        protobuf_c_message_free_unpacked(&message->base, NULL);
     }
     if (is_done) {
         api_subrequest_cancel(subrequest);
@@ -245,7 +235,7 @@ static void on_watch_response(struct api_subrequest *subrequest)
 
 static void on_predecessor_read(struct api_subrequest *subrequest)
 {
-    struct api_waiter *waiter = waiter_of(subrequest);
+    struct api_waiter *waiter = api_waiter_of(subrequest);
     Etcdserverpb__RangeResponse *response =
         api_subrequest_response(subrequest, &etcdserverpb__range_response__descriptor);
     if (response == NULL) {
@@ -264,13 +254,13 @@ static void on_predecessor_read(struct api_subrequest *subrequest)
         api_queue_watch(subrequest, predecessor->key, (ProtobufCBinaryData){0},
                         response->header->revision + 1, on_watch_response);
     }
-    free_message(response);
+    protobuf_c_message_free_unpacked(&response->base, NULL);
 }
 
 /* Reads this call's key and its predecessor, both at one revision. */
 static void find_predecessor(struct api_subrequest *subrequest)
 {
-    struct api_waiter *waiter = waiter_of(subrequest);
+    struct api_waiter *waiter = api_waiter_of(subrequest);
     struct sr_buf end = {0};
     Etcdserverpb__RangeRequest request =
         api_queue_range(&waiter->prefix, &end, ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND);
@@ -285,7 +275,7 @@ static void find_predecessor(struct api_subrequest *subrequest)
 
 static void on_enqueued(struct api_subrequest *subrequest)
 {
-    struct api_waiter *waiter = waiter_of(subrequest);
+    struct api_waiter *waiter = api_waiter_of(subrequest);
     Etcdserverpb__TxnResponse *response =
         api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
     if (response == NULL) {
@@ -296,7 +286,7 @@ static void on_enqueued(struct api_subrequest *subrequest)
     waiter->revision = response->succeeded
                            ? waiter->mod_revision
                            : response->responses[0]->response_range->kvs[0]->create_revision;
-    free_message(response);
+    protobuf_c_message_free_unpacked(&response->base, NULL);
     subrequest->run_to_completion = false;
     if (subrequest->has_client) {
         find_predecessor(subrequest);
@@ -307,7 +297,7 @@ static void on_enqueued(struct api_subrequest *subrequest)
 
 static void enqueue(struct api_subrequest *subrequest)
 {
-    struct api_waiter *waiter = waiter_of(subrequest);
+    struct api_waiter *waiter = api_waiter_of(subrequest);
     struct api_conditional_txn conditional;
     Etcdserverpb__RequestOp put_op = ETCDSERVERPB__REQUEST_OP__INIT;
     Etcdserverpb__RequestOp get_op = ETCDSERVERPB__REQUEST_OP__INIT;
@@ -346,15 +336,15 @@ static void on_lease_granted(struct api_subrequest *subrequest)
     if (response == NULL) {
         return;
     }
-    waiter_of(subrequest)->lease = response->id;
-    free_message(response);
+    api_waiter_of(subrequest)->lease = response->id;
+    protobuf_c_message_free_unpacked(&response->base, NULL);
     enqueue(subrequest);
 }
 
 static void start(struct api_subrequest *subrequest)
 {
     Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
-    if (waiter_of(subrequest)->lease != 0) {
+    if (api_waiter_of(subrequest)->lease != 0) {
         enqueue(subrequest);
         return;
     }
@@ -365,7 +355,7 @@ static void start(struct api_subrequest *subrequest)
 
 void api_queue_close(struct api_subrequest *subrequest)
 {
-    struct api_waiter *waiter = waiter_of(subrequest);
+    struct api_waiter *waiter = api_waiter_of(subrequest);
     sr_buf_close(&waiter->prefix);
     sr_buf_close(&waiter->value);
     sr_buf_close(&waiter->key);
@@ -375,8 +365,6 @@ void api_queue_close(struct api_subrequest *subrequest)
 void api_queue_enter(struct sr_api *api, struct api_waiter *waiter, struct sr_call *call)
 {
     waiter->subrequest.on_client_gone = on_client_gone;
-    if (waiter->subrequest.close == NULL) {
-        waiter->subrequest.close = api_queue_close;
-    }
+    waiter->subrequest.close = api_queue_close;
     api_subrequest_start(api, &waiter->subrequest, call, start);
 }

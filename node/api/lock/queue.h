@@ -28,9 +28,14 @@ struct api_waiter {
     int64_t predecessor_revision; /* that created it */
 };
 
+static inline struct api_waiter *api_waiter_of(struct api_subrequest *subrequest)
+{
+    return sr_container(subrequest, struct api_waiter, subrequest);
+}
+
 void api_queue_enter(struct sr_api *api, struct api_waiter *waiter, struct sr_call *call);
 
-/* Frees a waiter's buffers. The default for subrequest.close. */
+/* Frees a waiter's buffers. For subrequest.close. */
 void api_queue_close(struct api_subrequest *subrequest);
 /* The first step of Unlock and Resign: deletes the waiter's key, and calls on_done. The key must
  * have been created at the waiter's revision, unless that is API_ANY_REVISION. */

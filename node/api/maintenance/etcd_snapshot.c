@@ -69,8 +69,7 @@ static void run_export(struct api_worker *worker)
         status = sr_export(worker->store, &sink, &worker->stopping, &err);
     }
     if (status != SR_OK && !atomic_load(&export->worker.stopping)) {
-        sr_log(SR_LOG_WARN, "api", "failed to export an etcd snapshot", "reason=\"%s\"",
-               err.text);
+        sr_log(SR_LOG_WARN, "api", "failed to export an etcd snapshot", "reason=\"%s\"", err.text);
     }
     pthread_mutex_lock(&export->mutex);
     export->status = status;

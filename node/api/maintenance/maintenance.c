@@ -123,12 +123,6 @@ static void reply_alarms(struct sr_api *api, struct sr_call *call, Etcdserverpb_
     api_reply(api, call, sr_store_revision(api->env->store), &response.base);
 }
 
-static void reply_empty(struct sr_api *api, struct sr_call *call)
-{
-    Etcdserverpb__AlarmResponse response = ETCDSERVERPB__ALARM_RESPONSE__INIT;
-    api_reply(api, call, sr_store_revision(api->env->store), &response.base);
-}
-
 static void reply_change(struct sr_api *api, struct sr_call *call, uint64_t member,
                          const struct sr_result *result)
 {
@@ -169,7 +163,9 @@ static void handle_alarm(struct sr_api *api, struct sr_call *call, ProtobufCMess
     } else if (!raise && request->action != ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE) {
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: unknown alarm action");
     } else if (request->alarm == ETCDSERVERPB__ALARM_TYPE__NONE) {
-        reply_empty(api, call); /* etcd does the same */
+        Etcdserverpb__AlarmResponse empty = ETCDSERVERPB__ALARM_RESPONSE__INIT;
+        api_reply(api, call, sr_store_revision(api->env->store),
+                  &empty.base); /* etcd does the same */
     } else {
         change_alarm(api, call, request, raise);
     }

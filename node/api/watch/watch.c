@@ -43,7 +43,6 @@ static struct api_watches *watches_of(const struct sr_api *api)
 
 enum watch_permission { WATCH_PERMITTED, WATCH_REJECTED, WATCH_DEFERRED };
 
-/* The node has caught up: the client's request comes again, and now a refusal counts. */
 static void resume_request(struct sr_api *api, struct api_pending *pending,
                            struct sr_result *result);
 static void handle_first(struct api_watches *watches, struct watch_stream *watch);
@@ -356,7 +355,7 @@ static void watches_poll(struct sr_api *api)
     }
 }
 
-/* Sends progress notifications. A client resumes a watch after the last revision that it received.
+/* Progress notifications. A client resumes a watch after the last revision that it received.
  * If that revision is compacted, the watch fails although it missed nothing. So notifications are
  * sent periodically, with each compaction, and before the node closes its streams.
  */
@@ -374,11 +373,6 @@ static void notify(struct api_watches *watches, struct watch_stream *stream, boo
         }
         watcher->was_idle |= only_idle;
     }
-}
-
-static void watch_progress_periodic(struct api_watches *watches, struct watch_stream *stream)
-{
-    notify(watches, stream, true);
 }
 
 static void watch_progress_compacted(struct api_watches *watches, struct watch_stream *stream)
@@ -635,7 +629,7 @@ static void on_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_
         watch->progress_ns = now_ns + progress_interval_ns(watches_of(api));
     } else if (now_ns >= watch->progress_ns) {
         watch->progress_ns = now_ns + progress_interval_ns(watches_of(api));
-        watch_progress_periodic(watches_of(api), watch);
+        notify(watches_of(api), watch, true);
     }
     watch_progress_compacted(watches_of(api), watch);
     watch_unblock(watches_of(api), watch); /* last, because it may close the stream */

@@ -154,7 +154,7 @@ def test_no_way_reads_before_the_audit_has_begun(tmp_path):
         with node.channel() as channel:
             for way in ways(b"person/"):
                 if way.reads:
-                    expected = "not initialized yet" if way.method == "Watch/Watch" else "the audit has not begun"
+                    expected = "not initialized yet" if way.method == "Watch/Watch" else "auditing has not started"
                     assert expected in error_of(channel, way.method, way.request), way.name
 
 

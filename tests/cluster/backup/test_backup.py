@@ -185,7 +185,7 @@ def test_a_target_that_is_no_more_is_forgotten(shipping):
 
     cluster.start()
     there.wait_snapshots(1)
-    assert "has no target with this name" in forget("near").stderr
+    assert "not found in the backup catalog" in forget("near").stderr
     assert "far is still in the configuration" in forget("far").stderr
     for node in cluster.nodes:
         assert node.stop() == 0

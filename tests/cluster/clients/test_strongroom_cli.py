@@ -194,7 +194,7 @@ def test_drain(cluster):
     assert result.stdout == f"{leader.name} is draining\n"
     assert leader.process.wait(timeout=60) == 0
     leader.process = None
-    assert "asked to drain" in leader.log()
+    assert "drain requested" in leader.log()
     assert cluster.wait_leader() is not leader
     cluster.still_serves()
     leader.start()

@@ -27,7 +27,7 @@ def collect(node, name, *options):
         assert not re.findall(f".*(?:planted|{b'planted'.hex()}|cGxhbnRl|PRIVATE KEY).*", text)
     missing = {line["section"] for line in lines[:-1]}
     assert missing == {line.split(":")[0] for line in parts.get("missing.txt", "").splitlines()}
-    assert str(node.data_dir) in parts["config.yaml"] and "login refused" in parts["log.txt"]
+    assert str(node.data_dir) in parts["config.yaml"] and "login denied" in parts["log.txt"]
     return parts, missing
 
 
@@ -59,7 +59,7 @@ def start_with_secrets(cluster, log_format, has_tls):
     for words in ("user add root:planted", "user add planted:planted", "user grant-role root root", "auth enable"):
         cluster.etcdctl(*words.split())
     cluster.etcdctl("--user", "planted:planted-wrong", "get", "planted-key", check=False)
-    wait_for(lambda: re.search("login refused.*planted", node.log()), "the name in the log")
+    wait_for(lambda: re.search("login denied.*planted", node.log()), "the name in the log")
     return node
 
 

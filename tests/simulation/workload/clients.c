@@ -185,7 +185,7 @@ static void on_error(struct world *world, void *arg, enum sr_api_error error, co
     const struct op *op = op_of(world, client);
     bool is_out_of_range = error == SR_API_COMPACTED || error == SR_API_FUTURE_REVISION;
     bool awaits_audit = (op->kind >= OP_READ || op->kind == OP_CAS) &&
-                        strstr(text, "the audit has not begun") != NULL;
+                        strstr(text, "auditing has not started") != NULL;
     if ((is_out_of_range && op->at_revision != 0) ||
         (error == SR_API_REQUEST_ID_REUSED && op->kind == OP_REUSE)) {
         finish(world, client, OP_NEVER);

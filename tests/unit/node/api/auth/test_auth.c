@@ -979,13 +979,14 @@ static void passwords_follow_the_rules(void **state)
     world->env.login_rules.password_min_classes = 3;
     expect_status(add_user(world, "", "root", "Ab1"), SR_GRPC_INVALID_ARGUMENT,
                   "strongroom: the password needs at least 10 characters");
-    expect_status(add_user(world, "", "root", "abcdefghijk"), SR_GRPC_INVALID_ARGUMENT,
-                  "strongroom: the password needs at least 3 of these: small letters, capitals, "
-                  "digits, other characters");
+    expect_status(
+        add_user(world, "", "root", "abcdefghijk"), SR_GRPC_INVALID_ARGUMENT,
+        "strongroom: the password needs at least 3 of these: lowercase letters, uppercase letters, "
+        "digits, other characters");
     expect_status(add_user(world, "", "root", "P4ssw0rd!2024"), SR_GRPC_INVALID_ARGUMENT,
-                  "strongroom: the password is a common one, or the user's name");
+                  "strongroom: the password is too common, or matches the user name");
     expect_status(add_user(world, "", "magdalena", "Magdalena99!"), SR_GRPC_INVALID_ARGUMENT,
-                  "strongroom: the password is a common one, or the user's name");
+                  "strongroom: the password is too common, or matches the user name");
     succeeds(add_user(world, "", "root", "Grünkohl mit 7 Birnen"));
     Etcdserverpb__AuthUserAddRequest request = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
     Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;

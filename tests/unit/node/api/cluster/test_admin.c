@@ -74,7 +74,7 @@ static void record_is_told(void **state)
     char first[] = "first";
     char second[] = "second";
     char addresses[][16] = {"a.example:2380", "b.example:2380"};
-    Strongroom__MemberInfo members[] = {member_of(5, first, addresses[0], 2),
+    Strongroom__MemberInfo members[] = {member_of(5, first, addresses[0], 1),
                                         member_of(9, second, addresses[1], 0)};
     Strongroom__MemberInfo *pointers[] = {&members[0], &members[1]};
     Strongroom__Membership record = STRONGROOM__MEMBERSHIP__INIT;
@@ -117,7 +117,7 @@ static void found(struct world *world)
     Strongroom__Membership record = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     for (size_t i = 0; i < 3; i++) {
-        members[i] = member_of(ids[i], names[i], addresses[i], 2);
+        members[i] = member_of(ids[i], names[i], addresses[i], 1);
         members[i].zone = zones[i];
         pointers[i] = &members[i];
         consensus.progress[i] = (struct sr_member_progress){

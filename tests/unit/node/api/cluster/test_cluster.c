@@ -45,7 +45,7 @@ static Strongroom__MemberInfo *record_of(uint64_t id, const char *name, const ch
     snprintf(addresses[i], sizeof(addresses[i]), "%s.example:2380", name);
     records[i].peer_address = addresses[i];
     records[i].voter = true;
-    records[i].feature_level = 2;
+    records[i].feature_level = 1;
     return &records[i];
 }
 

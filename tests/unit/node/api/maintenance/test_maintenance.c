@@ -263,7 +263,8 @@ static void defragment_waits_for_its_result(void **state)
     sr_defragment_finish(&queue, sr_defragment_pending(&queue),
                          &(struct sr_err){.status = SR_NO_SPACE, .text = "no space"});
     world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns());
-    expect_status(second, SR_GRPC_FAILED_PRECONDITION, "strongroom: not defragmented: no space");
+    expect_status(second, SR_GRPC_FAILED_PRECONDITION,
+                  "strongroom: defragmentation failed: no space");
     assert_int_equal(atomic_load(&queue.waiters), 0);
 }
 
