@@ -73,9 +73,9 @@ static bool is_served_locally(struct member *member, const struct sr_read *read)
     const struct world *world = member->world;
 
     if (world_has_bug(world, WORLD_BUG_STALE_READ_PERMISSION | WORLD_BUG_STALE_DENIAL)) {
-        const struct rpc_request *request =
-            request_of(&member->api, read->origin, read->sequence,
-                       world_has_bug(world, WORLD_BUG_STALE_READ_PERMISSION) ? is_range : is_catch_up);
+        const struct rpc_request *request = request_of(
+            &member->api, read->origin, read->sequence,
+            world_has_bug(world, WORLD_BUG_STALE_READ_PERMISSION) ? is_range : is_catch_up);
         return request != NULL && request->user_attempt != 0;
     }
     return read->renews && world_has_bug(world, WORLD_BUG_LOCAL_RENEWAL);
