@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The strongroom command, run as an operator would, and its files read back by OpenSSL.
+ * Runs the strongroom command's key and certificate subcommands, and checks the resulting files
+ * with OpenSSL.
  */
 #include <openssl/pem.h>
 #include <openssl/x509_vfy.h>
@@ -29,7 +30,8 @@ static const char *in_dir(const char *name)
     return path;
 }
 
-/* `strongroom` with @format as its arguments, in the test's directory; returns its exit code. */
+/* Runs `strongroom` with the arguments @format in the test's directory, and returns its exit
+ * code. */
 static int run(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 static int run(const char *format, ...)
@@ -126,7 +128,7 @@ static void test_keygen_never_overwrites(void **state)
 
 /* ---- key generate recovery ---- */
 
-static void test_recovery_keys_come_in_halves(void **state)
+static void test_recovery_key_has_a_public_and_a_private_half(void **state)
 {
     (void)state;
     struct sr_recovery_private *private_half = NULL;
@@ -179,7 +181,7 @@ static X509 *certificate(const char *name)
     return found;
 }
 
-/* Whether @name is good for @purpose under @ca, by the strict rules of RFC 5280. */
+/* Whether certificate @name is valid for @purpose under @ca, by the strict rules of RFC 5280. */
 static bool is_valid(const char *name, const char *ca, int purpose)
 {
     X509 *leaf = certificate(name);
@@ -350,7 +352,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_keygen, setup, teardown),
         cmocka_unit_test_setup_teardown(test_keygen_never_prints_the_key, setup, teardown),
         cmocka_unit_test_setup_teardown(test_keygen_never_overwrites, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_recovery_keys_come_in_halves, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_recovery_key_has_a_public_and_a_private_half, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_recovery_key_that_is_not_printed_is_not_kept, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_cert_chain, setup, teardown),

@@ -1,4 +1,4 @@
-# The services over a real store; rpc and consensus are doubles in the harness.
+# Tests the services over a real store; the harness fakes RPC and consensus.
 add_library(sr_api_harness STATIC harness.c)
 target_link_libraries(sr_api_harness PUBLIC sr_api sr_archive PkgConfig::cmocka)
 foreach(part kv/write kv/read kv/range_stream kv/long_requests maintenance/maintenance cluster/cluster cluster/admin

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the API test harness: fake calls, fake consensus, and the event loop.
+ */
 #include "tests/unit/node/api/harness.h"
 
 #include <stdio.h>
@@ -11,29 +14,29 @@
 
 struct test_consensus consensus;
 
-/* ---- What a call does, and doubles of consensus's functions ---- */
+/* ---- Fake call operations and consensus functions ---- */
 
-static void answer(struct sr_call *call, enum sr_grpc_code code, const char *text)
+static void respond(struct sr_call *call, enum sr_grpc_code code, const char *text)
 {
     struct test_call *test = sr_container(call, struct test_call, call);
-    assert_false(test->answered);
-    assert_null(call->state); /* nothing of it is kept */
+    assert_false(test->responded);
+    assert_null(call->state); /* the service keeps no state for it */
     assert_null(call->stream);
-    test->answered = true;
+    test->responded = true;
     test->code = code;
     snprintf(test->text, sizeof(test->text), "%s", text);
 }
 
 static void reply(struct sr_call *call, struct sr_buf *message)
 {
-    answer(call, SR_GRPC_OK, "");
+    respond(call, SR_GRPC_OK, "");
     sr_buf_append(&sr_container(call, struct test_call, call)->reply, message->data, message->size);
 }
 
 static bool read_large(struct sr_call *call)
 {
     (void)call;
-    return !consensus.refuse_reads;
+    return !consensus.reject_reads;
 }
 
 static bool gather(struct sr_call *call, size_t size)
@@ -42,18 +45,18 @@ static bool gather(struct sr_call *call, size_t size)
     return size == 0 || !consensus.lacks_memory;
 }
 
-static void refuse(struct sr_call *call, enum sr_grpc_code code, const char *text)
+static void reject(struct sr_call *call, enum sr_grpc_code code, const char *text)
 {
     assert_int_not_equal(code, SR_GRPC_OK);
-    answer(call, code, text);
+    respond(call, code, text);
 }
 
-/* A message: its size, and its bytes. */
+/* Records a message as its size and its bytes. */
 static bool send_message(struct sr_call *call, struct sr_buf *message)
 {
     struct test_call *test = sr_container(call, struct test_call, call);
-    assert_false(test->answered);
-    if (test->takes_nothing) {
+    assert_false(test->responded);
+    if (test->is_not_reading) {
         return false;
     }
     sr_buf_append_u32(&test->sent, (uint32_t)message->size);
@@ -62,15 +65,15 @@ static bool send_message(struct sr_call *call, struct sr_buf *message)
     return true;
 }
 
-static bool has_room(struct sr_call *call)
+static bool has_space(struct sr_call *call)
 {
     const struct test_call *test = sr_container(call, struct test_call, call);
-    return !test->takes_nothing && !test->is_full;
+    return !test->is_not_reading && !test->is_full;
 }
 
 static void end(struct sr_call *call)
 {
-    answer(call, SR_GRPC_OK, "");
+    respond(call, SR_GRPC_OK, "");
 }
 
 static void resume(struct sr_call *call)
@@ -79,18 +82,18 @@ static void resume(struct sr_call *call)
 }
 
 static const struct sr_call_operations operations = {.reply = reply,
-                                                     .reject = refuse,
+                                                     .reject = reject,
                                                      .read = read_large,
                                                      .reserve = gather,
                                                      .send = send_message,
                                                      .end = end,
                                                      .resume = resume,
-                                                     .has_space = has_room};
+                                                     .has_space = has_space};
 
 bool sr_consensus_propose(struct sr_consensus *consensus_unused, struct sr_proposal *proposal)
 {
     (void)consensus_unused;
-    if (consensus.refuse) {
+    if (consensus.reject) {
         return false;
     }
     proposal->msg.next = consensus.proposals;
@@ -102,7 +105,7 @@ bool sr_consensus_propose(struct sr_consensus *consensus_unused, struct sr_propo
 bool sr_consensus_read(struct sr_consensus *consensus_unused, struct sr_read *read)
 {
     (void)consensus_unused;
-    if (consensus.refuse) {
+    if (consensus.reject) {
         return false;
     }
     read->msg.next = consensus.reads;
@@ -111,7 +114,7 @@ bool sr_consensus_read(struct sr_consensus *consensus_unused, struct sr_read *re
     return true;
 }
 
-/* Tests flush by themselves. */
+/* Tests flush the store themselves. */
 void sr_consensus_flush(struct sr_consensus *consensus_unused, uint64_t index)
 {
     (void)consensus_unused;
@@ -158,7 +161,7 @@ static unsigned feature_level(void *arg)
     return consensus.feature_level;
 }
 
-/* ---- The world ---- */
+/* ---- Fixture ---- */
 
 static void on_wake(void *arg)
 {
@@ -184,12 +187,12 @@ static const struct sr_initial_member members[] = {
 static void open_store(struct world *world, uint64_t disk_reserve_bytes)
 {
     struct sr_err err = {0};
-    uint8_t kek[SR_KEY_BYTES] = {1, 2, 3};
+    uint8_t master_key[SR_KEY_BYTES] = {1, 2, 3};
     char path[80];
     snprintf(path, sizeof(path), "%s/keyring", world->dir);
-    assert_int_equal(sr_keyring_create(path, kek, CLUSTER_ID, MEMBER_ID, &err), SR_OK);
-    assert_int_equal(sr_keyring_open(path, kek, CLUSTER_ID, MEMBER_ID, &world->keyring, &err),
-                     SR_OK);
+    assert_int_equal(sr_keyring_create(path, master_key, CLUSTER_ID, MEMBER_ID, &err), SR_OK);
+    assert_int_equal(
+        sr_keyring_open(path, master_key, CLUSTER_ID, MEMBER_ID, &world->keyring, &err), SR_OK);
     struct sr_store_options options = {.dir = world->dir,
                                        .keyring = world->keyring,
                                        .cluster_id = CLUSTER_ID,
@@ -249,20 +252,20 @@ int world_open_without_space(void **state)
     return open_world(state, UINT64_MAX / 2);
 }
 
-/* Newest first to oldest first: taking the oldest off a long list one by one would be slow. */
+/* Reverses the list to oldest first. Removing the oldest one by one would be slow. */
 static struct sr_msg *take_all(struct sr_msg **list)
 {
     struct sr_msg *oldest_first = NULL;
     while (*list != NULL) {
-        struct sr_msg *mail = *list;
-        *list = mail->next;
-        mail->next = oldest_first;
-        oldest_first = mail;
+        struct sr_msg *msg = *list;
+        *list = msg->next;
+        msg->next = oldest_first;
+        oldest_first = msg;
     }
     return oldest_first;
 }
 
-static void free_asked(void)
+static void free_requests(void)
 {
     struct sr_msg *list = take_all(&consensus.proposals);
     while (list != NULL) {
@@ -281,10 +284,10 @@ int world_close(void **state)
 {
     struct world *world = *state;
     sr_passwords_free(world->env.passwords);
-    turns(world); /* as rpc does: the last mail is delivered, to whom it may concern */
+    iterate_until_idle(world); /* as in node/rpc, the remaining messages are delivered */
     sr_api_free(world->api);
     sr_mailbox_close(&world->mailbox);
-    free_asked();
+    free_requests();
     sr_store_close(world->store);
     sr_keyring_close(world->keyring);
     char command[128];
@@ -333,7 +336,7 @@ void call_free(struct test_call *test)
     sr_free(test);
 }
 
-bool call_say(struct world *world, struct test_call *test, const ProtobufCMessage *message)
+bool call_send_message(struct world *world, struct test_call *test, const ProtobufCMessage *message)
 {
     size_t size = protobuf_c_message_get_packed_size(message);
     uint8_t *packed = sr_alloc(size + 1);
@@ -368,9 +371,9 @@ void expect_no_message(const struct test_call *test)
 
 void call_cancel(struct world *world, struct test_call *test)
 {
-    assert_false(test->answered);
+    assert_false(test->responded);
     world->handler.on_cancel(world->handler.arg, &test->call);
-    assert_false(test->answered);
+    assert_false(test->responded);
     call_free(test);
 }
 
@@ -401,7 +404,7 @@ struct test_call *call_range(struct world *world, const char *key, const char *e
 
 void expect_status(struct test_call *test, enum sr_grpc_code code, const char *text)
 {
-    assert_true(test->answered);
+    assert_true(test->responded);
     assert_string_equal(test->text, text);
     assert_int_equal(test->code, code);
     call_free(test);
@@ -415,12 +418,12 @@ void expect_error(struct test_call *test, enum sr_api_error error)
 void expect_open(const struct test_call *test)
 {
     assert_string_equal(test->text, "");
-    assert_false(test->answered);
+    assert_false(test->responded);
 }
 
 void *expect_reply(struct test_call *test, const ProtobufCMessageDescriptor *descriptor)
 {
-    assert_true(test->answered);
+    assert_true(test->responded);
     assert_string_equal(test->text, "");
     assert_int_equal(test->code, SR_GRPC_OK);
     ProtobufCMessage *message =
@@ -432,29 +435,29 @@ void *expect_reply(struct test_call *test, const ProtobufCMessageDescriptor *des
 
 /* ---- Consensus and the loop ---- */
 
-void await_mail(struct world *world)
+void await_message(struct world *world)
 {
     uint64_t until_ns = sr_clock_monotonic_ns() + 60 * SECOND_NS;
-    while (!turn(world)) { /* a mail that is counted may not be there yet */
+    while (!iterate(world)) { /* a counted message may not be in the mailbox yet */
         assert_true(sr_clock_monotonic_ns() < until_ns);
         (void)sr_clock_sleep(1, NULL);
     }
-    turns(world);
+    iterate_until_idle(world);
 }
 
-bool turn(struct world *world)
+bool iterate(struct world *world)
 {
-    struct sr_msg *mail = sr_mailbox_take(&world->mailbox);
-    if (mail == NULL) {
+    struct sr_msg *msg = sr_mailbox_take(&world->mailbox);
+    if (msg == NULL) {
         return false;
     }
-    world->handler.on_msg(world->handler.arg, mail);
+    world->handler.on_msg(world->handler.arg, msg);
     return true;
 }
 
-void turns(struct world *world)
+void iterate_until_idle(struct world *world)
 {
-    while (turn(world)) {
+    while (iterate(world)) {
     }
 }
 
@@ -482,14 +485,14 @@ static bool wanted(void *arg, uint64_t origin)
 static void deliver(void *arg, struct sr_outcome *outcome)
 {
     struct world *world = arg;
-    struct sr_result *mail = sr_zalloc(sizeof(*mail));
-    mail->sequence = outcome->sequence;
-    mail->error = outcome->error;
-    mail->revision = outcome->revision;
-    mail->term = outcome->term;
-    mail->body = outcome->body;
+    struct sr_result *msg = sr_zalloc(sizeof(*msg));
+    msg->sequence = outcome->sequence;
+    msg->error = outcome->error;
+    msg->revision = outcome->revision;
+    msg->term = outcome->term;
+    msg->body = outcome->body;
     outcome->body = (struct sr_buf){0};
-    sr_mailbox_post_always(&world->mailbox, &mail->msg);
+    sr_mailbox_post_always(&world->mailbox, &msg->msg);
 }
 
 void commit(struct world *world)
@@ -530,7 +533,7 @@ void apply_change(struct world *world, Strongroom__ClusterChange *change)
     sr_buf_close(&packed);
 }
 
-void refuse_proposals(struct world *world, enum sr_api_error error)
+void reject_proposals(struct world *world, enum sr_api_error error)
 {
     struct sr_msg *list = take_all(&consensus.proposals);
     while (list != NULL) {
@@ -541,7 +544,7 @@ void refuse_proposals(struct world *world, enum sr_api_error error)
     }
 }
 
-static void answer_all_reads(struct world *world, enum sr_api_error error, int times)
+static void complete_all_reads(struct world *world, enum sr_api_error error, int times)
 {
     struct sr_msg *list = take_all(&consensus.reads);
     while (list != NULL) {
@@ -562,21 +565,21 @@ static void answer_all_reads(struct world *world, enum sr_api_error error, int t
     }
 }
 
-void answer_reads(struct world *world, enum sr_api_error error)
+void complete_reads(struct world *world, enum sr_api_error error)
 {
-    answer_all_reads(world, error, 1);
+    complete_all_reads(world, error, 1);
 }
 
-void answer_reads_twice(struct world *world)
+void complete_reads_twice(struct world *world)
 {
-    answer_all_reads(world, SR_API_NONE, 2);
+    complete_all_reads(world, SR_API_NONE, 2);
 }
 
 struct test_call *caught_up(struct world *world, struct test_call *test)
 {
     expect_open(test);
-    answer_reads(world, SR_API_NONE);
-    turns(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
     return test;
 }
 
@@ -584,7 +587,7 @@ void put(struct world *world, const char *key, const char *value)
 {
     struct test_call *test = call_put(world, key, value);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     protobuf_c_message_free_unpacked(expect_reply(test, &etcdserverpb__put_response__descriptor),
                                      NULL);
 }
@@ -601,9 +604,9 @@ void put_many(struct world *world, const char *prefix, size_t count)
             calls[size++] = call_put(world, key, "value");
         }
         commit(world);
-        turns(world);
+        iterate_until_idle(world);
         for (size_t i = 0; i < size; i++) {
-            assert_true(calls[i]->answered);
+            assert_true(calls[i]->responded);
             assert_int_equal(calls[i]->code, SR_GRPC_OK);
             call_free(calls[i]);
         }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A service over a real store, with rpc and consensus played by the test: calls are structs that
- * remember their answer, proposals and reads wait in lists until the test decides what becomes
- * of them, and mail comes when the test says turn().
+ * Runs the API services over a real store, with fake RPC and consensus layers. Calls are structs
+ * that record their response. Proposals and reads wait in lists until the test completes them, and
+ * mailbox messages are delivered when the test calls iterate().
  */
 #ifndef SR_TESTS_UNIT_NODE_API_HARNESS_H
 #define SR_TESTS_UNIT_NODE_API_HARNESS_H
@@ -26,30 +26,30 @@
 
 struct test_call {
     struct sr_call call;
-    bool answered;
+    bool responded;
     enum sr_grpc_code code;
     char text[600];
     struct sr_buf reply;
-    size_t gathered;    /* as the service said last */
-    struct sr_buf sent; /* messages of a stream that no test has looked at yet */
-    bool takes_nothing; /* the client: sr_call_send refuses */
-    bool is_full;       /* sr_call_send takes a message, and there is no room for the next */
-    bool resumed;       /* sr_call_resume was called */
+    size_t gathered;     /* as last reported by the service */
+    struct sr_buf sent;  /* stream messages that the test has not read yet */
+    bool is_not_reading; /* the client does not read: sr_call_send fails */
+    bool is_full;        /* sr_call_send accepts a message, then reports that the stream is full */
+    bool resumed;        /* sr_call_resume was called */
     uint8_t *message;
 };
 
-/* What the test decides about consensus, and what it was asked. */
+/* The state of the fake consensus, and the requests that it received. */
 struct test_consensus {
     struct sr_consensus_info info;
-    bool refuse;
-    bool lacks_memory;        /* for answers */
-    bool refuse_reads;        /* their requests hold too much */
+    bool reject;
+    bool lacks_memory;        /* for responses */
+    bool reject_reads;        /* as if pending reads held too much memory */
     struct sr_msg *proposals; /* newest first */
     struct sr_msg *reads;
     size_t proposal_count;
     size_t read_count;
-    uint64_t moved_to; /* whom the service wants to lead */
-    uint64_t probed;   /* whom it asks at a new address, and as which call */
+    uint64_t moved_to; /* the requested leadership transfer target */
+    uint64_t probed;   /* the member probed at a new address, and the call that waits for it */
     uint64_t probed_as;
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t progress_count;
@@ -77,37 +77,39 @@ struct world {
 /* cmocka's setup and teardown; the state is a struct world. */
 int world_open(void **state);
 int world_close(void **state);
-/* As world_open, on a disk that has less room than the reserve. */
+/* Like world_open, on a disk with less free space than the reserve. */
 int world_open_without_space(void **state);
 
 /* ---- Calls ---- */
 
-/* A call of @path with @request packed; not made yet. */
+/* Creates a call of @path with @request packed, without starting it. */
 struct test_call *call_new(const char *path, const ProtobufCMessage *request);
 struct test_call *call_new_raw(const char *path, const void *message, size_t size);
 void call_make(struct world *world, struct test_call *test);
-/* A further message of a stream, which has begun with call(). Returns whether it was taken. */
-bool call_say(struct world *world, struct test_call *test, const ProtobufCMessage *message);
+/* Sends another message on a stream started with call(). Returns whether it was accepted. */
+bool call_send_message(struct world *world, struct test_call *test,
+                       const ProtobufCMessage *message);
 void call_half_close(struct world *world, struct test_call *test);
-/* The oldest message that was sent and not looked at; the caller frees it. */
+/* Returns the oldest unread message of the stream. The caller frees it. */
 void *expect_message(struct test_call *test, const ProtobufCMessageDescriptor *descriptor);
 void expect_no_message(const struct test_call *test);
-/* The client goes away: nothing of the call is left afterwards. */
+/* Cancels the call as a disconnecting client would, and frees it. */
 void call_cancel(struct world *world, struct test_call *test);
 void call_free(struct test_call *test);
 
-/* New, made. */
+/* Creates and starts a call. */
 struct test_call *call(struct world *world, const char *path, const ProtobufCMessage *request);
 struct test_call *call_put(struct world *world, const char *key, const char *value);
 struct test_call *call_range(struct world *world, const char *key, const char *end,
                              bool serializable);
 
-/* The call failed so; frees it. */
+/* Asserts that the call failed with this error, and frees it. */
 void expect_error(struct test_call *test, enum sr_api_error error);
 void expect_status(struct test_call *test, enum sr_grpc_code code, const char *text);
-/* The call is still open. */
+/* Asserts that the call is still open. */
 void expect_open(const struct test_call *test);
-/* The call's answer, unpacked; released with protobuf_c_message_free_unpacked. Frees the call. */
+/* Returns the unpacked response, to be released with protobuf_c_message_free_unpacked. Frees the
+ * call. */
 void *expect_reply(struct test_call *test, const ProtobufCMessageDescriptor *descriptor);
 
 static inline ProtobufCBinaryData bytes(const char *text)
@@ -121,27 +123,26 @@ static inline ProtobufCBinaryData bytes(const char *text)
 
 /* ---- Consensus and the loop ---- */
 
-/* Wait for mail from another thread, which hashes passwords, and deliver it. */
-void await_mail(struct world *world);
-/* Deliver the mail that waits, if any; false if there was none. */
-bool turn(struct world *world);
-/* Turns until no more mail comes. */
-void turns(struct world *world);
-/* Commit and apply everything that was proposed, oldest first, in one batch; answers are mail. */
+/* Waits for a message from the password hashing thread, and delivers it. */
+void await_message(struct world *world);
+/* Runs one loop iteration. Returns false if no mailbox message was pending. */
+bool iterate(struct world *world);
+/* Runs loop iterations until the mailbox stays empty. */
+void iterate_until_idle(struct world *world);
+/* Commits and applies all proposals in one batch, oldest first. The results go to the mailbox. */
 void commit(struct world *world);
-/* Answer everything that was proposed, and all reads, with @error; reads without when NONE. */
-void refuse_proposals(struct world *world, enum sr_api_error error);
-void answer_reads(struct world *world, enum sr_api_error error);
-/* The same, each of them twice, as only a faulty member makes happen. */
-void answer_reads_twice(struct world *world);
-/* @test is about to be refused for what the record lacks: let the node catch up first. Returns it.
- */
+/* Completes all proposals, or all reads, with @error. Reads succeed if it is NONE. */
+void reject_proposals(struct world *world, enum sr_api_error error);
+void complete_reads(struct world *world, enum sr_api_error error);
+/* Completes each read twice, as only a faulty member could. */
+void complete_reads_twice(struct world *world);
+/* Lets the node catch up before it rejects @test based on its membership. Returns @test. */
 struct test_call *caught_up(struct world *world, struct test_call *test);
-/* The oldest proposal, taken out; released with sr_proposal_free. */
+/* Removes and returns the oldest proposal, to be released with sr_proposal_free. */
 struct sr_proposal *take_proposal(void);
 /* Apply @change to the store, as if another node had proposed it. */
 void apply_change(struct world *world, Strongroom__ClusterChange *change);
-/* Put, commit, turns, expect OK. */
+/* Puts a key, commits, runs the loop, and asserts success. */
 void put(struct world *world, const char *key, const char *value);
 /* Put @count keys "<prefix>00000".. in few batches. */
 void put_many(struct world *world, const char *prefix, size_t count);

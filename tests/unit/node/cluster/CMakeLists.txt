@@ -6,6 +6,6 @@ strongroom_test(join test_join.c sr_cluster)
 strongroom_test(zone_preference test_zone_preference.c sr_cluster)
 strongroom_test(consistency_compare test_consistency_compare.c sr_cluster)
 strongroom_test(controller test_controller.c sr_cluster)
-# consensus is a double in the test; the rest of the library, which needs the real one, stays out
+# The test fakes consensus, so the rest of the library, which needs the real one, is not linked.
 strongroom_test(proposer "test_proposer.c;${CMAKE_SOURCE_DIR}/node/consensus/proposer.c" sr_applier)
 strongroom_test(rejoin test_rejoin.c sr_cluster)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * What `strongroom node rebuild` leaves, as the node finds it.
+ * Tests how a node reads the join files that `strongroom node rebuild` leaves.
  */
 #include "tests/unit/cmocka.h"
 

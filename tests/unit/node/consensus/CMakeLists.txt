@@ -11,7 +11,7 @@ strongroom_test(consensus_decode test_decode.c consensus_sim)
 strongroom_test(consensus_members test_members.c consensus_sim)
 strongroom_test(consensus_components test_components.c consensus_sim)
 strongroom_test(consensus test_consensus.c sr_consensus sr_archive test_pki)
-# The applier runs over doubles of the store's functions: its threads are what is tested.
+# The applier runs over a fake store, so that only its threads are tested.
 add_executable(test_consensus_applier test_applier.c ${CMAKE_SOURCE_DIR}/node/consensus/applier.c
     ${CMAKE_SOURCE_DIR}/node/consensus/result.c)
 target_link_libraries(test_consensus_applier PRIVATE sr_base sr_proto PkgConfig::cmocka)

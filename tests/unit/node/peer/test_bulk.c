@@ -286,7 +286,7 @@ static void the_reason_for_a_rejection_is_reported(void **state)
     rejected(&server, bad, SR_REJECTED, "purpose 9");
     bad = good;
     bad.address = server.cluster.addresses[2]; /* no listener */
-    rejected(&server, bad, SR_NETWORK, "refused");
+    rejected(&server, bad, SR_NETWORK, "Connection refused");
     struct files expired;
     bad = good;
     bad.tls = files_of(&expired, "expired");

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Users at one node: how they log in, who is refused what and when, and what the node proposes. The
- * rules of the state itself are in tests/unit/storage/state/auth/test_users.c.
+ * Tests authentication and authorization on one node: logins, which calls are denied and when, and
+ * what the node proposes. The state machine's rules are tested in
+ * tests/unit/storage/state/auth/test_users.c.
  */
 #include "tests/unit/node/api/harness.h"
 
@@ -18,7 +19,7 @@
 #define AUTH "/etcdserverpb.Auth/"
 
 enum { READ, WRITE, READWRITE };
-/* Of the first block of waiting calls. */
+/* The size of the first block of pending calls. */
 #define SERVICE_SLOTS 256
 
 static void release(void *message)
@@ -31,25 +32,25 @@ static char *text(const char *constant)
     return (char *)bytes(constant).data;
 }
 
-/* Let @test go on until it is answered: catch up, hash passwords, apply. */
+/* Runs @test to completion: catches up, hashes passwords, and applies. */
 static struct test_call *finished(struct world *world, struct test_call *test)
 {
-    for (int i = 0; i < 20 && !test->answered; i++) {
+    for (int i = 0; i < 20 && !test->responded; i++) {
         if (consensus.reads != NULL) {
-            answer_reads(world, SR_API_NONE);
+            complete_reads(world, SR_API_NONE);
         } else if (consensus.proposals != NULL) {
             commit(world);
         } else {
-            await_mail(world);
+            await_message(world);
         }
-        turns(world);
+        iterate_until_idle(world);
     }
     return test;
 }
 
 static void succeeds(struct test_call *test)
 {
-    assert_true(test->answered);
+    assert_true(test->responded);
     assert_string_equal(test->text, "");
     call_free(test);
 }
@@ -176,7 +177,7 @@ static void a_password_becomes_a_token(void **state)
     expect_error(log_in(world, "anna", "anna"), SR_API_AUTH_NOT_ENABLED);
     configure(world);
     expect_error(log_in(world, "anna", "root"), SR_API_AUTHENTICATION_FAILED);
-    expect_error(log_in(world, "nobody", "anna"), SR_API_AUTHENTICATION_FAILED);
+    expect_error(log_in(world, "absent", "anna"), SR_API_AUTHENTICATION_FAILED);
     expect_error(log_in(world, "", ""), SR_API_AUTHENTICATION_FAILED);
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
     succeeds(put_as(world, token, "a"));
@@ -189,8 +190,8 @@ static void a_password_becomes_a_token(void **state)
     succeeds(put_as(world, token_of(log_in(world, "root", "root")), "c"));
 }
 
-/* A client that logs in all the time costs no hash and no entry of the log. */
-static void who_logs_in_again_gets_the_same_token(void **state)
+/* Frequent logins of one client cost no password hash and no log entry. */
+static void a_repeated_login_gets_the_same_token(void **state)
 {
     struct world *world = *state;
     char first[128];
@@ -209,8 +210,8 @@ static void who_logs_in_again_gets_the_same_token(void **state)
     assert_string_not_equal(token_of(log_in(world, "anna", "other")), first);
 }
 
-/* Its session must be of the password that was checked, not of one that came meanwhile. */
-static void a_password_that_changes_meanwhile_does_not_log_in(void **state)
+/* The session must be bound to the password that was checked, not to one set in the meantime. */
+static void a_concurrent_password_change_fails_the_login(void **state)
 {
     struct world *world = *state;
     configure(world);
@@ -219,18 +220,18 @@ static void a_password_that_changes_meanwhile_does_not_log_in(void **state)
     request.name = text("anna");
     request.password = text("anna");
     struct test_call *login = caught_up(world, call(world, AUTH "Authenticate", &request.base));
-    await_mail(world); /* the password was right: its session is proposed */
+    await_message(world); /* the password was right: its session is proposed */
     struct sr_proposal *held = take_proposal();
     succeeds(set_password(world, root, "anna", "other", ""));
     held->msg.next = NULL;
     consensus.proposals = &held->msg;
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     expect_error(login, SR_API_AUTHENTICATION_FAILED);
 }
 
-/* A member that lies can commit a command with any origin and sequence. */
-static void no_other_member_can_say_that_a_password_is_right(void **state)
+/* A malicious member can commit a command with any origin and sequence. */
+static void another_member_cannot_forge_a_password_check(void **state)
 {
     struct world *world = *state;
     configure(world);
@@ -247,8 +248,8 @@ static void no_other_member_can_say_that_a_password_is_right(void **state)
     expect_error(finished(world, login), SR_API_AUTHENTICATION_FAILED);
 }
 
-/* Users come from etcd with the hashes that it made. */
-static void bcrypt_is_taken_and_checked(void **state)
+/* Users imported from etcd keep their bcrypt hashes. */
+static void bcrypt_hashes_are_accepted_and_checked(void **state)
 {
     struct world *world = *state;
     static const char of_secret[] = /* "secret", cost 4 */
@@ -261,9 +262,9 @@ static void bcrypt_is_taken_and_checked(void **state)
     (void)token_of(log_in(world, "anna", "secret"));
 }
 
-/* ---- Time ---- */
+/* ---- Expiry ---- */
 
-static void tokens_end(void **state)
+static void tokens_expire(void **state)
 {
     struct world *world = *state;
     char token[128];
@@ -293,8 +294,8 @@ static uint64_t used_ms(struct world *world)
     return date_ms;
 }
 
-/* In one command, and not before it matters. */
-static void uses_are_told_to_the_others(void **state)
+/* Token uses are replicated in one command, and only when necessary. */
+static void token_uses_are_replicated(void **state)
 {
     struct world *world = *state;
     char token[128];
@@ -343,7 +344,7 @@ static void guessing_locks_a_user_out(void **state)
         commit(world);
     }
     expect_error(log_in(world, "anna", "anna"), SR_API_AUTHENTICATION_FAILED);
-    assert_null(consensus.proposals); /* guessing on makes no work */
+    assert_null(consensus.proposals); /* further guesses cause no proposals */
     succeeds(put_as(world, token, "a"));
     Strongroom__V1__UserUnlockRequest request = STRONGROOM__V1__USER_UNLOCK_REQUEST__INIT;
     request.name = text("anna");
@@ -351,7 +352,7 @@ static void guessing_locks_a_user_out(void **state)
     expect_error(call_as(world, token, path, &request.base), SR_API_PERMISSION_DENIED);
     const char *root = token_of(log_in(world, "root", "root"));
     succeeds(call_as(world, root, path, &request.base));
-    request.name = text("nobody");
+    request.name = text("absent");
     expect_error(call_as(world, root, path, &request.base), SR_API_USER_NOT_FOUND);
     (void)token_of(log_in(world, "anna", "anna"));
 }
@@ -363,15 +364,15 @@ static struct test_call *start_login(struct world *world, const char *password)
     request.name = text("anna");
     request.password = text(password);
     struct test_call *test = call(world, AUTH "Authenticate", &request.base);
-    answer_reads(world, SR_API_NONE);
-    turns(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
     return test;
 }
 
-static void await_answer(struct world *world, const struct test_call *test)
+static void await_response(struct world *world, const struct test_call *test)
 {
-    while (!test->answered) {
-        await_mail(world);
+    while (!test->responded) {
+        await_message(world);
     }
 }
 
@@ -384,7 +385,8 @@ static bool is_locked(struct world *world)
     return locked;
 }
 
-/* The cache answers at once. So a client that gets no answer knows that its guess was wrong. */
+/* The cache responds immediately, so a client that gets no response knows that its guess was
+ * wrong. */
 static void a_guess_that_misses_the_cache_counts_at_once(void **state)
 {
     struct world *world = *state;
@@ -393,9 +395,9 @@ static void a_guess_that_misses_the_cache_counts_at_once(void **state)
     struct test_call *guess = start_login(world, new_guess());
     assert_non_null(consensus.proposals);
     struct test_call *right = start_login(world, "anna");
-    expect_open(right); /* the cache answers no second guess */
+    expect_open(right); /* the cache serves no second guess */
     call_cancel(world, right);
-    await_answer(world, guess);
+    await_response(world, guess);
     expect_error(guess, SR_API_AUTHENTICATION_FAILED);
     for (int i = 0; i < 2; i++) {
         commit(world);
@@ -412,13 +414,13 @@ static void concurrent_guesses_do_not_outrun_the_lockout(void **state)
     configure_lockout(world);
     for (int i = 0; i < 3; i++) {
         struct test_call *guess = start_login(world, new_guess());
-        await_answer(world, guess);
+        await_response(world, guess);
         expect_error(guess, SR_API_AUTHENTICATION_FAILED);
     }
     size_t before = consensus.proposal_count;
     struct test_call *right = start_login(world, "anna");
     while (consensus.proposal_count == before) {
-        await_mail(world);
+        await_message(world);
     }
     expect_error(finished(world, right), SR_API_AUTHENTICATION_FAILED);
 }
@@ -429,11 +431,11 @@ static void a_failure_counts_although_consensus_was_busy(void **state)
     configure_lockout(world);
     for (int i = 0; i < 3; i++) {
         struct test_call *guess = start_login(world, new_guess());
-        consensus.refuse = i == 2;
-        await_answer(world, guess);
+        consensus.reject = i == 2;
+        await_response(world, guess);
         expect_error(guess, SR_API_AUTHENTICATION_FAILED);
     }
-    consensus.refuse = false;
+    consensus.reject = false;
     commit(world);
     expect_error(log_in(world, "anna", "anna"), SR_API_AUTHENTICATION_FAILED);
     assert_true(is_locked(world));
@@ -453,15 +455,15 @@ static void repeats_of_a_wrong_password_count_once(void **state)
     (void)token_of(start_login(world, "anna")); /* still from the cache */
 }
 
-/* ---- Who else ---- */
+/* ---- Other identities ---- */
 
-static void a_certificate_is_a_user_if_there_is_one(void **state)
+static void a_certificate_authenticates_the_user_of_its_name(void **state)
 {
     struct world *world = *state;
     configure(world);
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
     const char *root = token_of(log_in(world, "root", "root"));
-    succeeds(add_user(world, root, "tester", "")); /* as the harness is called */
+    succeeds(add_user(world, root, "tester", "")); /* the harness's default name */
     expect_error(put_as(world, "", "a"), SR_API_PERMISSION_DENIED);
     succeeds(grant_role(world, root, "tester", "care"));
     succeeds(put_as(world, "", "a"));
@@ -478,8 +480,8 @@ static void a_write_that_follows_auth_enable_in_the_log_is_identified(void **sta
     Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
     struct test_call *enabling = call(world, AUTH "AuthEnable", &request.base);
     while (consensus.proposals == NULL) {
-        answer_reads(world, SR_API_NONE);
-        turns(world);
+        complete_reads(world, SR_API_NONE);
+        iterate_until_idle(world);
     }
     struct test_call *write = call_put(world, "a", "1");
     succeeds(finished(world, enabling));
@@ -499,7 +501,7 @@ static void administrators_change_the_cluster_but_no_users(void **state)
     succeeds(call_as(world, "", "/etcdserverpb.KV/Compact", &compaction.base));
     expect_error(add_user(world, "", "mine", "mine"), SR_API_USER_EMPTY);
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
-    administrators[0] = text("somebody");
+    administrators[0] = text("stand-in");
     const char *root = token_of(log_in(world, "root", "root"));
     expect_error(call_as(world, root, "/etcdserverpb.KV/Compact", &compaction.base),
                  SR_API_NOT_ADMINISTRATOR);
@@ -530,8 +532,8 @@ static void hashes_need_permission_to_read_everything(void **state)
     succeeds(call_as(world, root, paths[1], requests[1]));
 }
 
-/* This node hears of a permission later than the client. */
-static void a_refusal_waits_until_the_node_is_up_to_date(void **state)
+/* This node learns of a permission later than the client. */
+static void a_denial_waits_until_the_node_is_up_to_date(void **state)
 {
     struct world *world = *state;
     configure(world);
@@ -550,8 +552,8 @@ static void a_refusal_waits_until_the_node_is_up_to_date(void **state)
     succeeds(finished(world, test));
 }
 
-/* A read waits for its index. What was permitted when it came may not be any more. */
-static void a_read_is_checked_when_it_begins(void **state)
+/* A permission can be revoked while a read waits for its read index. */
+static void a_read_is_authorized_after_its_read_index(void **state)
 {
     struct world *world = *state;
     char token[128];
@@ -606,7 +608,7 @@ static void users_see_themselves(void **state)
 
 /* ---- Watches ---- */
 
-#define REFUSED(code, text) "rpc error: code = " code " desc = etcdserver: " text
+#define GRPC_ERROR(code, text) "rpc error: code = " code " desc = etcdserver: " text
 
 static struct test_call *watch_as(struct world *world, const char *token, const char *key,
                                   const char *end)
@@ -620,11 +622,11 @@ static struct test_call *watch_as(struct world *world, const char *token, const 
     struct test_call *test = call_new("/etcdserverpb.Watch/Watch", &request.base);
     test->call.token = token;
     call_make(world, test);
-    test->call.message = (struct sr_bytes){0}; /* as rpc does: it was handed over */
+    test->call.message = (struct sr_bytes){0}; /* node/rpc clears it after delivery */
     return test;
 }
 
-/* The next message says that. @reason NULL: it is not cancelled. */
+/* Checks the next watch response. @reason NULL: the watch is not canceled. */
 static void expect_watch(struct test_call *test, bool created, const char *reason, size_t events)
 {
     Etcdserverpb__WatchResponse *response =
@@ -652,7 +654,7 @@ static void login_required_serves_no_record_before_authentication_is_on(void **s
     expect_error(log_in(world, "root", "root"), SR_API_AUTH_PENDING);
 
     consensus.info.is_leader = true;
-    world->env.audit.enabled = true; /* configured, but not begun */
+    world->env.audit.enabled = true; /* configured, but not started */
     world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
     assert_null(consensus.proposals);
     world->env.audit.enabled = false;
@@ -684,23 +686,23 @@ static void a_watch_needs_permission_to_read(void **state)
         const char *end;
         const char *reason;
     } cases[] = {
-        {true, "a", "d", REFUSED("PermissionDenied", "permission denied")},
-        {true, "", "", REFUSED("PermissionDenied", "permission denied")},
-        {false, "a", "c", REFUSED("InvalidArgument", "user name is empty")},
+        {true, "a", "d", GRPC_ERROR("PermissionDenied", "permission denied")},
+        {true, "", "", GRPC_ERROR("PermissionDenied", "permission denied")},
+        {false, "a", "c", GRPC_ERROR("InvalidArgument", "user name is empty")},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct test_call *test =
             watch_as(world, cases[i].has_token ? token : "", cases[i].key, cases[i].end);
         expect_no_message(test); /* until this node has caught up */
-        answer_reads(world, SR_API_NONE);
-        turns(world);
+        complete_reads(world, SR_API_NONE);
+        iterate_until_idle(world);
         expect_watch(test, true, cases[i].reason, 0);
         call_cancel(world, test);
     }
     call_cancel(world, permitted);
 }
 
-static void a_watch_ends_with_its_permission(void **state)
+static void a_watch_is_canceled_when_its_permission_is_revoked(void **state)
 {
     struct world *world = *state;
     char anna[128];
@@ -718,7 +720,7 @@ static void a_watch_ends_with_its_permission(void **state)
     expect_watch(test, false, NULL, 1);
     expect_watch(deaf, false, NULL, 1);
     expect_watch(other, false, NULL, 1);
-    deaf->takes_nothing = true;
+    deaf->is_not_reading = true;
     Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
     removal.role = text("care");
     struct test_call *removed = call_new(AUTH "RoleDelete", &removal.base);
@@ -730,21 +732,21 @@ static void a_watch_ends_with_its_permission(void **state)
     put->call.token = root;
     call_make(world, put);
     commit(world); /* both in one entry */
-    turns(world);
+    iterate_until_idle(world);
     succeeds(removed);
     succeeds(put);
-    expect_watch(test, false, REFUSED("PermissionDenied", "permission denied"), 0);
+    expect_watch(test, false, GRPC_ERROR("PermissionDenied", "permission denied"), 0);
     expect_no_message(test);
     expect_watch(other, false, NULL, 1);
     expect_open(deaf);
     world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
-    expect_error(deaf, SR_API_PERMISSION_DENIED); /* nothing else tells it */
+    expect_error(deaf, SR_API_PERMISSION_DENIED); /* the only way to notify this client */
     call_cancel(world, test);
     call_cancel(world, other);
 }
 
-/* It asks how far it is, and that finds out that it may not watch any more. */
-static void a_watch_ends_while_it_asks_for_progress(void **state)
+/* A progress request detects that the watcher has lost its permission. */
+static void a_progress_request_detects_a_revoked_permission(void **state)
 {
     struct world *world = *state;
     char anna[128];
@@ -759,31 +761,31 @@ static void a_watch_ends_while_it_asks_for_progress(void **state)
     struct test_call *removed = call_new(AUTH "RoleDelete", &removal.base);
     removed->call.token = root;
     call_make(world, removed);
-    commit(world); /* no turn yet */
-    test->takes_nothing = true;
+    commit(world); /* no loop iteration yet */
+    test->is_not_reading = true;
     Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
     request.progress_request = &progress;
-    assert_false(call_say(world, test, &request.base));
-    turns(world);
+    assert_false(call_send_message(world, test, &request.base));
+    iterate_until_idle(world);
     succeeds(removed);
-    test->takes_nothing = false;
+    test->is_not_reading = false;
     succeeds(put_as(world, root, "a"));
-    expect_no_message(test); /* there is room again, and still nothing comes */
+    expect_no_message(test); /* the stream has space again, but nothing is sent */
     world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
     expect_error(test, SR_API_PERMISSION_DENIED);
 }
 
-static void watches_from_before_need_a_user_too(void **state)
+static void watches_created_before_auth_enable_need_a_user_too(void **state)
 {
     struct world *world = *state;
     struct test_call *test = watch_as(world, "", "a", "");
     expect_watch(test, true, NULL, 0);
     configure(world);
-    turns(world);
+    iterate_until_idle(world);
     world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
-    expect_watch(test, false, REFUSED("InvalidArgument", "user name is empty"), 0);
+    expect_watch(test, false, GRPC_ERROR("InvalidArgument", "user name is empty"), 0);
     call_cancel(world, test);
 }
 
@@ -823,11 +825,11 @@ static void a_watch_ends_when_its_token_expires(void **state)
     expect_no_message(test); /* clients do not resume a canceled watcher */
     expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
 
-    test = watch_as(world, token, "a", "c"); /* some clients log in only after this answer */
+    test = watch_as(world, token, "a", "c"); /* some clients log in only after this response */
     tick(world);
-    answer_reads(world, SR_API_NONE);
-    turns(world);
-    expect_watch(test, true, REFUSED("Unauthenticated", "invalid auth token"), 0);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
+    expect_watch(test, true, GRPC_ERROR("Unauthenticated", "invalid auth token"), 0);
     call_cancel(world, test);
 }
 
@@ -842,7 +844,7 @@ static void a_new_watcher_with_an_expired_token_ends_the_call(void **state)
     request.create_request = &create;
     create.key = bytes("b");
     expire_tokens(world);
-    assert_false(call_say(world, test, &request.base));
+    assert_false(call_send_message(world, test, &request.base));
     assert_null(consensus.reads);
     tick(world);
     expect_no_message(test);
@@ -873,7 +875,7 @@ static struct test_call *open_range_stream(struct world *world, const char *toke
     test->call.token = token;
     call_make(world, test);
     test->is_full = true;
-    turns(world);
+    iterate_until_idle(world);
     expect_open(test);
     assert_true(test->sent.size > 0);
     sr_buf_clear(&test->sent);
@@ -896,7 +898,7 @@ static void a_range_stream_ends_with_its_permission_or_token(void **state)
     succeeds(call_as(world, root, AUTH "RoleDelete", &removal.base));
     revoked->is_full = false;
     world->handler.on_wake(world->handler.arg);
-    turns(world);
+    iterate_until_idle(world);
     expect_no_message(revoked);
     expect_error(revoked, SR_API_PERMISSION_DENIED);
     expire_tokens(world);
@@ -940,7 +942,7 @@ static void an_export_ends_with_its_role(void **state)
     succeeds(grant_role(world, root, "root", "export"));
     struct test_call *test = call_new_raw("/etcdserverpb.Maintenance/Snapshot", "", 0);
     test->call.token = root;
-    test->takes_nothing = true;
+    test->is_not_reading = true;
     call_make(world, test);
     tick(world);
     expect_open(test);
@@ -960,13 +962,13 @@ static void an_observer_ends_when_its_token_expires(void **state)
     struct test_call *test = call_new_raw("/v3electionpb.Election/Observe", "\n\1a", 3);
     test->call.token = token;
     call_make(world, test);
-    turns(world);
-    answer_reads(world, SR_API_NONE);
-    turns(world);
+    iterate_until_idle(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
     expect_open(test);
     expire_tokens(world);
     tick(world);
-    turns(world);
+    iterate_until_idle(world);
     expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
 }
 
@@ -1006,12 +1008,12 @@ static void no_password_is_in_a_command(void **state)
 {
     struct world *world = *state;
     Etcdserverpb__AuthUserAddRequest request = ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
-    request.name = text("somebody");
+    request.name = text("stand-in");
     request.password = text("open sesame");
     struct test_call *test = call(world, AUTH "UserAdd", &request.base);
-    await_mail(world);
+    await_message(world);
     struct sr_proposal *proposal = take_proposal();
-    assert_true(has_text(&proposal->command, "somebody"));
+    assert_true(has_text(&proposal->command, "stand-in"));
     assert_true(has_text(&proposal->command, "$argon2id$"));
     assert_false(has_text(&proposal->command, "sesame"));
     assert_true(test->call.is_secret); /* rpc wipes it */
@@ -1025,29 +1027,29 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_password_becomes_a_token),
-        TEST(who_logs_in_again_gets_the_same_token),
-        TEST(a_password_that_changes_meanwhile_does_not_log_in),
-        TEST(no_other_member_can_say_that_a_password_is_right),
-        TEST(bcrypt_is_taken_and_checked),
-        TEST(tokens_end),
-        TEST(uses_are_told_to_the_others),
+        TEST(a_repeated_login_gets_the_same_token),
+        TEST(a_concurrent_password_change_fails_the_login),
+        TEST(another_member_cannot_forge_a_password_check),
+        TEST(bcrypt_hashes_are_accepted_and_checked),
+        TEST(tokens_expire),
+        TEST(token_uses_are_replicated),
         TEST(guessing_locks_a_user_out),
         TEST(a_write_that_follows_auth_enable_in_the_log_is_identified),
         TEST(repeats_of_a_wrong_password_count_once),
         TEST(a_guess_that_misses_the_cache_counts_at_once),
         TEST(concurrent_guesses_do_not_outrun_the_lockout),
         TEST(a_failure_counts_although_consensus_was_busy),
-        TEST(a_certificate_is_a_user_if_there_is_one),
+        TEST(a_certificate_authenticates_the_user_of_its_name),
         TEST(administrators_change_the_cluster_but_no_users),
         TEST(hashes_need_permission_to_read_everything),
-        TEST(a_refusal_waits_until_the_node_is_up_to_date),
-        TEST(a_read_is_checked_when_it_begins),
+        TEST(a_denial_waits_until_the_node_is_up_to_date),
+        TEST(a_read_is_authorized_after_its_read_index),
         TEST(users_see_themselves),
         TEST(login_required_serves_no_record_before_authentication_is_on),
         TEST(a_watch_needs_permission_to_read),
-        TEST(a_watch_ends_with_its_permission),
-        TEST(a_watch_ends_while_it_asks_for_progress),
-        TEST(watches_from_before_need_a_user_too),
+        TEST(a_watch_is_canceled_when_its_permission_is_revoked),
+        TEST(a_progress_request_detects_a_revoked_permission),
+        TEST(watches_created_before_auth_enable_need_a_user_too),
         TEST(a_watch_ends_when_its_token_expires),
         TEST(a_new_watcher_with_an_expired_token_ends_the_call),
         TEST(a_watch_gets_no_event_after_a_password_change),

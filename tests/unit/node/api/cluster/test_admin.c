@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * strongroom.v1.Cluster: what members are told to be, changes of them, and a node that is asked to
- * leave.
+ * Tests strongroom.v1.Cluster: member status, membership changes, and draining a node.
  */
 #include "tests/unit/node/api/harness.h"
 
@@ -32,8 +31,8 @@ static void release(void *message)
     protobuf_c_message_free_unpacked(message, NULL);
 }
 
-/* Before there is a record: those of the configuration. */
-static void initial_members_are_told(void **state)
+/* Before the membership is initialized, the configured members are listed. */
+static void initial_members_are_reported(void **state)
 {
     struct world *world = *state;
     Strongroom__V1__MemberStatusResponse *response = status_of(world);
@@ -68,7 +67,7 @@ static Strongroom__MemberInfo member_of(uint64_t id, char *name, char *address, 
     return member;
 }
 
-static void record_is_told(void **state)
+static void membership_is_reported(void **state)
 {
     struct world *world = *state;
     char first[] = "first";
@@ -138,7 +137,7 @@ static void break_member(size_t i)
     consensus.progress[i].match_index = 4;
 }
 
-static void progress_is_told(void **state)
+static void progress_is_reported(void **state)
 {
     struct world *world = *state;
     found(world);
@@ -201,10 +200,10 @@ static void set_lock_holder(struct world *world, uint64_t member)
 static void settle(struct world *world)
 {
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
 }
 
-static void drain_begins(void **state)
+static void drain_starts(void **state)
 {
     found(*state);
     static const uint64_t ids[] = {MEMBER_ID, 0};
@@ -276,14 +275,14 @@ static void drain_waits_for_a_removal(void **state)
     expect_error(drain(*state, MEMBER_ID, false), SR_API_MEMBER_LEAVING);
 }
 
-static void drain_that_costs_the_majority_is_refused(void **state)
+static void drain_that_loses_the_quorum_is_rejected(void **state)
 {
     found(*state);
     break_member(0);
-    struct test_call *refused = drain(*state, MEMBER_ID, false);
-    assert_int_equal(refused->code, SR_GRPC_FAILED_PRECONDITION);
+    struct test_call *rejected = drain(*state, MEMBER_ID, false);
+    assert_int_equal(rejected->code, SR_GRPC_FAILED_PRECONDITION);
     assert_int_equal(stops, 0);
-    call_free(refused);
+    call_free(rejected);
     expect_drained(drain(*state, MEMBER_ID, true));
 }
 
@@ -308,7 +307,7 @@ static struct test_call *add(struct world *world, char *name, char *zone, bool l
     return call(world, "/strongroom.v1.Cluster/MemberAdd", &request.base);
 }
 
-static void token_is_told_once_and_its_hash_is_kept(void **state)
+static void token_is_returned_once_and_its_hash_is_kept(void **state)
 {
     struct world *world = *state;
     char name[] = "new";
@@ -358,17 +357,19 @@ static void member_is_removed_by_name(void **state)
 {
     struct world *world = *state;
     char name[] = "c";
-    char nobody[] = "nobody";
+    char unknown[] = "absent";
     Strongroom__V1__MemberRemoveRequest request = STRONGROOM__V1__MEMBER_REMOVE_REQUEST__INIT;
     found(world);
-    request.name = nobody;
+    request.name = unknown;
     expect_error(
         caught_up(world, call(world, "/strongroom.v1.Cluster/MemberRemove", &request.base)),
         SR_API_MEMBER_NOT_FOUND);
     request.name = name;
     struct test_call *test = call(world, "/strongroom.v1.Cluster/MemberRemove", &request.base);
     (void)caught_up(world, test);
-    assert_int_equal(test->code, SR_GRPC_FAILED_PRECONDITION); /* no zone could be lost then */
+    assert_int_equal(
+        test->code,
+        SR_GRPC_FAILED_PRECONDITION); /* the cluster would no longer tolerate a zone failure */
     call_free(test);
     request.force = true;
     test = call(world, "/strongroom.v1.Cluster/MemberRemove", &request.base);
@@ -433,17 +434,17 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_open, world_close)
     const struct CMUnitTest tests[] = {
-        TEST(initial_members_are_told),
-        TEST(record_is_told),
-        TEST(progress_is_told),
-        TEST(drain_begins),
+        TEST(initial_members_are_reported),
+        TEST(membership_is_reported),
+        TEST(progress_is_reported),
+        TEST(drain_starts),
         TEST(drain_loses_a_race_for_the_restart_lock),
         TEST(dead_lock_holder_does_not_block_a_safe_drain),
         TEST(drain_does_not_rely_on_a_quarantined_member),
         TEST(drain_waits_for_a_removal),
-        TEST(drain_that_costs_the_majority_is_refused),
+        TEST(drain_that_loses_the_quorum_is_rejected),
         TEST(another_node_is_not_drained),
-        TEST(token_is_told_once_and_its_hash_is_kept),
+        TEST(token_is_returned_once_and_its_hash_is_kept),
         TEST(incomplete_member_is_not_added),
         TEST(member_is_removed_by_name),
         TEST(address_is_updated),

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The Cluster service on a record of three members in three zones (5 is "a", 7 is "c", this node
- * is "b"), alarms, and what learners and accused nodes refuse.
+ * Tests etcd's Cluster service with three members in three zones (5 is "a", 7 is "c", and this node
+ * is "b"), alarms, and the calls that learners and quarantined nodes reject.
  */
 #include "tests/unit/node/api/harness.h"
 
@@ -61,7 +61,7 @@ static void set_progress(uint64_t id, enum sr_role role, bool healthy)
     *one = (struct sr_member_progress){.id = id, .role = role, .up = healthy, .caught_up = healthy};
 }
 
-static void found_cluster(struct world *world)
+static void init_cluster(struct world *world)
 {
     Strongroom__Membership init = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
@@ -128,11 +128,11 @@ static void tick(struct world *world)
     world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns());
 }
 
-/* Commit what was proposed and deliver the answers. */
+/* Commits the pending proposals and delivers their results. */
 static void settle(struct world *world)
 {
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
 }
 
 /* The id of a member added at @url. */
@@ -152,14 +152,14 @@ static uint64_t added(struct world *world, const char *url, bool learner)
     return id;
 }
 
-/* ---- Before the record ---- */
+/* ---- Before the membership is initialized ---- */
 
-static void members_cannot_be_changed_before_there_is_a_record(void **state)
+static void members_cannot_be_changed_before_the_membership_is_initialized(void **state)
 {
     struct world *world = *state;
     expect_error(member_remove(world, 5), SR_API_MEMBERSHIP_UNKNOWN);
     expect_error(member_add(world, "https://d:1", false), SR_API_MEMBERSHIP_UNKNOWN);
-    consensus.feature_level = 0; /* somebody has not been seen */
+    consensus.feature_level = 0; /* some member has not been seen yet */
     expect_error(member_promote(world, 5), SR_API_MEMBERSHIP_UNKNOWN);
     expect_error(member_update(world, 5, "https://d:1"), SR_API_MEMBERSHIP_UNKNOWN);
     assert_int_equal(consensus.proposal_count, 0);
@@ -167,10 +167,10 @@ static void members_cannot_be_changed_before_there_is_a_record(void **state)
 
 /* ---- List ---- */
 
-static void the_record_is_listed(void **state)
+static void the_membership_is_listed(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     uint64_t id = added(world, "https://d.example:2380", false);
     Etcdserverpb__MemberListResponse *response = list(world);
     assert_int_equal(response->n_members, 4);
@@ -178,7 +178,7 @@ static void the_record_is_listed(void **state)
     for (size_t i = 0; i < response->n_members; i++) {
         const Etcdserverpb__Member *member = response->members[i];
         assert_true(i == 0 || response->members[i - 1]->id < member->id);
-        /* It is to vote, but does not yet. */
+        /* Its promotion has not taken effect yet. */
         assert_int_equal(member->islearner, member->id == id);
         assert_string_equal(member->name, member->id == 5           ? "a"
                                           : member->id == 7         ? "c"
@@ -194,10 +194,10 @@ static void the_record_is_listed(void **state)
     release(response);
 }
 
-static void without_news_the_wish_is_listed(void **state)
+static void without_progress_reports_the_desired_role_is_listed(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     uint64_t id = added(world, "https://d.example:2380", true);
     consensus.progress_age_ms = 60000;
     Etcdserverpb__MemberListResponse *response = list(world);
@@ -212,7 +212,7 @@ static void without_news_the_wish_is_listed(void **state)
 static void urls_are_checked(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     expect_error(member_add(world, "d.example:2380", false), SR_API_MEMBER_URLS_INVALID);
     expect_error(member_add(world, "https://d.example", false), SR_API_MEMBER_URLS_INVALID);
     expect_error(member_add(world, "https://d.example:2380/x", false), SR_API_MEMBER_URLS_INVALID);
@@ -227,7 +227,7 @@ static void urls_are_checked(void **state)
 static void one_learner_at_a_time(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     (void)added(world, "https://d.example:2380", true);
     struct test_call *second = member_add(world, "https://e.example:2380", true);
     settle(world);
@@ -237,10 +237,10 @@ static void one_learner_at_a_time(void **state)
 
 /* ---- Remove ---- */
 
-static void who_is_needed_stays(void **state)
+static void a_needed_member_is_not_removed(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     expect_error(caught_up(world, member_remove(world, 6)), SR_API_MEMBER_NOT_FOUND);
     expect_status(caught_up(world, member_remove(world, 7)), SR_GRPC_FAILED_PRECONDITION,
                   "strongroom: removing c would leave 2 voters, which would lose quorum with the "
@@ -252,10 +252,10 @@ static void who_is_needed_stays(void **state)
     assert_int_equal(consensus.proposal_count, 0);
 }
 
-static void a_removal_is_answered_when_it_is_a_fact(void **state)
+static void a_removal_responds_once_it_has_taken_effect(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     set_progress(7, SR_ROLE_VOTER, false);
     struct test_call *test = member_remove(world, 7);
     settle(world);
@@ -271,14 +271,14 @@ static void a_removal_is_answered_when_it_is_a_fact(void **state)
     release(response);
 }
 
-static void a_removal_that_takes_long_is_answered_too(void **state)
+static void a_slow_removal_gets_a_response_too(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     set_progress(7, SR_ROLE_VOTER, false);
     struct test_call *test = member_remove(world, 7);
     struct test_call *gone = member_update(world, 5, "https://a.example:2380");
-    settle(world); /* the update meets the next epoch and is made again */
+    settle(world); /* the update hits a newer epoch and is retried */
     settle(world);
     release(expect_reply(gone, &etcdserverpb__member_update_response__descriptor));
     expect_open(test);
@@ -286,11 +286,11 @@ static void a_removal_that_takes_long_is_answered_too(void **state)
     release(expect_reply(test, &etcdserverpb__member_remove_response__descriptor));
 }
 
-/* Who is out of the record, but still votes, may be needed to get anywhere. */
+/* A removed member that still votes may be needed for a quorum. */
 static void one_removal_at_a_time(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     set_progress(8, SR_ROLE_VOTER, true);
     expect_error(member_remove(world, 7), SR_API_MEMBER_LEAVING);
     assert_int_equal(consensus.proposal_count, 0);
@@ -303,11 +303,11 @@ static void one_removal_at_a_time(void **state)
     release(expect_reply(test, &etcdserverpb__member_remove_response__descriptor));
 }
 
-static void who_leaves_stays_in_the_record(void **state)
+static void a_leaving_member_stays_in_the_membership(void **state)
 {
     struct world *world = *state;
     Strongroom__Membership *record = NULL;
-    found_cluster(world);
+    init_cluster(world);
     set_progress(7, SR_ROLE_NONE, false);
     struct test_call *test = member_remove(world, 7);
     settle(world);
@@ -317,10 +317,10 @@ static void who_leaves_stays_in_the_record(void **state)
     strongroom__membership__free_unpacked(record, NULL);
 }
 
-static void a_caller_may_leave_while_it_settles(void **state)
+static void a_caller_may_cancel_while_the_change_takes_effect(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     set_progress(7, SR_ROLE_VOTER, false);
     struct test_call *test = member_remove(world, 7);
     settle(world);
@@ -329,12 +329,12 @@ static void a_caller_may_leave_while_it_settles(void **state)
     tick(world);
 }
 
-/* Somebody else has added it, through another node: a client that was told so must not hear here
- * that there is no such member. */
-static void who_is_not_here_yet_is_removed_all_the_same(void **state)
+/* The member was added through another node. A client that saw that succeed must not get "member
+ * not found" here. */
+static void a_member_unknown_to_a_lagging_node_is_removed(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     struct test_call *test = member_remove(world, 9);
     expect_open(test);
     assert_int_equal(consensus.proposal_count, 0);
@@ -342,7 +342,7 @@ static void who_is_not_here_yet_is_removed_all_the_same(void **state)
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD;
     change.expected_epoch = 1;
     change.add = record_of(9, "d", "z1");
-    change.add->feature_level = 0; /* nobody has come yet */
+    change.add->feature_level = 0; /* the member has not joined yet */
     change.add->voter = false;
     apply_change(world, &change);
     (void)caught_up(world, test);
@@ -353,10 +353,10 @@ static void who_is_not_here_yet_is_removed_all_the_same(void **state)
     release(left);
 }
 
-static void a_rule_refuses_nothing_by_an_old_record(void **state)
+static void a_stale_membership_causes_no_rejection(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     struct test_call *test = member_remove(world, 7);
     expect_open(test);
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
@@ -369,31 +369,31 @@ static void a_rule_refuses_nothing_by_an_old_record(void **state)
 
 /* ---- Epochs ---- */
 
-static void a_change_that_met_another_epoch_is_judged_anew(void **state)
+static void a_change_is_revalidated_after_an_epoch_conflict(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     set_progress(7, SR_ROLE_VOTER, false);
     struct test_call *first = member_remove(world, 7);
     struct test_call *second = member_remove(world, 7);
     settle(world);
-    /* By now it is not there any more. */
+    /* By now the member has been removed. */
     expect_error(caught_up(world, second), SR_API_MEMBER_NOT_FOUND);
     set_progress(7, SR_ROLE_NONE, false);
     tick(world);
     release(expect_reply(first, &etcdserverpb__member_remove_response__descriptor));
 }
 
-static void it_is_not_tried_for_ever(void **state)
+static void epoch_conflicts_are_not_retried_forever(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     struct test_call *test = member_update(world, 5, "https://x.example:1");
     unsigned tries = 0;
-    while (!test->answered) {
+    while (!test->responded) {
         assert_true(++tries < 20);
-        refuse_proposals(world, SR_API_MEMBERSHIP_CHANGED);
-        turns(world);
+        reject_proposals(world, SR_API_MEMBERSHIP_CHANGED);
+        iterate_until_idle(world);
     }
     expect_error(test, SR_API_MEMBERSHIP_CHANGED);
     assert_int_equal(tries, 6);
@@ -402,7 +402,7 @@ static void it_is_not_tried_for_ever(void **state)
 static void a_request_id_does_not_keep_an_epoch(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     char url[] = "https://d.example:2380";
     char *urls[] = {url};
     Etcdserverpb__MemberAddRequest request = ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
@@ -424,7 +424,7 @@ static void a_request_id_does_not_keep_an_epoch(void **state)
 static void an_address_is_changed(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     struct test_call *test = member_update(world, 5, "https://new.example:2380");
     settle(world);
     Etcdserverpb__MemberUpdateResponse *response =
@@ -436,23 +436,23 @@ static void an_address_is_changed(void **state)
     expect_error(test, SR_API_MEMBER_NOT_FOUND);
 }
 
-static void a_member_has_to_answer_at_its_new_address(void **state)
+static void a_member_must_respond_at_its_new_address(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
-    world->env.probes = (struct sr_probes *)world; /* that there are some */
+    init_cluster(world);
+    world->env.probes = (struct sr_probes *)world; /* only needs to be non-NULL */
     size_t before = consensus.proposal_count;
     struct test_call *test = member_update(world, 5, "https://new.example:2380");
     assert_int_equal(consensus.probed, 5);
     assert_int_equal(consensus.proposal_count, before);
     sr_origins_post_result(&world->origins, world->origin, consensus.probed_as,
                            SR_API_MEMBER_UNREACHABLE, 0);
-    turns(world);
+    iterate_until_idle(world);
     expect_error(test, SR_API_MEMBER_UNREACHABLE);
 
     test = member_update(world, 5, "https://new.example:2380");
     sr_origins_post_result(&world->origins, world->origin, consensus.probed_as, SR_API_NONE, 0);
-    turns(world);
+    iterate_until_idle(world);
     settle(world);
     Etcdserverpb__MemberUpdateResponse *response =
         expect_reply(test, &etcdserverpb__member_update_response__descriptor);
@@ -463,7 +463,7 @@ static void a_member_has_to_answer_at_its_new_address(void **state)
 static void only_a_learner_in_sync_is_promoted(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     uint64_t id = added(world, "https://d.example:2380", true);
     expect_error(caught_up(world, member_promote(world, 5)), SR_API_NOT_A_LEARNER);
     expect_error(caught_up(world, member_promote(world, 6)), SR_API_MEMBER_NOT_FOUND);
@@ -493,7 +493,7 @@ static struct test_call *alarm_call(struct world *world, int action, uint64_t me
 
 enum { GET, ACTIVATE, DEACTIVATE };
 
-/* How many alarms the answer has; the first one is of @member, if any. */
+/* Returns the number of alarms in the response. The first one, if any, must be of @member. */
 static size_t alarms_in(struct test_call *test, uint64_t member)
 {
     Etcdserverpb__AlarmResponse *response =
@@ -509,7 +509,7 @@ static void alarms_are_set_and_cleared(void **state)
 {
     struct world *world = *state;
     expect_error(alarm_call(world, ACTIVATE, 5, CORRUPT), SR_API_MEMBERSHIP_UNKNOWN);
-    found_cluster(world);
+    init_cluster(world);
     struct test_call *test = alarm_call(world, ACTIVATE, 5, CORRUPT);
     settle(world);
     assert_int_equal(alarms_in(test, 5), 1);
@@ -539,7 +539,7 @@ static void alarms_are_set_and_cleared(void **state)
 static void an_alarm_stops_puts(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     struct test_call *test = alarm_call(world, ACTIVATE, 5, NO_SPACE);
     settle(world);
     assert_int_equal(alarms_in(test, 5), 1);
@@ -552,13 +552,13 @@ static void an_alarm_stops_puts(void **state)
     test = alarm_call(world, DEACTIVATE, 7, NO_SPACE);
     settle(world);
     assert_int_equal(alarms_in(test, 7), 1);
-    put(world, "k", "v"); /* a majority has room */
+    put(world, "k", "v"); /* a majority has free space */
     test = alarm_call(world, ACTIVATE, 6, NO_SPACE);
     settle(world);
     expect_error(test, SR_API_MEMBER_NOT_FOUND);
 }
 
-/* ---- Who does not serve ---- */
+/* ---- Nodes that do not serve ---- */
 
 static int health(struct world *world)
 {
@@ -574,7 +574,7 @@ static int health(struct world *world)
 static void a_quarantined_node_does_not_serve(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     assert_int_equal(health(world), 1);
     struct test_call *test = alarm_call(world, ACTIVATE, MEMBER_ID, CORRUPT);
     settle(world);
@@ -603,10 +603,10 @@ static bool status_is_learner(struct world *world)
     return is_learner;
 }
 
-static void a_learner_serves_little(void **state)
+static void a_learner_serves_only_some_calls(void **state)
 {
     struct world *world = *state;
-    found_cluster(world);
+    init_cluster(world);
     assert_false(status_is_learner(world));
     consensus.info.role = SR_ROLE_NONE; /* it has joined, but is not in the configuration yet */
     tick(world);
@@ -621,7 +621,7 @@ static void a_learner_serves_little(void **state)
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     expect_error(call(world, LIST, &request.base), SR_API_NOT_FOR_LEARNER);
     struct test_call *read = call_range(world, "k", "", true);
-    turns(world);
+    iterate_until_idle(world);
     release(expect_reply(read, &etcdserverpb__range_response__descriptor));
     consensus.info.role = SR_ROLE_VOTER;
     tick(world);
@@ -633,29 +633,29 @@ static void a_learner_serves_little(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(members_cannot_be_changed_before_there_is_a_record),
-        TEST(the_record_is_listed),
-        TEST(without_news_the_wish_is_listed),
+        TEST(members_cannot_be_changed_before_the_membership_is_initialized),
+        TEST(the_membership_is_listed),
+        TEST(without_progress_reports_the_desired_role_is_listed),
         TEST(urls_are_checked),
         TEST(one_learner_at_a_time),
-        TEST(who_is_needed_stays),
-        TEST(a_rule_refuses_nothing_by_an_old_record),
-        TEST(who_is_not_here_yet_is_removed_all_the_same),
-        TEST(a_removal_is_answered_when_it_is_a_fact),
-        TEST(a_removal_that_takes_long_is_answered_too),
+        TEST(a_needed_member_is_not_removed),
+        TEST(a_stale_membership_causes_no_rejection),
+        TEST(a_member_unknown_to_a_lagging_node_is_removed),
+        TEST(a_removal_responds_once_it_has_taken_effect),
+        TEST(a_slow_removal_gets_a_response_too),
         TEST(one_removal_at_a_time),
-        TEST(who_leaves_stays_in_the_record),
-        TEST(a_caller_may_leave_while_it_settles),
-        TEST(a_change_that_met_another_epoch_is_judged_anew),
-        TEST(it_is_not_tried_for_ever),
+        TEST(a_leaving_member_stays_in_the_membership),
+        TEST(a_caller_may_cancel_while_the_change_takes_effect),
+        TEST(a_change_is_revalidated_after_an_epoch_conflict),
+        TEST(epoch_conflicts_are_not_retried_forever),
         TEST(a_request_id_does_not_keep_an_epoch),
         TEST(an_address_is_changed),
-        TEST(a_member_has_to_answer_at_its_new_address),
+        TEST(a_member_must_respond_at_its_new_address),
         TEST(only_a_learner_in_sync_is_promoted),
         TEST(alarms_are_set_and_cleared),
         TEST(an_alarm_stops_puts),
         TEST(a_quarantined_node_does_not_serve),
-        TEST(a_learner_serves_little),
+        TEST(a_learner_serves_only_some_calls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Small requests that ask for much work: others must not wait for it.
+ * Tests that small but expensive requests do not block others.
  */
 #include "tests/unit/node/api/harness.h"
 
@@ -52,22 +52,22 @@ static void txn_init(struct txn *txn, size_t compares, size_t ranges, bool puts)
     txn->request.n_success = ranges + puts;
 }
 
-static void reading_transactions_let_others_in_between(void **state)
+static void read_only_transactions_yield_to_other_calls(void **state)
 {
     struct world *world = *state;
     struct txn txn;
     put_many(world, "key", KEYS);
     txn_init(&txn, 50, 50, false);
     struct test_call *reads = call(world, TXN, &txn.request.base);
-    answer_reads(world, SR_API_NONE);
-    assert_true(turn(world));
+    complete_reads(world, SR_API_NONE);
+    assert_true(iterate(world));
     expect_open(reads);
     struct test_call *quick = call_range(world, "key", "", true);
-    assert_true(turn(world));
+    assert_true(iterate(world));
     protobuf_c_message_free_unpacked(expect_reply(quick, &etcdserverpb__range_response__descriptor),
                                      NULL);
     expect_open(reads);
-    turns(world);
+    iterate_until_idle(world);
     Etcdserverpb__TxnResponse *response =
         expect_reply(reads, &etcdserverpb__txn_response__descriptor);
     assert_true(response->succeeded);
@@ -77,7 +77,7 @@ static void reading_transactions_let_others_in_between(void **state)
 }
 
 /* Each of the 128 looks at 2,500 keys. */
-static void transactions_that_would_hold_up_all_writes_are_refused(void **state)
+static void transactions_that_would_block_all_writes_are_rejected(void **state)
 {
     struct world *world = *state;
     struct txn txn;
@@ -87,7 +87,7 @@ static void transactions_that_would_hold_up_all_writes_are_refused(void **state)
     struct test_call *compares = call(world, TXN, &txn.request.base);
     txn_init(&txn, 0, SR_TXN_OPS_MAX - 1, true);
     struct test_call *ranges = call(world, TXN, &txn.request.base);
-    turns(world);
+    iterate_until_idle(world);
     expect_error(compares, SR_API_TXN_TOO_LONG);
     expect_error(ranges, SR_API_TXN_TOO_LONG);
     assert_int_equal(consensus.proposal_count, proposals);
@@ -104,27 +104,27 @@ static void deleted_keys_do_not_disable_an_ordinary_transaction(void **state)
     put_many(world, "key", SR_TXN_COST_MAX / SR_TXN_FREE_PASSES_MAX + 1);
     struct test_call *test = call(world, "/etcdserverpb.KV/DeleteRange", &all.base);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     protobuf_c_message_free_unpacked(
         expect_reply(test, &etcdserverpb__delete_range_response__descriptor), NULL);
 
     txn_init(&txn, 0, SR_TXN_FREE_PASSES_MAX, true);
     test = call(world, TXN, &txn.request.base);
-    turns(world);
+    iterate_until_idle(world);
     expect_open(test);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     protobuf_c_message_free_unpacked(expect_reply(test, &etcdserverpb__txn_response__descriptor),
                                      NULL);
 
     txn_init(&txn, 0, SR_TXN_FREE_PASSES_MAX + 1, true);
     test = call(world, TXN, &txn.request.base);
-    turns(world);
+    iterate_until_idle(world);
     expect_error(test, SR_API_TXN_TOO_LONG);
 }
 
 /* The state may have grown until a transaction is applied. */
-static void a_transaction_says_what_it_may_cost(void **state)
+static void a_transaction_carries_its_cost_limit(void **state)
 {
     struct world *world = *state;
     struct txn txn;
@@ -132,7 +132,7 @@ static void a_transaction_says_what_it_may_cost(void **state)
     txn_init(&txn, 1, 1, true);
     size_t proposals = consensus.proposal_count;
     struct test_call *test = call(world, TXN, &txn.request.base);
-    turns(world);
+    iterate_until_idle(world);
     assert_int_equal(consensus.proposal_count, proposals + 1);
     struct sr_proposal *proposal = take_proposal();
     Strongroom__Command *command =
@@ -143,22 +143,23 @@ static void a_transaction_says_what_it_may_cost(void **state)
     call_cancel(world, test);
 }
 
-/* Others do not take their answers: who asks for much waits until they did, or were cut off. */
-static void large_answers_wait_for_memory(void **state)
+/* While other clients leave their responses unread, a large read waits until they read them or are
+ * disconnected. */
+static void large_responses_wait_for_memory(void **state)
 {
     struct world *world = *state;
     put_many(world, "key", 4000);
     consensus.lacks_memory = true;
     struct test_call *large = call_range(world, "key", "l", true);
     struct test_call *small = call_range(world, "key", "key01", true);
-    turns(world); /* and it does not turn for ever */
+    iterate_until_idle(world); /* the loop must not spin */
     protobuf_c_message_free_unpacked(expect_reply(small, &etcdserverpb__range_response__descriptor),
                                      NULL);
     expect_open(large);
     assert_int_equal(large->gathered, 0);
     consensus.lacks_memory = false;
     world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns());
-    turns(world);
+    iterate_until_idle(world);
     assert_true(large->gathered > SR_RECORD_CHUNK_BYTES);
     Etcdserverpb__RangeResponse *response =
         expect_reply(large, &etcdserverpb__range_response__descriptor);
@@ -172,11 +173,11 @@ static void large_answers_wait_for_memory(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(reading_transactions_let_others_in_between),
-        TEST(transactions_that_would_hold_up_all_writes_are_refused),
+        TEST(read_only_transactions_yield_to_other_calls),
+        TEST(transactions_that_would_block_all_writes_are_rejected),
         TEST(deleted_keys_do_not_disable_an_ordinary_transaction),
-        TEST(large_answers_wait_for_memory),
-        TEST(a_transaction_says_what_it_may_cost),
+        TEST(large_responses_wait_for_memory),
+        TEST(a_transaction_carries_its_cost_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * RangeStream: its messages together are the answer of a Range, at one revision, and a client that
- * takes nothing is not read for.
+ * Tests RangeStream. Its messages add up to one Range response at one revision, and the server
+ * stops reading for a client that does not consume them.
  */
 #include "tests/unit/node/api/harness.h"
 
@@ -23,7 +23,7 @@ static Etcdserverpb__RangeRequest all_of(const char *begin, const char *end)
     return request;
 }
 
-/* What came of a stream. */
+/* The data received from a stream. */
 struct received {
     size_t messages;
     size_t kvs;
@@ -35,7 +35,7 @@ struct received {
     bool more;
 };
 
-/* Look at the messages that have come. Keys must go up, and only the last one has a header. */
+/* Consumes the pending messages. Keys must ascend, and only the last message has a header. */
 static void receive(struct test_call *test, struct received *received)
 {
     while (test->sent.size > 0) {
@@ -72,8 +72,8 @@ static struct received stream(struct world *world, const Etcdserverpb__RangeRequ
 {
     struct received received = {0};
     struct test_call *test = call(world, STREAM, &request->base);
-    while (!test->answered) {
-        assert_true(turn(world));
+    while (!test->responded) {
+        assert_true(iterate(world));
         receive(test, &received);
     }
     assert_string_equal(test->text, "");
@@ -82,7 +82,7 @@ static struct received stream(struct world *world, const Etcdserverpb__RangeRequ
     return received;
 }
 
-static void all_messages_are_one_answer(void **state)
+static void all_messages_form_one_response(void **state)
 {
     struct world *world = *state;
     put_many(world, "k", 2500);
@@ -115,7 +115,7 @@ static void all_messages_are_one_answer(void **state)
     assert_int_equal(stream(world, &request).kvs, 1);
 }
 
-static void writes_meanwhile_are_not_seen(void **state)
+static void concurrent_writes_are_not_seen(void **state)
 {
     struct world *world = *state;
     put_many(world, "k", 2500);
@@ -123,11 +123,11 @@ static void writes_meanwhile_are_not_seen(void **state)
     Etcdserverpb__RangeRequest request = all_of("k", "l");
     struct test_call *test = call(world, STREAM, &request.base);
     struct received received = {0};
-    assert_true(turn(world));
+    assert_true(iterate(world));
     receive(test, &received);
     assert_int_equal(received.kvs, 10);
     put(world, "k5", "a new one");
-    turns(world);
+    iterate_until_idle(world);
     receive(test, &received);
     assert_int_equal(received.count, 2500);
     assert_int_equal(received.revision, revision);
@@ -141,7 +141,7 @@ static void compaction_ends_it(void **state)
     Etcdserverpb__RangeRequest request = all_of("k", "l");
     struct test_call *test = call(world, STREAM, &request.base);
     struct received received = {0};
-    assert_true(turn(world));
+    assert_true(iterate(world));
     receive(test, &received);
     assert_int_equal(received.messages, 1);
     struct test_call *other = call_put(world, "k", "v");
@@ -149,7 +149,7 @@ static void compaction_ends_it(void **state)
     compaction.revision = sr_store_revision(world->store) + 1;
     struct test_call *compact = call(world, "/etcdserverpb.KV/Compact", &compaction.base);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     release(expect_reply(other, &etcdserverpb__put_response__descriptor));
     release(expect_reply(compact, &etcdserverpb__compaction_response__descriptor));
     receive(test, &received);
@@ -157,48 +157,48 @@ static void compaction_ends_it(void **state)
     expect_error(test, SR_API_COMPACTED);
 }
 
-static void nothing_is_read_for_who_takes_nothing(void **state)
+static void nothing_is_read_for_a_stalled_client(void **state)
 {
     struct world *world = *state;
     put_many(world, "k", 2500);
     Etcdserverpb__RangeRequest request = all_of("k", "l");
     struct test_call *test = call(world, STREAM, &request.base);
     test->is_full = true;
-    turns(world); /* this ends: nobody asks for turns in vain */
+    iterate_until_idle(world); /* returns, because the loop does not spin */
     struct received received = {0};
     receive(test, &received);
     assert_int_equal(received.messages, 1);
     world->handler.on_tick(world->handler.arg, SECOND_NS);
-    turns(world);
+    iterate_until_idle(world);
     expect_no_message(test);
     test->is_full = false;
     world->handler.on_wake(world->handler.arg);
-    turns(world);
+    iterate_until_idle(world);
     receive(test, &received);
     assert_int_equal(received.kvs, 2500);
     expect_status(test, SR_GRPC_OK, "");
 }
 
-/* Answers of others can take all memory between two looks at it. */
+/* Other responses can use up the memory between two checks. */
 static void a_message_waits_for_memory(void **state)
 {
     struct world *world = *state;
     put_many(world, "k", 2500);
     Etcdserverpb__RangeRequest request = all_of("k", "l");
     struct test_call *test = call(world, STREAM, &request.base);
-    test->takes_nothing = true;
-    turns(world);
+    test->is_not_reading = true;
+    iterate_until_idle(world);
     expect_no_message(test);
-    test->takes_nothing = false;
+    test->is_not_reading = false;
     world->handler.on_tick(world->handler.arg, SECOND_NS);
-    turns(world);
+    iterate_until_idle(world);
     struct received received = {0};
     receive(test, &received);
     assert_int_equal(received.kvs, 2500);
     expect_status(test, SR_GRPC_OK, "");
 }
 
-static void it_waits_for_its_index_and_can_be_cancelled(void **state)
+static void it_waits_for_its_index_and_can_be_canceled(void **state)
 {
     struct world *world = *state;
     put_many(world, "k", 2500);
@@ -206,26 +206,26 @@ static void it_waits_for_its_index_and_can_be_cancelled(void **state)
     request.serializable = false;
     struct test_call *test = call(world, STREAM, &request.base);
     struct test_call *gone = call(world, STREAM, &request.base);
-    turns(world);
+    iterate_until_idle(world);
     expect_open(test);
     expect_no_message(test);
-    answer_reads(world, SR_API_NONE);
-    assert_true(turn(world));
+    complete_reads(world, SR_API_NONE);
+    assert_true(iterate(world));
     assert_true(gone->sent.size > 0);
     call_cancel(world, gone);
-    turns(world);
+    iterate_until_idle(world);
     struct received received = {0};
     receive(test, &received);
     assert_int_equal(received.kvs, 2500);
     expect_status(test, SR_GRPC_OK, "");
 
     test = call(world, STREAM, &request.base);
-    answer_reads(world, SR_API_LEADER_CHANGED);
-    turns(world);
+    complete_reads(world, SR_API_LEADER_CHANGED);
+    iterate_until_idle(world);
     expect_error(test, SR_API_LEADER_CHANGED);
 }
 
-static void what_it_refuses(void **state)
+static void invalid_requests_are_rejected(void **state)
 {
     struct world *world = *state;
     put(world, "k", "v");
@@ -244,7 +244,7 @@ static void what_it_refuses(void **state)
     request.min_create_revision = 0;
     request.revision = 3;
     struct test_call *test = call(world, STREAM, &request.base);
-    turns(world);
+    iterate_until_idle(world);
     expect_error(test, SR_API_FUTURE_REVISION);
 }
 
@@ -256,26 +256,26 @@ static void it_ends_with_the_node(void **state)
     struct test_call *begun = call(world, STREAM, &request.base);
     request.serializable = false;
     struct test_call *waits = call(world, STREAM, &request.base);
-    assert_true(turn(world));
+    assert_true(iterate(world));
     world->handler.on_drain(world->handler.arg);
     expect_error(begun, SR_API_STOPPED);
-    answer_reads(world, SR_API_NONE);
-    turns(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
     expect_error(waits, SR_API_STOPPED);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(all_messages_are_one_answer, world_open, world_close),
-        cmocka_unit_test_setup_teardown(writes_meanwhile_are_not_seen, world_open, world_close),
+        cmocka_unit_test_setup_teardown(all_messages_form_one_response, world_open, world_close),
+        cmocka_unit_test_setup_teardown(concurrent_writes_are_not_seen, world_open, world_close),
         cmocka_unit_test_setup_teardown(compaction_ends_it, world_open, world_close),
-        cmocka_unit_test_setup_teardown(nothing_is_read_for_who_takes_nothing, world_open,
+        cmocka_unit_test_setup_teardown(nothing_is_read_for_a_stalled_client, world_open,
                                         world_close),
         cmocka_unit_test_setup_teardown(a_message_waits_for_memory, world_open, world_close),
-        cmocka_unit_test_setup_teardown(it_waits_for_its_index_and_can_be_cancelled, world_open,
+        cmocka_unit_test_setup_teardown(it_waits_for_its_index_and_can_be_canceled, world_open,
                                         world_close),
-        cmocka_unit_test_setup_teardown(what_it_refuses, world_open, world_close),
+        cmocka_unit_test_setup_teardown(invalid_requests_are_rejected, world_open, world_close),
         cmocka_unit_test_setup_teardown(it_ends_with_the_node, world_open, world_close),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

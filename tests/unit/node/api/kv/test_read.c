@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The path of a read: what waits for a read index and what does not, long ranges over many turns,
- * transactions that only read.
+ * Tests the read path: which reads wait for a read index, long ranges that span loop iterations,
+ * and read-only transactions.
  */
 #include "tests/unit/node/api/harness.h"
 
@@ -37,12 +37,12 @@ static void linearizable_waits_for_its_index(void **state)
     put(world, "k", "old");
     struct test_call *test = call_range(world, "k", "", false);
     assert_int_equal(consensus.read_count, 1);
-    assert_false(turn(world));
+    assert_false(iterate(world));
     expect_open(test);
-    put(world, "k", "new"); /* acknowledged after the read began, and seen all the same */
+    put(world, "k", "new"); /* acknowledged after the read started, but still visible */
     expect_open(test);
-    answer_reads(world, SR_API_NONE);
-    turns(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
     Etcdserverpb__RangeResponse *response = expect_range(test, 3, 1);
     assert_memory_equal(response->kvs[0]->value.data, "new", 3);
     release(response);
@@ -56,12 +56,12 @@ static void serializable_is_read_at_once(void **state)
     struct test_call *hit = call_range(world, "k", "", true);
     struct test_call *miss = call_range(world, "nothing", "", true);
     assert_int_equal(consensus.read_count, 0);
-    assert_true(turn(world));
+    assert_true(iterate(world));
     release(expect_range(hit, 2, 1));
     release(expect_range(miss, 2, 0));
 }
 
-static void all_of_a_turn_share_a_view(void **state)
+static void reads_of_one_iteration_share_a_view(void **state)
 {
     struct world *world = *state;
     put(world, "k", "v");
@@ -71,14 +71,14 @@ static void all_of_a_turn_share_a_view(void **state)
         calls[i] = call_range(world, "k", "", true);
     }
     assert_int_equal(world->wakes, wakes + 1); /* one wake-up for all */
-    turns(world); /* one, unless the machine is so slow that its time is up */
+    iterate_until_idle(world); /* one iteration, unless a slow machine hits its time limit */
     assert_int_equal(sr_gauge_read(&sr_store_metrics(world->store)->open_views), 0);
     for (size_t i = 0; i < 100; i++) {
         release(expect_range(calls[i], 2, 1));
     }
 }
 
-static void wrong_ranges_are_refused(void **state)
+static void invalid_ranges_are_rejected(void **state)
 {
     struct world *world = *state;
     put(world, "k", "v");
@@ -90,7 +90,7 @@ static void wrong_ranges_are_refused(void **state)
     request.serializable = true;
     request.revision = 3;
     struct test_call *test = call(world, RANGE, &request.base);
-    turns(world);
+    iterate_until_idle(world);
     expect_error(test, SR_API_FUTURE_REVISION);
 }
 
@@ -103,36 +103,36 @@ static void long_keys_are_kept_while_waiting(void **state)
     put(world, key, "v");
     struct test_call *test = call_range(world, key, "y", false);
     struct test_call *other = call_range(world, "something else", "t", false);
-    answer_reads(world, SR_API_NONE);
-    turns(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
     release(expect_range(test, 2, 1));
     release(expect_range(other, 2, 0));
 }
 
-static void second_answers_are_ignored(void **state)
+static void duplicate_results_are_ignored(void **state)
 {
     struct world *world = *state;
     put(world, "k", "v");
     struct test_call *test = call_range(world, "k", "", false);
     struct test_call *other = call_range(world, "k", "", false);
-    answer_reads_twice(world);
-    turns(world);
+    complete_reads_twice(world);
+    iterate_until_idle(world);
     release(expect_range(test, 2, 1));
     release(expect_range(other, 2, 1));
 }
 
-static void refusals_are_passed_on(void **state)
+static void consensus_errors_are_returned(void **state)
 {
     struct world *world = *state;
     struct test_call *test = call_range(world, "k", "", false);
-    answer_reads(world, SR_API_LEADER_CHANGED);
-    turns(world);
+    complete_reads(world, SR_API_LEADER_CHANGED);
+    iterate_until_idle(world);
     expect_error(test, SR_API_LEADER_CHANGED);
-    consensus.refuse = true;
+    consensus.reject = true;
     expect_error(call_range(world, "k", "", false), SR_API_TOO_MANY_REQUESTS);
-    consensus.refuse_reads = true;
+    consensus.reject_reads = true;
     expect_error(call_range(world, "k", "", true), SR_API_TOO_MANY_REQUESTS);
-    consensus.refuse = false;
+    consensus.reject = false;
     consensus.info.leader = 0;
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     request.key = bytes("k");
@@ -152,25 +152,25 @@ static void reads_time_out(void **state)
     expect_open(test);
     world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns() + 7 * SECOND_NS);
     expect_error(test, SR_API_TIMED_OUT);
-    answer_reads(world, SR_API_NONE); /* too late */
-    turns(world);
+    complete_reads(world, SR_API_NONE); /* too late */
+    iterate_until_idle(world);
 }
 
-static void gone_reads_are_forgotten(void **state)
+static void canceled_reads_are_dropped(void **state)
 {
     struct world *world = *state;
     put_many(world, "key", 2500);
     struct test_call *waiting = call_range(world, "key", "l", false);
     call_cancel(world, waiting);
-    answer_reads(world, SR_API_NONE);
+    complete_reads(world, SR_API_NONE);
     struct test_call *ready = call_range(world, "key", "l", true);
     call_cancel(world, ready);
-    turns(world);
+    iterate_until_idle(world);
     struct test_call *going = call_range(world, "key", "l", true);
-    assert_true(turn(world));
+    assert_true(iterate(world));
     expect_open(going);
     call_cancel(world, going);
-    turns(world);
+    iterate_until_idle(world);
 }
 
 /* ---- Long ranges ---- */
@@ -181,22 +181,22 @@ static void long_range_yields_and_stays_at_its_revision(void **state)
     put_many(world, "key", 4500);
     int64_t revision = sr_store_revision(world->store);
     struct test_call *test = call_range(world, "key", "l", true);
-    assert_true(turn(world));
+    assert_true(iterate(world));
     expect_open(test);
     /* Short reads do not wait for long ones, and writes in between do not show up. */
     struct test_call *quick = call_range(world, "key00001", "", true);
-    assert_true(turn(world));
+    assert_true(iterate(world));
     release(expect_range(quick, revision, 1));
     expect_open(test);
     struct test_call *changed = call_put(world, "key04499", "changed");
     struct test_call *new = call_put(world, "key99999", "new");
     commit(world);
-    assert_true(turn(world));
-    assert_true(changed->answered && new->answered);
+    assert_true(iterate(world));
+    assert_true(changed->responded && new->responded);
     call_free(changed);
     call_free(new);
     expect_open(test);
-    turns(world);
+    iterate_until_idle(world);
     Etcdserverpb__RangeResponse *response = expect_range(test, revision, 4500);
     assert_int_equal(response->count, 4500);
     for (size_t i = 0; i < 4500; i++) {
@@ -209,7 +209,7 @@ static void long_range_yields_and_stays_at_its_revision(void **state)
     release(response);
 }
 
-static void many_long_ranges_take_their_turns(void **state)
+static void many_long_ranges_are_interleaved(void **state)
 {
     struct world *world = *state;
     put_many(world, "key", 2200);
@@ -219,15 +219,15 @@ static void many_long_ranges_take_their_turns(void **state)
     for (size_t i = 0; i < count; i++) {
         calls[i] = call_range(world, "key", "l", i % 2 == 0);
     }
-    answer_reads(world, SR_API_NONE);
-    turns(world); /* nothing but turns is needed to finish them all */
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world); /* loop iterations alone finish them all */
     for (size_t i = 0; i < count; i++) {
         release(expect_range(calls[i], revision, 2200));
     }
     assert_int_equal(sr_gauge_read(&sr_store_metrics(world->store)->open_views), 0);
 }
 
-static void stalled_ranges_can_be_given_up(void **state)
+static void stalled_ranges_can_be_canceled(void **state)
 {
     struct world *world = *state;
     put_many(world, "key", 2200);
@@ -236,14 +236,14 @@ static void stalled_ranges_can_be_given_up(void **state)
     for (size_t i = 0; i < count; i++) {
         calls[i] = call_range(world, "key", "l", true);
     }
-    assert_true(turn(world));
+    assert_true(iterate(world));
     for (size_t i = 0; i < count; i++) {
-        if (!calls[i]->answered && i % 3 != 0) {
+        if (!calls[i]->responded && i % 3 != 0) {
             call_cancel(world, calls[i]);
             calls[i] = NULL;
         }
     }
-    turns(world);
+    iterate_until_idle(world);
     for (size_t i = 0; i < count; i++) {
         if (calls[i] != NULL) {
             release(expect_range(calls[i], sr_store_revision(world->store), 2200));
@@ -251,32 +251,31 @@ static void stalled_ranges_can_be_given_up(void **state)
     }
 }
 
-/* The request timeout is for consensus: whoever wants many keys gets them, however long it takes.
- */
+/* The request timeout applies only to consensus. A large read completes however long it takes. */
 static void long_reads_take_longer_than_the_timeout(void **state)
 {
     struct world *world = *state;
     put_many(world, "key", 2500);
     struct test_call *stale = call_range(world, "key", "l", true);
     struct test_call *fresh = call_range(world, "key", "l", false);
-    answer_reads(world, SR_API_NONE);
-    assert_true(turn(world));
+    complete_reads(world, SR_API_NONE);
+    assert_true(iterate(world));
     expect_open(stale);
     expect_open(fresh);
     world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns() + 60 * SECOND_NS);
-    turns(world);
+    iterate_until_idle(world);
     release(expect_range(stale, sr_store_revision(world->store), 2500));
     release(expect_range(fresh, sr_store_revision(world->store), 2500));
 }
 
-static void open_range_survives_the_end(void **state)
+static void open_range_is_safe_at_shutdown(void **state)
 {
     struct world *world = *state;
     put_many(world, "key", 2500);
     struct test_call *test = call_range(world, "key", "l", true);
-    assert_true(turn(world)); /* and more mail waits */
+    assert_true(iterate(world)); /* more messages are pending */
     struct test_call *waiting = call_range(world, "key", "l", false);
-    answer_reads(world, SR_API_NONE); /* an answer that nobody takes out */
+    complete_reads(world, SR_API_NONE); /* a result that is never delivered */
     call_cancel(world, test);
     call_cancel(world, waiting);
 }
@@ -331,25 +330,25 @@ static void read_only_txn_needs_no_log(void **state)
     read_txn_init(&test, true, false); /* one linearizable range makes it linearizable */
     struct test_call *linearizable = call(world, TXN, &test.txn.base);
     assert_int_equal(consensus.read_count, 1);
-    assert_false(turn(world));
-    answer_reads(world, SR_API_NONE);
-    turns(world);
+    assert_false(iterate(world));
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
     expect_two_ranges(linearizable, 2);
     read_txn_init(&test, true, true);
     struct test_call *serializable = call(world, TXN, &test.txn.base);
-    turns(world);
+    iterate_until_idle(world);
     expect_two_ranges(serializable, 2);
     assert_int_equal(consensus.read_count, 1);
     assert_int_equal(consensus.proposal_count, proposals);
 }
 
-static void empty_txn_is_answered_here(void **state)
+static void empty_txn_is_served_locally(void **state)
 {
     struct world *world = *state;
     consensus.info.leader = 0;
     struct test_call *test = call_new_raw(TXN, "", 0);
     call_make(world, test);
-    turns(world);
+    iterate_until_idle(world);
     Etcdserverpb__TxnResponse *response =
         expect_reply(test, &etcdserverpb__txn_response__descriptor);
     assert_true(response->succeeded);
@@ -375,7 +374,7 @@ static void nested_txn_goes_through_the_log(void **state)
     struct test_call *test = call(world, TXN, &txn.base);
     assert_int_equal(consensus.proposal_count, proposals + 1);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     Etcdserverpb__TxnResponse *response =
         expect_reply(test, &etcdserverpb__txn_response__descriptor);
     assert_int_equal(response->header->revision, 2);
@@ -390,7 +389,7 @@ static void read_only_txn_fails_as_a_range_does(void **state)
     read_txn_init(&test, true, true);
     test.ranges[1].revision = 100;
     struct test_call *future = call(world, TXN, &test.txn.base);
-    turns(world);
+    iterate_until_idle(world);
     expect_error(future, SR_API_FUTURE_REVISION);
 }
 
@@ -401,20 +400,20 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(linearizable_waits_for_its_index),
         TEST(serializable_is_read_at_once),
-        TEST(all_of_a_turn_share_a_view),
-        TEST(wrong_ranges_are_refused),
+        TEST(reads_of_one_iteration_share_a_view),
+        TEST(invalid_ranges_are_rejected),
         TEST(long_keys_are_kept_while_waiting),
-        TEST(second_answers_are_ignored),
-        TEST(refusals_are_passed_on),
+        TEST(duplicate_results_are_ignored),
+        TEST(consensus_errors_are_returned),
         TEST(reads_time_out),
-        TEST(gone_reads_are_forgotten),
+        TEST(canceled_reads_are_dropped),
         TEST(long_range_yields_and_stays_at_its_revision),
-        TEST(many_long_ranges_take_their_turns),
-        TEST(stalled_ranges_can_be_given_up),
+        TEST(many_long_ranges_are_interleaved),
+        TEST(stalled_ranges_can_be_canceled),
         TEST(long_reads_take_longer_than_the_timeout),
-        TEST(open_range_survives_the_end),
+        TEST(open_range_is_safe_at_shutdown),
         TEST(read_only_txn_needs_no_log),
-        TEST(empty_txn_is_answered_here),
+        TEST(empty_txn_is_served_locally),
         TEST(nested_txn_goes_through_the_log),
         TEST(read_only_txn_fails_as_a_range_does),
     };

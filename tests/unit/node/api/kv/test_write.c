@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The path of a write: what is proposed, what is refused at once, and what the answers become.
+ * Tests the write path: what is proposed, what is rejected immediately, and how results become
+ * responses.
  */
 #include "tests/unit/node/api/harness.h"
 
@@ -27,7 +28,7 @@ static void expect_header(const Etcdserverpb__ResponseHeader *header, int64_t re
     assert_int_equal(header->revision, revision);
 }
 
-static void put_is_answered_by_its_apply(void **state)
+static void put_responds_after_apply(void **state)
 {
     struct world *world = *state;
     put(world, "k", "one");
@@ -36,11 +37,11 @@ static void put_is_answered_by_its_apply(void **state)
     request.value = bytes("two");
     request.prev_kv = true;
     struct test_call *test = call(world, PUT, &request.base);
-    assert_false(turn(world));
+    assert_false(iterate(world));
     expect_open(test);
     commit(world);
     expect_open(test);
-    turns(world);
+    iterate_until_idle(world);
     Etcdserverpb__PutResponse *response =
         expect_reply(test, &etcdserverpb__put_response__descriptor);
     expect_header(response->header, 3);
@@ -51,7 +52,7 @@ static void put_is_answered_by_its_apply(void **state)
     release(response);
 }
 
-static void delete_and_compact_are_answered(void **state)
+static void delete_and_compact_respond(void **state)
 {
     struct world *world = *state;
     put(world, "a", "1");
@@ -65,7 +66,7 @@ static void delete_and_compact_are_answered(void **state)
     struct test_call *compacted = call(world, COMPACT, &compaction.base);
     struct test_call *again = call(world, COMPACT, &compaction.base);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     Etcdserverpb__DeleteRangeResponse *response =
         expect_reply(deleted, &etcdserverpb__delete_range_response__descriptor);
     expect_header(response->header, 4);
@@ -78,7 +79,7 @@ static void delete_and_compact_are_answered(void **state)
     expect_error(again, SR_API_COMPACTED);
 }
 
-static void txn_is_answered_in_order(void **state)
+static void txn_responses_are_in_order(void **state)
 {
     struct world *world = *state;
     Etcdserverpb__PutRequest put_request = ETCDSERVERPB__PUT_REQUEST__INIT;
@@ -99,7 +100,7 @@ static void txn_is_answered_in_order(void **state)
     struct test_call *test = call(world, TXN, &txn.base);
     assert_int_equal(consensus.proposal_count, 1);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     Etcdserverpb__TxnResponse *response =
         expect_reply(test, &etcdserverpb__txn_response__descriptor);
     expect_header(response->header, 2);
@@ -109,7 +110,7 @@ static void txn_is_answered_in_order(void **state)
     release(response);
 }
 
-static void command_says_who_and_when(void **state)
+static void command_carries_the_caller_and_time(void **state)
 {
     struct world *world = *state;
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
@@ -148,7 +149,7 @@ static void command_says_who_and_when(void **state)
     call_cancel(world, test);
 }
 
-static void wrong_puts_are_refused(void **state)
+static void invalid_puts_are_rejected(void **state)
 {
     struct world *world = *state;
     expect_error(call_put(world, "", "v"), SR_API_KEY_NOT_PROVIDED);
@@ -170,7 +171,7 @@ static void wrong_puts_are_refused(void **state)
     assert_int_equal(consensus.proposal_count, 0);
 }
 
-static void wrong_txns_are_refused(void **state)
+static void invalid_txns_are_rejected(void **state)
 {
     struct world *world = *state;
     Etcdserverpb__PutRequest put_request = ETCDSERVERPB__PUT_REQUEST__INIT;
@@ -217,11 +218,11 @@ static void size_is_bounded_as_a_command(void **state)
     sr_free(value);
 }
 
-static void full_disk_refuses_puts_only(void **state)
+static void full_disk_rejects_puts_only(void **state)
 {
     struct world *world = *state;
     struct sr_err err;
-    assert_int_equal(sr_store_flush(world->store, &err), SR_OK); /* looks at the disk */
+    assert_int_equal(sr_store_flush(world->store, &err), SR_OK); /* checks the free space */
     assert_false(sr_store_has_space(world->store));
     expect_error(call_put(world, "k", "v"), SR_API_NO_SPACE);
     expect_error(call_put(world, "", "v"), SR_API_NO_SPACE); /* before its arguments */
@@ -245,12 +246,12 @@ static void full_disk_refuses_puts_only(void **state)
     struct test_call *without_puts = call(world, TXN, &txn.base);
     struct test_call *deletes = call(world, DELETE_RANGE, &delete_range.base);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     release(expect_reply(without_puts, &etcdserverpb__txn_response__descriptor));
     release(expect_reply(deletes, &etcdserverpb__delete_range_response__descriptor));
 }
 
-static void backlog_and_full_queues_refuse(void **state)
+static void backlog_and_full_queues_reject(void **state)
 {
     struct world *world = *state;
     consensus.info.commit_index = consensus.info.applied_index + 5000;
@@ -261,24 +262,24 @@ static void backlog_and_full_queues_refuse(void **state)
     expect_error(call_put(world, "k", "v"), SR_API_TOO_MANY_REQUESTS);
     expect_error(call_put(world, "", "v"), SR_API_KEY_NOT_PROVIDED); /* arguments come first */
     consensus.info.commit_index = consensus.info.applied_index;
-    consensus.refuse = true;
+    consensus.reject = true;
     expect_error(call_put(world, "k", "v"), SR_API_TOO_MANY_REQUESTS);
 }
 
-static void refusals_of_consensus_are_passed_on(void **state)
+static void consensus_errors_are_returned(void **state)
 {
     struct world *world = *state;
     static const enum sr_api_error errors[] = {SR_API_NO_LEADER, SR_API_TIMED_OUT_LEADER,
                                                SR_API_TOO_MANY_REQUESTS};
     for (size_t i = 0; i < 3; i++) {
         struct test_call *test = call_put(world, "k", "v");
-        refuse_proposals(world, errors[i]);
-        turns(world);
+        reject_proposals(world, errors[i]);
+        iterate_until_idle(world);
         expect_error(test, errors[i]);
     }
 }
 
-static void has_leader_is_refused_without_one(void **state)
+static void has_leader_is_rejected_without_one(void **state)
 {
     struct world *world = *state;
     consensus.info.leader = 0;
@@ -293,7 +294,7 @@ static void has_leader_is_refused_without_one(void **state)
     call_cancel(world, waits);
 }
 
-static void answers_for_gone_calls_are_dropped(void **state)
+static void results_for_canceled_calls_are_dropped(void **state)
 {
     struct world *world = *state;
     struct test_call *gone = call_put(world, "gone", "1");
@@ -307,12 +308,12 @@ static void answers_for_gone_calls_are_dropped(void **state)
     sr_origins_post_result(&world->origins, world->origin, sequence, SR_API_NO_LEADER, 0);
     sr_origins_post_result(&world->origins, world->origin, UINT64_MAX, SR_API_NO_LEADER, 0);
     sr_origins_post_result(&world->origins, world->origin, 0, SR_API_NO_LEADER, 0);
-    turns(world);
+    iterate_until_idle(world);
     for (size_t i = 0; i < 600; i++) {
         expect_open(others[i]);
     }
-    commit(world); /* the gone one with them: it takes effect all the same */
-    turns(world);
+    commit(world); /* the canceled write still takes effect */
+    iterate_until_idle(world);
     for (size_t i = 0; i < 600; i++) {
         Etcdserverpb__PutResponse *response =
             expect_reply(others[i], &etcdserverpb__put_response__descriptor);
@@ -349,8 +350,8 @@ static void writes_time_out(void **state)
     world->handler.on_tick(world->handler.arg, after_ns + 7 * SECOND_NS);
     expect_error(first, SR_API_TIMED_OUT);
     expect_error(second, SR_API_TIMED_OUT);
-    commit(world); /* answers come too late, for nobody */
-    turns(world);
+    commit(world); /* the late results are dropped */
+    iterate_until_idle(world);
     put(world, "c", "v");
 }
 
@@ -378,19 +379,19 @@ static void waiting_calls_are_bounded(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(put_is_answered_by_its_apply),
-        TEST(delete_and_compact_are_answered),
-        TEST(txn_is_answered_in_order),
-        TEST(command_says_who_and_when),
-        TEST(wrong_puts_are_refused),
-        TEST(wrong_txns_are_refused),
+        TEST(put_responds_after_apply),
+        TEST(delete_and_compact_respond),
+        TEST(txn_responses_are_in_order),
+        TEST(command_carries_the_caller_and_time),
+        TEST(invalid_puts_are_rejected),
+        TEST(invalid_txns_are_rejected),
         TEST(size_is_bounded_as_a_command),
-        cmocka_unit_test_setup_teardown(full_disk_refuses_puts_only, world_open_without_space,
+        cmocka_unit_test_setup_teardown(full_disk_rejects_puts_only, world_open_without_space,
                                         world_close),
-        TEST(backlog_and_full_queues_refuse),
-        TEST(refusals_of_consensus_are_passed_on),
-        TEST(has_leader_is_refused_without_one),
-        TEST(answers_for_gone_calls_are_dropped),
+        TEST(backlog_and_full_queues_reject),
+        TEST(consensus_errors_are_returned),
+        TEST(has_leader_is_rejected_without_one),
+        TEST(results_for_canceled_calls_are_dropped),
         TEST(sequences_never_repeat),
         TEST(writes_time_out),
         TEST(waiting_calls_are_bounded),

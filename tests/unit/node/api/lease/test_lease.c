@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd's Lease service: what clients are answered, and when.
+ * Tests the responses of etcd's Lease service, and their timing.
  */
 #include "tests/unit/node/api/harness.h"
 
@@ -25,7 +25,7 @@ static int64_t grant(struct world *world, int64_t id, int64_t ttl)
 {
     struct test_call *test = call_grant(world, id, ttl);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     Etcdserverpb__LeaseGrantResponse *response =
         expect_reply(test, &etcdserverpb__lease_grant_response__descriptor);
     assert_true(response->header->member_id == MEMBER_ID && response->header->revision > 0);
@@ -46,7 +46,7 @@ static void revoke_lease(struct world *world, int64_t id)
 {
     struct test_call *test = call_revoke(world, id);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     etcdserverpb__lease_revoke_response__free_unpacked(
         expect_reply(test, &etcdserverpb__lease_revoke_response__descriptor), NULL);
 }
@@ -58,7 +58,7 @@ static void put_under(struct world *world, const char *key, int64_t lease)
     request.lease = lease;
     struct test_call *test = call(world, "/etcdserverpb.KV/Put", &request.base);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     etcdserverpb__put_response__free_unpacked(
         expect_reply(test, &etcdserverpb__put_response__descriptor), NULL);
 }
@@ -73,23 +73,23 @@ static void leases_are_granted_and_revoked(void **state)
     assert_true(grant(world, 0, 60) > 0); /* the node chooses */
     struct test_call *again = call_grant(world, 7, 60);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     expect_error(again, SR_API_LEASE_EXISTS);
     put_under(world, "k", 7);
     revoke_lease(world, 7);
     struct test_call *range = call_range(world, "k", "", true);
-    turns(world);
+    iterate_until_idle(world);
     Etcdserverpb__RangeResponse *found =
         expect_reply(range, &etcdserverpb__range_response__descriptor);
     assert_int_equal(found->count, 0);
     etcdserverpb__range_response__free_unpacked(found, NULL);
     struct test_call *gone = call_revoke(world, 7);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     expect_error(gone, SR_API_LEASE_NOT_FOUND);
 }
 
-static void grants_are_refused_before_the_log(void **state)
+static void grants_are_rejected_before_the_log(void **state)
 {
     struct world *world = *state;
     expect_error(call_grant(world, 1, SR_LEASE_TTL_MAX + 1), SR_API_LEASE_TTL_TOO_LARGE);
@@ -98,7 +98,7 @@ static void grants_are_refused_before_the_log(void **state)
     grant(world, 2, 60);
 }
 
-/* ---- How long, and which keys ---- */
+/* ---- TTL and attached keys ---- */
 
 static struct test_call *call_time_to_live(struct world *world, int64_t id, bool keys)
 {
@@ -112,8 +112,8 @@ static void expect_time_to_live(struct world *world, int64_t id, bool keys, int6
                                 int64_t granted, size_t key_count)
 {
     struct test_call *test = call_time_to_live(world, id, keys);
-    answer_reads(world, SR_API_NONE);
-    turns(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
     Etcdserverpb__LeaseTimeToLiveResponse *response =
         expect_reply(test, &etcdserverpb__lease_time_to_live_response__descriptor);
     assert_int_equal(response->id, id);
@@ -123,7 +123,7 @@ static void expect_time_to_live(struct world *world, int64_t id, bool keys, int6
     etcdserverpb__lease_time_to_live_response__free_unpacked(response, NULL);
 }
 
-static void clients_hear_how_long_a_lease_lives(void **state)
+static void time_to_live_is_reported(void **state)
 {
     struct world *world = *state;
     consensus.now_ms = 1000;
@@ -137,12 +137,12 @@ static void clients_hear_how_long_a_lease_lives(void **state)
     expect_time_to_live(world, 7, false, 59, 60, 0);
     expect_time_to_live(world, 8, true, -1, 0, 0);
     struct test_call *test = call_time_to_live(world, 7, true);
-    answer_reads(world, SR_API_NO_LEADER);
-    turns(world);
+    complete_reads(world, SR_API_NO_LEADER);
+    iterate_until_idle(world);
     expect_error(test, SR_API_NO_LEADER);
 }
 
-/* More keys than one slice has. */
+/* More keys than fit in one batch. */
 static void many_keys_are_listed(void **state)
 {
     struct world *world = *state;
@@ -189,7 +189,7 @@ static bool renew_more(struct world *world, struct test_call *stream, int64_t id
 {
     Etcdserverpb__LeaseKeepAliveRequest request = ETCDSERVERPB__LEASE_KEEP_ALIVE_REQUEST__INIT;
     request.id = id;
-    return call_say(world, stream, &request.base);
+    return call_send_message(world, stream, &request.base);
 }
 
 static void expect_renewal(struct test_call *stream, int64_t id, int64_t ttl)
@@ -202,10 +202,10 @@ static void expect_renewal(struct test_call *stream, int64_t id, int64_t ttl)
     etcdserverpb__lease_keep_alive_response__free_unpacked(response, NULL);
 }
 
-static void answer_renewals(struct world *world)
+static void complete_renewals(struct world *world)
 {
-    answer_reads(world, SR_API_NONE);
-    turns(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
 }
 
 static void tick(struct world *world, uint64_t now_ns)
@@ -213,7 +213,7 @@ static void tick(struct world *world, uint64_t now_ns)
     world->handler.on_tick(world->handler.arg, now_ns);
 }
 
-static void renewals_are_answered_in_order(void **state)
+static void renewal_responses_are_in_order(void **state)
 {
     struct world *world = *state;
     consensus.now_ms = 1000;
@@ -224,26 +224,26 @@ static void renewals_are_answered_in_order(void **state)
     assert_true(renew_more(world, stream, 9));
     assert_true(renew_more(world, stream, 8));
     expect_no_message(stream);
-    size_t asked = consensus.read_count;
-    answer_renewals(world);
+    size_t requested = consensus.read_count;
+    complete_renewals(world);
     expect_renewal(stream, 7, 60);
     expect_no_message(stream);
-    answer_renewals(world); /* the others together */
-    assert_int_equal(consensus.read_count, asked + 1);
-    expect_renewal(stream, 9, 0); /* there is none: the stream goes on */
+    complete_renewals(world); /* the others together */
+    assert_int_equal(consensus.read_count, requested + 1);
+    expect_renewal(stream, 9, 0); /* no such lease: the stream stays open */
     expect_renewal(stream, 8, 30);
     assert_int_equal(sr_lease_remaining_ms(world->store, 8, 20000), 30000);
-    /* The client closes its side before the last answer. */
+    /* The client closes its side before the last response. */
     assert_true(renew_more(world, stream, 7));
     call_half_close(world, stream);
     expect_open(stream);
-    answer_renewals(world);
+    complete_renewals(world);
     expect_renewal(stream, 7, 60);
     expect_status(stream, SR_GRPC_OK, "");
 }
 
-/* Nobody hears of an end before the keys are gone. */
-static void a_lease_that_has_run_out_is_answered_once_it_is_gone(void **state)
+/* An expiry is not reported before the lease's keys are deleted. */
+static void an_expired_lease_is_reported_once_it_is_deleted(void **state)
 {
     struct world *world = *state;
     struct sr_lease found;
@@ -255,22 +255,22 @@ static void a_lease_that_has_run_out_is_answered_once_it_is_gone(void **state)
     consensus.now_ms = 61000;
     struct test_call *stream = renew(world, 7);
     assert_true(renew_more(world, stream, 8));
-    answer_renewals(world);
+    complete_renewals(world);
     expect_no_message(stream);
     tick(world, SECOND_NS);
-    answer_renewals(world);
+    complete_renewals(world);
     expect_no_message(stream);
     revoke_lease(world, 7);
     tick(world, 2 * SECOND_NS);
-    answer_renewals(world);
+    complete_renewals(world);
     expect_renewal(stream, 7, 0);
-    answer_renewals(world);
+    complete_renewals(world);
     expect_renewal(stream, 8, 90);
-    /* If it cannot be ended, the client hears that nothing is known. */
+    /* If the lease cannot be revoked, the client gets an error instead. */
     assert_int_equal(sr_leases_find_expired(world->store, 999000, 1000, &found, 1), 1);
     consensus.now_ms = 999000;
     assert_true(renew_more(world, stream, 8));
-    answer_renewals(world);
+    complete_renewals(world);
     tick(world, 3 * SECOND_NS);
     tick(world, 3 * SECOND_NS + (TIMEOUT_MS + 1) * UINT64_C(1000000));
     expect_error(stream, SR_API_TIMED_OUT);
@@ -286,23 +286,23 @@ static void a_stream_of_renewals_is_bounded(void **state)
     }
     assert_false(renew_more(world, stream, 7));
     assert_false(stream->resumed);
-    answer_renewals(world);
+    complete_renewals(world);
     assert_true(stream->resumed);
-    /* The client takes no answers: they are not lost. */
-    stream->takes_nothing = true;
+    /* Responses are not lost while the client does not read. */
+    stream->is_not_reading = true;
     expect_renewal(stream, 7, 60);
-    answer_renewals(world);
+    complete_renewals(world);
     expect_no_message(stream);
-    stream->takes_nothing = false;
+    stream->is_not_reading = false;
     tick(world, SECOND_NS);
-    answer_renewals(world);
+    complete_renewals(world);
     for (int i = 1; i < SR_RENEWALS_WAITING_MAX; i++) {
         expect_renewal(stream, 7, 60);
     }
     expect_no_message(stream);
     assert_true(renew_more(world, stream, 7));
     call_cancel(world, stream);
-    answer_renewals(world); /* for nobody */
+    complete_renewals(world); /* the call is gone */
 }
 
 static void a_stream_of_renewals_ends_without_a_leader(void **state)
@@ -310,10 +310,10 @@ static void a_stream_of_renewals_ends_without_a_leader(void **state)
     struct world *world = *state;
     grant(world, 7, 60);
     struct test_call *stream = renew(world, 7);
-    answer_reads(world, SR_API_NO_LEADER);
-    turns(world);
+    complete_reads(world, SR_API_NO_LEADER);
+    iterate_until_idle(world);
     expect_error(stream, SR_API_NO_LEADER);
-    consensus.refuse = true;
+    consensus.reject = true;
     expect_error(renew(world, 7), SR_API_TOO_MANY_REQUESTS);
 }
 
@@ -323,12 +323,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(leases_are_granted_and_revoked),
-        TEST(grants_are_refused_before_the_log),
-        TEST(clients_hear_how_long_a_lease_lives),
+        TEST(grants_are_rejected_before_the_log),
+        TEST(time_to_live_is_reported),
         TEST(many_keys_are_listed),
         TEST(all_leases_are_listed),
-        TEST(renewals_are_answered_in_order),
-        TEST(a_lease_that_has_run_out_is_answered_once_it_is_gone),
+        TEST(renewal_responses_are_in_order),
+        TEST(an_expired_lease_is_reported_once_it_is_deleted),
         TEST(a_stream_of_renewals_is_bounded),
         TEST(a_stream_of_renewals_ends_without_a_leader),
     };

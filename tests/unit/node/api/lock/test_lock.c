@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * etcd's Lock and Election services: who waits, for whom, and what happens when somebody goes.
+ * Tests etcd's Lock and Election services: queue order, cancellation, lease expiry, and retries.
  */
 #include "tests/unit/node/api/harness.h"
 
@@ -17,7 +17,7 @@ static void release(void *message)
     protobuf_c_message_free_unpacked(message, NULL);
 }
 
-/* Let consensus and the loop do all that there is to do. */
+/* Runs consensus and the loop until both are idle. */
 static void settle(struct world *world)
 {
     do {
@@ -25,11 +25,11 @@ static void settle(struct world *world)
             commit(world);
         }
         if (consensus.reads != NULL) {
-            answer_reads(world, SR_API_NONE);
+            complete_reads(world, SR_API_NONE);
         }
         world->handler.on_wake(world->handler.arg);
         world->handler.on_tick(world->handler.arg, SECOND_NS);
-        turns(world);
+        iterate_until_idle(world);
     } while (consensus.proposals != NULL || consensus.reads != NULL);
 }
 
@@ -91,7 +91,7 @@ static size_t count_keys(struct world *world)
     return count;
 }
 
-static void one_after_the_other(void **state)
+static void the_lock_is_granted_in_order(void **state)
 {
     struct world *world = *state;
     for (int64_t lease = 10; lease < 13; lease++) {
@@ -102,22 +102,22 @@ static void one_after_the_other(void **state)
     struct test_call *second = lock(world, 11);
     struct test_call *third = lock(world, 12);
     expect_open(second);
-    size_t asked = consensus.read_count + consensus.proposal_count;
+    size_t requested = consensus.read_count + consensus.proposal_count;
     for (int i = 0; i < 10; i++) {
         settle(world);
     }
-    assert_int_equal(consensus.read_count + consensus.proposal_count, asked); /* just waiting */
+    assert_int_equal(consensus.read_count + consensus.proposal_count, requested); /* just waiting */
     unlock(world, "l/a");
     expect_locked(second, "l/b");
     expect_open(third);
     unlock(world, "l/b");
     expect_locked(third, "l/c");
     unlock(world, "l/c");
-    unlock(world, "l/c"); /* nobody holds it: no error, as in etcd */
+    unlock(world, "l/c"); /* not held: no error, as in etcd */
     assert_int_equal(count_keys(world), 0);
 }
 
-static void who_goes_gives_up_its_place(void **state)
+static void a_canceled_waiter_leaves_the_queue(void **state)
 {
     struct world *world = *state;
     for (int64_t lease = 10; lease < 13; lease++) {
@@ -132,12 +132,12 @@ static void who_goes_gives_up_its_place(void **state)
     expect_open(third);
     unlock(world, "l/a");
     expect_locked(third, "l/c");
-    /* Also when it goes while its place is being made. */
+    /* Also if it is canceled while its key is being written. */
     V3lockpb__LockRequest request = V3LOCKPB__LOCK_REQUEST__INIT;
     request.name = bytes("l");
     request.lease = 11;
     struct test_call *hasty = call(world, "/v3lockpb.Lock/Lock", &request.base);
-    turns(world);
+    iterate_until_idle(world);
     assert_non_null(consensus.proposals);
     call_cancel(world, hasty);
     settle(world);
@@ -148,7 +148,7 @@ static void who_goes_gives_up_its_place(void **state)
     assert_int_equal(count_keys(world), 1);
 }
 
-static void leases_end(void **state)
+static void waiters_and_holders_lose_their_leases(void **state)
 {
     struct world *world = *state;
     grant_lease(world, 10);
@@ -157,7 +157,7 @@ static void leases_end(void **state)
     expect_locked(lock(world, 10), "l/a");
     struct test_call *second = lock(world, 11);
     revoke_lease(world, 11);
-    expect_open(second); /* as in etcd, it hears of it when its turn would come */
+    expect_open(second); /* as in etcd, it fails only when it reaches the head of the queue */
     revoke_lease(world, 10);
     expect_status(second, SR_GRPC_UNKNOWN, "mutex: session is expired");
     grant_lease(world, -26);
@@ -168,7 +168,7 @@ static void leases_end(void **state)
     assert_int_equal(count_keys(world), 1);
 }
 
-static void a_node_that_stops_lets_them_go(void **state)
+static void shutdown_cancels_waiting_calls(void **state)
 {
     struct world *world = *state;
     grant_lease(world, 10);
@@ -178,7 +178,7 @@ static void a_node_that_stops_lets_them_go(void **state)
     world->handler.on_drain(world->handler.arg);
     expect_error(second, SR_API_STOPPED);
     expect_error(lock(world, 11), SR_API_STOPPED);
-    unlock(world, "l/a"); /* what ends by itself is still served */
+    unlock(world, "l/a"); /* calls that do not block are still served */
     assert_int_equal(count_keys(world), 0);
 }
 
@@ -190,16 +190,16 @@ static struct test_call *start_lock(struct world *world, int64_t lease)
     request.name = bytes("l");
     request.lease = lease;
     struct test_call *test = call(world, "/v3lockpb.Lock/Lock", &request.base);
-    turns(world);
+    iterate_until_idle(world);
     return test;
 }
 
 /* Run until a proposal is pending, and hold it back. */
 static struct sr_proposal *delay_proposal(struct world *world)
 {
-    turns(world);
-    answer_reads(world, SR_API_NONE);
-    turns(world);
+    iterate_until_idle(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
     return take_proposal();
 }
 
@@ -242,7 +242,7 @@ static void an_abandoned_call_does_not_release_its_retry(void **state)
     expect_locked(lock(world, 10), "l/a");
     assert_true(sr_consensus_propose(NULL, entry));
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     call_cancel(world, late);
     expect_exclusive(world);
 }
@@ -312,7 +312,7 @@ static struct test_call *campaign(struct world *world, int64_t lease, const char
     return test;
 }
 
-static struct test_call *ask_leader(struct world *world, const char *method)
+static struct test_call *request_leader(struct world *world, const char *method)
 {
     V3electionpb__LeaderRequest request = V3ELECTIONPB__LEADER_REQUEST__INIT;
     request.name = bytes("e");
@@ -343,13 +343,14 @@ static struct test_call *proclaim(struct world *world, V3electionpb__LeaderKey *
     return test;
 }
 
-static void one_leads_at_a_time(void **state)
+static void an_election_has_one_leader_at_a_time(void **state)
 {
     struct world *world = *state;
     grant_lease(world, 10);
     grant_lease(world, 11);
-    expect_status(ask_leader(world, ELECTION("Leader")), SR_GRPC_UNKNOWN, "election: no leader");
-    struct test_call *observer = ask_leader(world, ELECTION("Observe"));
+    expect_status(request_leader(world, ELECTION("Leader")), SR_GRPC_UNKNOWN,
+                  "election: no leader");
+    struct test_call *observer = request_leader(world, ELECTION("Observe"));
     expect_no_message(observer);
     V3electionpb__CampaignResponse *first =
         expect_reply(campaign(world, 10, "one"), &v3electionpb__campaign_response__descriptor);
@@ -361,7 +362,7 @@ static void one_leads_at_a_time(void **state)
     release(expect_reply(proclaim(world, first->leader, "still one"),
                          &v3electionpb__proclaim_response__descriptor));
     expect_observed(observer, "still one");
-    expect_leader(expect_reply(ask_leader(world, ELECTION("Leader")),
+    expect_leader(expect_reply(request_leader(world, ELECTION("Leader")),
                                &v3electionpb__leader_response__descriptor),
                   "still one");
     V3electionpb__ResignRequest request = V3ELECTIONPB__RESIGN_REQUEST__INIT;
@@ -376,7 +377,7 @@ static void one_leads_at_a_time(void **state)
     expect_status(proclaim(world, NULL, "me"), SR_GRPC_UNKNOWN,
                   "\"leader\" field must be provided");
     release(first);
-    /* Who leads can campaign again, and says something new. */
+    /* The leader can campaign again with a new value. */
     release(expect_reply(campaign(world, 11, "two again"),
                          &v3electionpb__campaign_response__descriptor));
     expect_observed(observer, "two again");
@@ -393,7 +394,7 @@ static void delayed_calls_do_not_depose_a_later_campaign(void **state)
     request.lease = 10;
     request.value = bytes("one");
     struct test_call *abandoned = call(world, ELECTION("Campaign"), &request.base);
-    turns(world);
+    iterate_until_idle(world);
     call_cancel(world, abandoned);
     V3electionpb__CampaignResponse *won =
         expect_reply(campaign(world, 10, "one"), &v3electionpb__campaign_response__descriptor);
@@ -404,25 +405,25 @@ static void delayed_calls_do_not_depose_a_later_campaign(void **state)
     call_cancel(world, abandoned);
     release(expect_reply(campaign(world, 10, "one"), &v3electionpb__campaign_response__descriptor));
     deliver_proposal(world, removal);
-    expect_leader(expect_reply(ask_leader(world, ELECTION("Leader")),
+    expect_leader(expect_reply(request_leader(world, ELECTION("Leader")),
                                &v3electionpb__leader_response__descriptor),
                   "one");
     release(won);
 }
 
-static void a_slow_observer_hears_the_newest(void **state)
+static void a_slow_observer_gets_the_newest_value(void **state)
 {
     struct world *world = *state;
     grant_lease(world, 10);
     V3electionpb__CampaignResponse *first =
         expect_reply(campaign(world, 10, "one"), &v3electionpb__campaign_response__descriptor);
-    struct test_call *observer = ask_leader(world, ELECTION("Observe"));
+    struct test_call *observer = request_leader(world, ELECTION("Observe"));
     expect_observed(observer, "one");
-    observer->takes_nothing = true;
+    observer->is_not_reading = true;
     release(expect_reply(proclaim(world, first->leader, "two"),
                          &v3electionpb__proclaim_response__descriptor));
     expect_no_message(observer);
-    observer->takes_nothing = false;
+    observer->is_not_reading = false;
     settle(world);
     expect_observed(observer, "two");
     release(first);
@@ -434,12 +435,12 @@ static void a_slow_observer_hears_the_newest(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(one_after_the_other),
-        TEST(who_goes_gives_up_its_place),
-        TEST(leases_end),
-        TEST(a_node_that_stops_lets_them_go),
-        TEST(one_leads_at_a_time),
-        TEST(a_slow_observer_hears_the_newest),
+        TEST(the_lock_is_granted_in_order),
+        TEST(a_canceled_waiter_leaves_the_queue),
+        TEST(waiters_and_holders_lose_their_leases),
+        TEST(shutdown_cancels_waiting_calls),
+        TEST(an_election_has_one_leader_at_a_time),
+        TEST(a_slow_observer_gets_the_newest_value),
         TEST(an_abandoned_call_does_not_release_its_retry),
         TEST(a_waiting_retry_inherits_the_position_and_the_cleanup),
         TEST(a_delayed_unlock_does_not_release_a_later_lock),

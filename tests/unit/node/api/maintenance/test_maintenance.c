@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Everything beside reads and writes: which method a path means, Cluster, Maintenance, health, and
- * a node whose store has failed.
+ * Tests method dispatch, the Cluster and Maintenance services, health checks, and a node whose
+ * store has failed.
  */
 #include "tests/unit/node/api/harness.h"
 
@@ -69,7 +69,7 @@ static void unknown_paths_are_named(void **state)
     }
 }
 
-static void long_unknown_path_is_cut(void **state)
+static void long_unknown_path_is_truncated(void **state)
 {
     struct world *world = *state;
     char path[4096];
@@ -78,18 +78,18 @@ static void long_unknown_path_is_cut(void **state)
     path[4000] = '/';
     path[sizeof(path) - 1] = '\0';
     struct test_call *test = call_raw(world, path, "", 0);
-    assert_true(test->answered);
+    assert_true(test->responded);
     assert_int_equal(test->code, SR_GRPC_UNIMPLEMENTED);
     call_free(test);
 }
 
-static void garbage_is_refused(void **state)
+static void garbage_is_rejected(void **state)
 {
     struct world *world = *state;
     static const char prefix[] = "grpc: error unmarshalling request: ";
     static const uint8_t cut[] = {0x0a, 0x7f, 'x'};
     struct test_call *test = call_raw(world, "/etcdserverpb.KV/Put", cut, sizeof(cut));
-    assert_true(test->answered);
+    assert_true(test->responded);
     assert_int_equal(test->code, SR_GRPC_INTERNAL);
     assert_memory_equal(test->text, prefix, sizeof(prefix) - 1);
     assert_true(strlen(test->text) >= sizeof(prefix));
@@ -102,11 +102,11 @@ static void garbage_is_refused(void **state)
 static void nesting_is_bounded(void **state)
 {
     struct world *world = *state;
-    enum { ROOM = SR_MESSAGE_DEPTH_MAX * 5 };
-    uint8_t *message = sr_alloc(ROOM);
-    size_t start = ROOM;
+    enum { CAPACITY = SR_MESSAGE_DEPTH_MAX * 5 };
+    uint8_t *message = sr_alloc(CAPACITY);
+    size_t start = CAPACITY;
     for (size_t i = 0; i < SR_MESSAGE_DEPTH_MAX; i++) {
-        size_t size = ROOM - start;
+        size_t size = CAPACITY - start;
         uint8_t varint[4];
         size_t varint_size = 0;
         do {
@@ -117,8 +117,9 @@ static void nesting_is_bounded(void **state)
         memcpy(message + start, varint, varint_size);
         message[--start] = i % 2 == 0 ? 0x22 : 0x12;
     }
-    struct test_call *test = call_raw(world, "/etcdserverpb.KV/Txn", message + start, ROOM - start);
-    assert_true(test->answered);
+    struct test_call *test =
+        call_raw(world, "/etcdserverpb.KV/Txn", message + start, CAPACITY - start);
+    assert_true(test->responded);
     assert_int_equal(test->code, SR_GRPC_INTERNAL);
     call_free(test);
     sr_free(message);
@@ -155,18 +156,18 @@ static void members_are_listed(void **state)
     struct test_call *fails = call(world, MEMBER_LIST, &request.base);
     expect_open(waits);
     call_cancel(world, fails);
-    answer_reads(world, SR_API_NONE);
-    turns(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
     expect_members(waits);
     fails = call(world, MEMBER_LIST, &request.base);
-    answer_reads(world, SR_API_NO_LEADER);
-    turns(world);
+    complete_reads(world, SR_API_NO_LEADER);
+    iterate_until_idle(world);
     expect_error(fails, SR_API_NO_LEADER);
 }
 
 /* ---- Maintenance ---- */
 
-static void status_tells_consensus_and_sizes(void **state)
+static void status_reports_consensus_and_sizes(void **state)
 {
     struct world *world = *state;
     put(world, "k", "v");
@@ -202,9 +203,9 @@ static Etcdserverpb__HashKVResponse *hash_of(struct world *world, int64_t revisi
     struct sr_err err = {0};
     sr_store_freeze(world->store, true);
     assert_int_equal(sr_store_flush(world->store, &err), SR_OK);
-    while (!test->answered) {
+    while (!test->responded) {
         (void)sr_clock_sleep(1, NULL);
-        turn(world);
+        iterate(world);
         world->handler.on_wake(world->handler.arg);
     }
     return expect_reply(test, &etcdserverpb__hash_kvresponse__descriptor);
@@ -237,8 +238,8 @@ static void hashes_are_those_of_the_state(void **state)
     release(whole);
 }
 
-/* A client that goes does not leave its thread behind. */
-static void a_hash_is_given_up(void **state)
+/* A canceled call must not leave its thread running. */
+static void a_hash_can_be_canceled(void **state)
 {
     struct world *world = *state;
     put(world, "a", "1");
@@ -268,7 +269,7 @@ static void defragment_waits_for_its_result(void **state)
     assert_int_equal(atomic_load(&queue.waiters), 0);
 }
 
-static void what_needs_no_doing(void **state)
+static void no_op_methods_succeed(void **state)
 {
     struct world *world = *state;
     expect_error(call_raw(world, "/etcdserverpb.Maintenance/Downgrade", "", 0),
@@ -279,7 +280,7 @@ static void full_disk_is_an_alarm(void **state)
 {
     struct world *world = *state;
     struct sr_err err;
-    assert_int_equal(sr_store_flush(world->store, &err), SR_OK); /* looks at the disk */
+    assert_int_equal(sr_store_flush(world->store, &err), SR_OK); /* checks the free space */
     Etcdserverpb__StatusResponse *status =
         expect_reply(call_raw(world, STATUS, "", 0), &etcdserverpb__status_response__descriptor);
     assert_int_equal(status->n_errors, 1);
@@ -325,7 +326,7 @@ static struct test_call *move_to(struct world *world, uint64_t member)
 
 static void expect_empty_reply(struct test_call *test)
 {
-    assert_true(test->answered);
+    assert_true(test->responded);
     assert_int_equal(test->code, SR_GRPC_OK);
     assert_int_equal(test->reply.size, 0);
     call_free(test);
@@ -343,11 +344,11 @@ static void leader_is_moved(void **state)
     struct test_call *moving = move_to(world, 5);
     assert_int_equal(consensus.moved_to, 5);
     world->handler.on_tick(world->handler.arg, 1);
-    assert_false(moving->answered);
+    assert_false(moving->responded);
     consensus.info.is_leader = false;
     consensus.info.leader = 0;
     world->handler.on_tick(world->handler.arg, 2);
-    assert_false(moving->answered);
+    assert_false(moving->responded);
     consensus.info.leader = 5;
     world->handler.on_tick(world->handler.arg, 3);
     expect_empty_reply(moving);
@@ -383,7 +384,7 @@ static int health(struct world *world)
     return status;
 }
 
-static void health_is_of_the_whole_server(void **state)
+static void health_covers_the_entire_server(void **state)
 {
     struct world *world = *state;
     assert_int_equal(health(world),
@@ -393,7 +394,7 @@ static void health_is_of_the_whole_server(void **state)
                   "unknown service");
 }
 
-/* A batch that is cut: nobody may have changed the log like that. */
+/* Applies a truncated batch, which a valid log cannot contain. */
 static void break_store(struct world *world)
 {
     static const uint8_t cut[] = {0xb1, 1, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 7};
@@ -404,7 +405,7 @@ static void break_store(struct world *world)
     assert_int_not_equal(sr_store_failure(world->store, &err), SR_OK);
 }
 
-static void failed_store_refuses_everything(void **state)
+static void failed_store_rejects_everything(void **state)
 {
     struct world *world = *state;
     put(world, "k", "v");
@@ -412,7 +413,7 @@ static void failed_store_refuses_everything(void **state)
     struct test_call *read = call_range(world, "k", "", false);
     struct test_call *ready = call_range(world, "k", "", true);
     break_store(world);
-    turns(world);
+    iterate_until_idle(world);
     expect_error(ready, SR_API_STORE_FAILED);
     world->handler.on_tick(world->handler.arg, 1);
     expect_error(write, SR_API_OUTCOME_UNKNOWN); /* the others may have it */
@@ -424,7 +425,7 @@ static void failed_store_refuses_everything(void **state)
                      GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__NOT_SERVING);
 }
 
-static void assert_told(struct test_call *watch, int status)
+static void assert_health_status(struct test_call *watch, int status)
 {
     Grpc__Health__V1__HealthCheckResponse *response =
         expect_message(watch, &grpc__health__v1__health_check_response__descriptor);
@@ -438,17 +439,17 @@ static void health_is_watched(void **state)
     struct world *world = *state;
     Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
     struct test_call *watch = call(world, HEALTH_WATCH, &request.base);
-    assert_told(watch, 1); /* SERVING */
+    assert_health_status(watch, 1); /* SERVING */
     world->handler.on_tick(world->handler.arg, 0);
     expect_no_message(watch);
     request.service = "other";
     struct test_call *other = call(world, HEALTH_WATCH, &request.base);
-    assert_told(other, 3); /* SERVICE_UNKNOWN */
+    assert_health_status(other, 3); /* SERVICE_UNKNOWN */
     call_cancel(world, other);
 
     break_store(world);
     world->handler.on_tick(world->handler.arg, 0);
-    assert_told(watch, 2); /* NOT_SERVING */
+    assert_health_status(watch, 2); /* NOT_SERVING */
     world->handler.on_drain(world->handler.arg);
     expect_error(watch, SR_API_STOPPED);
     expect_error(call(world, HEALTH_WATCH, &request.base), SR_API_STOPPED);
@@ -460,22 +461,22 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(unknown_paths_are_named),
-        TEST(long_unknown_path_is_cut),
-        TEST(garbage_is_refused),
+        TEST(long_unknown_path_is_truncated),
+        TEST(garbage_is_rejected),
         TEST(nesting_is_bounded),
         TEST(members_are_listed),
-        TEST(status_tells_consensus_and_sizes),
+        TEST(status_reports_consensus_and_sizes),
         TEST(hashes_are_those_of_the_state),
-        TEST(a_hash_is_given_up),
+        TEST(a_hash_can_be_canceled),
         TEST(defragment_waits_for_its_result),
-        TEST(what_needs_no_doing),
+        TEST(no_op_methods_succeed),
         cmocka_unit_test_setup_teardown(full_disk_is_an_alarm, world_open_without_space,
                                         world_close),
         TEST(there_are_no_alarms_at_first),
         TEST(leader_is_moved),
         TEST(leader_is_not_moved),
-        TEST(health_is_of_the_whole_server),
-        TEST(failed_store_refuses_everything),
+        TEST(health_covers_the_entire_server),
+        TEST(failed_store_rejects_everything),
         TEST(health_is_watched),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Watches, as etcd 3.5 serves them. What a client gets is written as text:
+ * Tests that watches behave as in etcd 3.5. Responses are written as text:
  *
- *   "0 created 5"           watcher 0, header revision 5
- *   "0 7: a=x b-"           a was put and b deleted at revision 7
- *   "0 7: a=x(w)"           the same with prev_kv: it was w before
+ *   "0 created 5"    watcher 0, header revision 5
+ *   "0 7: a=x b-"    a was put and b deleted at revision 7
+ *   "0 7: a=x(w)"    the same with prev_kv: the previous value was w
  */
 #include "tests/unit/node/api/harness.h"
 
@@ -103,7 +103,7 @@ static struct test_call *watch(struct world *world, create_request create)
 static bool watch_more(struct world *world, struct test_call *test, create_request create)
 {
     Etcdserverpb__WatchRequest request = to_create(&create);
-    return call_say(world, test, &request.base);
+    return call_send_message(world, test, &request.base);
 }
 
 static bool cancel(struct world *world, struct test_call *test, int64_t id)
@@ -113,16 +113,16 @@ static bool cancel(struct world *world, struct test_call *test, int64_t id)
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CANCEL_REQUEST;
     request.cancel_request = &cancel;
     cancel.watch_id = id;
-    return call_say(world, test, &request.base);
+    return call_send_message(world, test, &request.base);
 }
 
-static void ask_progress(struct world *world, struct test_call *test)
+static void request_progress(struct world *world, struct test_call *test)
 {
     Etcdserverpb__WatchProgressRequest progress = ETCDSERVERPB__WATCH_PROGRESS_REQUEST__INIT;
     Etcdserverpb__WatchRequest request = ETCDSERVERPB__WATCH_REQUEST__INIT;
     request.request_union_case = ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST;
     request.progress_request = &progress;
-    assert_true(call_say(world, test, &request.base));
+    assert_true(call_send_message(world, test, &request.base));
 }
 
 static void delete_range(struct world *world, const char *key, const char *end)
@@ -132,7 +132,7 @@ static void delete_range(struct world *world, const char *key, const char *end)
     request.range_end = bytes(end);
     struct test_call *test = call(world, "/etcdserverpb.KV/DeleteRange", &request.base);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     protobuf_c_message_free_unpacked(
         expect_reply(test, &etcdserverpb__delete_range_response__descriptor), NULL);
 }
@@ -143,7 +143,7 @@ static void compact(struct world *world, int64_t revision)
     request.revision = revision;
     struct test_call *test = call(world, "/etcdserverpb.KV/Compact", &request.base);
     commit(world);
-    turns(world);
+    iterate_until_idle(world);
     protobuf_c_message_free_unpacked(
         expect_reply(test, &etcdserverpb__compaction_response__descriptor), NULL);
 }
@@ -151,7 +151,7 @@ static void compact(struct world *world, int64_t revision)
 static void tick(struct world *world, uint64_t now_ns)
 {
     world->handler.on_tick(world->handler.arg, now_ns);
-    turns(world);
+    iterate_until_idle(world);
 }
 
 static void flush(struct world *world)
@@ -169,7 +169,7 @@ static void events_come_as_they_happen(void **state)
     put(world, "a", "old");
     struct test_call *test = watch(world, range("a", ""));
     expect(test, "0 created 2");
-    turns(world);
+    iterate_until_idle(world);
     expect(test, "");
     put(world, "a", "x");
     put(world, "ab", "y");
@@ -179,11 +179,11 @@ static void events_come_as_they_happen(void **state)
     expect(test, "0 5: a=z");
     expect(test, "0 6: a-");
     expect(test, "");
-    call_half_close(world, test); /* it goes on: the JSON gateway depends on that */
+    call_half_close(world, test); /* the stream stays open: the JSON gateway depends on that */
     put(world, "a", "again");
     expect(test, "0 7: a=again");
     call_cancel(world, test);
-    put(world, "a", "nobody listens");
+    put(world, "a", "without watcher");
     assert_int_equal(sr_gauge_read(&world->watch_metrics.watchers), 0);
     assert_int_equal(sr_gauge_read(&world->watch_metrics.streams), 0);
     assert_int_equal(sr_counter_read(&world->watch_metrics.events), 4);
@@ -213,14 +213,14 @@ static void a_call_has_many_watchers(void **state)
     expect(test, "-7 2: b=x");
     expect(test, "");
     assert_true(cancel(world, test, 1));
-    assert_true(cancel(world, test, 99)); /* nobody: nothing is said */
+    assert_true(cancel(world, test, 99)); /* unknown watcher: no response */
     expect(test, "1 canceled 2");
     put(world, "c", "y");
     expect(test, "");
     call_cancel(world, test);
 }
 
-static void impossible_watches_are_refused(void **state)
+static void impossible_watches_are_rejected(void **state)
 {
     struct world *world = *state;
     struct test_call *test = watch(world, range("b", "a"));
@@ -232,7 +232,7 @@ static void impossible_watches_are_refused(void **state)
     assert_true(watch_more(world, test, negative));
     expect(test, "-1 created canceled 1 etcdserver: mvcc: required revision has been compacted");
     Etcdserverpb__WatchRequest nothing = ETCDSERVERPB__WATCH_REQUEST__INIT;
-    assert_true(call_say(world, test, &nothing.base));
+    assert_true(call_send_message(world, test, &nothing.base));
     expect(test, "");
     assert_true(watch_more(world, test, range("a", ""))); /* the call has survived */
     expect(test, "0 created 1");
@@ -277,7 +277,7 @@ static void filters_and_previous_values(void **state)
 }
 
 /* All events of a revision come in one message, in the order in which they happened. */
-static void a_revision_comes_at_once(void **state)
+static void a_revision_comes_in_one_message(void **state)
 {
     struct world *world = *state;
     put(world, "b", "2");
@@ -294,7 +294,7 @@ static void a_revision_comes_at_once(void **state)
     call_cancel(world, test);
 }
 
-/* A client that sends no more, and watches nothing any more, has no use for the call. */
+/* A half-closed call without watchers can never be used again. */
 static void a_call_without_watchers_ends(void **state)
 {
     struct world *world = *state;
@@ -310,14 +310,14 @@ static void a_call_without_watchers_ends(void **state)
     test = watch(world, range("b", "a"));
     call_half_close(world, test);
     tick(world, 10 * SECOND_NS);
-    expect_open(test); /* or the client would ask again at once */
+    expect_open(test); /* or the client would retry immediately */
     tick(world, 11 * SECOND_NS);
     expect_status(test, SR_GRPC_OK, "");
 }
 
 /* ---- History ---- */
 
-static void the_past_is_told_first(void **state)
+static void history_is_sent_first(void **state)
 {
     struct world *world = *state;
     put(world, "a", "1"); /* revision 2 */
@@ -330,20 +330,20 @@ static void the_past_is_told_first(void **state)
     past.prev_kv = true;
     struct test_call *test = watch(world, past);
     expect(test, "0 created 5");
-    turns(world);
+    iterate_until_idle(world);
     expect(test, "0 5: a=1 b=2 a=3(1) a-(3)"); /* several revisions in one message */
     put(world, "a", "5");
     expect(test, "0 6: a=5");
     past.start_revision = 4;
     assert_true(watch_more(world, test, past));
     expect(test, "1 created 6");
-    turns(world);
+    iterate_until_idle(world);
     expect(test, "1 6: a=3(1) a-(3) a=5");
     expect(test, "");
     call_cancel(world, test);
 }
 
-static void the_future_is_waited_for(void **state)
+static void a_future_start_revision_is_awaited(void **state)
 {
     struct world *world = *state;
     create_request future = range("a", "");
@@ -352,17 +352,17 @@ static void the_future_is_waited_for(void **state)
     expect(test, "0 created 1");
     put(world, "a", "2");
     put(world, "a", "3");
-    ask_progress(world, test);
+    request_progress(world, test);
     expect(test, "");
     put(world, "a", "4");
     expect(test, "0 4: a=4");
-    ask_progress(world, test);
+    request_progress(world, test);
     expect(test, "-1 4");
     call_cancel(world, test);
 }
 
-/* More than a slice, and more than a message: everything comes once, in order. */
-static void long_histories_come_in_pieces(void **state)
+/* The history exceeds one batch and one message. Every event arrives once, in order. */
+static void long_histories_come_in_batches(void **state)
 {
     struct world *world = *state;
     enum { COUNT = 5000 };
@@ -371,7 +371,7 @@ static void long_histories_come_in_pieces(void **state)
     past.start_revision = 2;
     struct test_call *test = watch(world, past);
     expect(test, "0 created 5001");
-    turns(world);
+    iterate_until_idle(world);
     size_t got = 0;
     while (test->sent.size > 0) {
         Etcdserverpb__WatchResponse *response =
@@ -388,7 +388,7 @@ static void long_histories_come_in_pieces(void **state)
     call_cancel(world, test);
 }
 
-/* One revision with more events than a slice, and than are delivered live. */
+/* One revision has more events than fit in a batch, or than are delivered live. */
 static void a_long_revision_is_never_split(void **state)
 {
     struct world *world = *state;
@@ -406,7 +406,7 @@ static void a_long_revision_is_never_split(void **state)
     past.start_revision = 3002;
     struct test_call *late = watch(world, past);
     expect(late, "0 created 3003");
-    turns(world);
+    iterate_until_idle(world);
     struct test_call *calls[] = {live, other, late};
     for (size_t i = 0; i < 3; i++) {
         Etcdserverpb__WatchResponse *response =
@@ -428,7 +428,7 @@ static void a_long_revision_is_never_split(void **state)
     call_cancel(world, one);
 }
 
-static void compaction_cancels_who_is_too_late(void **state)
+static void compaction_cancels_lagging_watchers(void **state)
 {
     struct world *world = *state;
     put(world, "a", "2");
@@ -443,30 +443,30 @@ static void compaction_cancels_who_is_too_late(void **state)
     assert_true(watch_more(world, test, past));
     expect(test, "0 created 5");
     expect(test, "1 created 5");
-    turns(world);
+    iterate_until_idle(world);
     expect(test, "0 canceled 0 compacted 4");
     expect(test, "1 5: a- a=5");
-    ask_progress(world, test); /* not while the first one is there */
+    request_progress(world, test); /* not while the first one is there */
     expect(test, "");
     put(world, "a", "6");
     expect(test, "1 6: a=6");
     assert_true(cancel(world, test, 0));
     expect(test, "0 canceled 6");
-    ask_progress(world, test);
+    request_progress(world, test);
     expect(test, "-1 6");
     call_cancel(world, test);
 }
 
 /* ---- Clients that do not read ---- */
 
-static void who_does_not_read_misses_nothing(void **state)
+static void a_stalled_client_misses_nothing(void **state)
 {
     struct world *world = *state;
     struct test_call *slow = watch(world, range("a", ""));
     struct test_call *quick = watch(world, range("a", ""));
     expect(slow, "0 created 1");
     expect(quick, "0 created 1");
-    slow->takes_nothing = true;
+    slow->is_not_reading = true;
     put(world, "a", "2");
     put(world, "a", "3");
     assert_false(watch_more(world, slow, range("b", "")));
@@ -477,10 +477,10 @@ static void who_does_not_read_misses_nothing(void **state)
     expect(quick, "0 3: a=3");
     expect(quick, "0 4: a=4");
     assert_int_equal(sr_gauge_read(&world->watch_metrics.slow), 1);
-    slow->takes_nothing = false;
+    slow->is_not_reading = false;
     tick(world, 2 * SECOND_NS);
     expect(slow, "0 4: a=2 a=3 a=4");
-    assert_true(slow->resumed); /* the refused request comes again */
+    assert_true(slow->resumed); /* the rejected request is delivered again */
     assert_true(watch_more(world, slow, range("b", "")));
     expect(slow, "1 created 4");
     put(world, "a", "5");
@@ -490,16 +490,16 @@ static void who_does_not_read_misses_nothing(void **state)
     call_cancel(world, quick);
 }
 
-static void who_does_not_read_can_be_too_late(void **state)
+static void a_stalled_client_can_be_overtaken_by_compaction(void **state)
 {
     struct world *world = *state;
     struct test_call *slow = watch(world, range("a", ""));
     expect(slow, "0 created 1");
-    slow->takes_nothing = true;
+    slow->is_not_reading = true;
     put(world, "a", "2");
     put(world, "a", "3");
     compact(world, 3);
-    slow->takes_nothing = false;
+    slow->is_not_reading = false;
     tick(world, SECOND_NS);
     expect(slow, "0 canceled 0 compacted 3");
     expect(slow, "");
@@ -513,16 +513,16 @@ static void progress_never_runs_ahead(void **state)
     struct world *world = *state;
     struct test_call *test = watch(world, range("a", ""));
     expect(test, "0 created 1");
-    ask_progress(world, test);
+    request_progress(world, test);
     expect(test, "-1 1");
-    /* Events are there that no turn has delivered yet. */
+    /* Some events have not been delivered by the loop yet. */
     struct test_call *one = call_put(world, "a", "2");
     struct test_call *two = call_put(world, "b", "3");
     commit(world);
-    ask_progress(world, test);
+    request_progress(world, test);
     expect(test, "0 2: a=2");
     expect(test, "-1 3");
-    turns(world);
+    iterate_until_idle(world);
     expect(test, "");
     call_free(one);
     call_free(two);
@@ -530,18 +530,18 @@ static void progress_never_runs_ahead(void **state)
     past.start_revision = 2;
     assert_true(watch_more(world, test, past));
     expect(test, "1 created 3");
-    test->takes_nothing = true;
-    turns(world); /* the second one stays behind */
-    test->takes_nothing = false;
+    test->is_not_reading = true;
+    iterate_until_idle(world); /* the second one stays behind */
+    test->is_not_reading = false;
     expect(test, "");
     tick(world, SECOND_NS);
-    ask_progress(world, test);
+    request_progress(world, test);
     expect(test, "1 3: a=2");
     expect(test, "-1 3");
     call_cancel(world, test);
 }
 
-static void quiet_watchers_hear_how_far_they_are(void **state)
+static void idle_watchers_get_progress_notifications(void **state)
 {
     struct world *world = *state;
     uint64_t period_ns = 11 * 60 * SECOND_NS; /* ten minutes, and up to a tenth more */
@@ -561,7 +561,8 @@ static void quiet_watchers_hear_how_far_they_are(void **state)
     put(world, "a", "3");
     expect(test, "0 3: a=3");
     expect(test, "1 3: a=3");
-    tick(world, SECOND_NS + 2 * period_ns); /* it had an event: it is told the next time */
+    tick(world,
+         SECOND_NS + 2 * period_ns); /* it had an event, so it is notified in the next period */
     expect(test, "");
     tick(world, SECOND_NS + 3 * period_ns);
     expect(test, "0 3");
@@ -580,9 +581,9 @@ static void progress_is_sent_with_a_compaction_and_before_shutdown(void **state)
     put(world, "b", "4");
     sr_buf_clear(&test->sent);
     compact(world, 4);
-    test->takes_nothing = true;
+    test->is_not_reading = true;
     tick(world, SECOND_NS);
-    test->takes_nothing = false;
+    test->is_not_reading = false;
     for (int i = 0; i < 3; i++) {
         tick(world, SECOND_NS);
     }
@@ -595,7 +596,7 @@ static void progress_is_sent_with_a_compaction_and_before_shutdown(void **state)
     expect_error(test, SR_API_STOPPED);
 }
 
-/* A message of several events that is too large comes in pieces, if the client can join them. */
+/* An oversized message with several events is fragmented, if the client supports that. */
 static void large_messages_come_in_fragments(void **state)
 {
     struct world *world = *state;
@@ -676,7 +677,7 @@ static void an_event_published_during_a_read_is_not_skipped(void **state)
     soon.start_revision = 5;
     struct test_call *calls[] = {
         watch(world, distant), watch(world, soon), NULL, NULL, NULL, NULL, NULL};
-    turns(world);
+    iterate_until_idle(world);
     expect(calls[1], "0 created 1");
     /* A compaction overtakes the live reader, so both watchers become live again in one view. */
     for (size_t i = 2; i < 5; i++) {
@@ -690,7 +691,7 @@ static void an_event_published_during_a_read_is_not_skipped(void **state)
     assert_int_equal(sr_store_flush(world->store, NULL), SR_OK);
     calls[6] = call_put(world, "k", "five");
     commits_after_view = world;
-    turns(world);
+    iterate_until_idle(world);
     expect(calls[1], "0 5: k=five");
     for (size_t i = 0; i < 7; i++) {
         i < 2 ? call_cancel(world, calls[i]) : call_free(calls[i]);
@@ -703,19 +704,19 @@ int main(void)
         TEST(watchers_are_bounded_in_number_and_size),
         TEST(events_come_as_they_happen),
         TEST(a_call_has_many_watchers),
-        TEST(impossible_watches_are_refused),
+        TEST(impossible_watches_are_rejected),
         TEST(filters_and_previous_values),
-        TEST(a_revision_comes_at_once),
+        TEST(a_revision_comes_in_one_message),
         TEST(a_call_without_watchers_ends),
-        TEST(the_past_is_told_first),
-        TEST(the_future_is_waited_for),
-        TEST(long_histories_come_in_pieces),
+        TEST(history_is_sent_first),
+        TEST(a_future_start_revision_is_awaited),
+        TEST(long_histories_come_in_batches),
         TEST(a_long_revision_is_never_split),
-        TEST(compaction_cancels_who_is_too_late),
-        TEST(who_does_not_read_misses_nothing),
-        TEST(who_does_not_read_can_be_too_late),
+        TEST(compaction_cancels_lagging_watchers),
+        TEST(a_stalled_client_misses_nothing),
+        TEST(a_stalled_client_can_be_overtaken_by_compaction),
         TEST(progress_never_runs_ahead),
-        TEST(quiet_watchers_hear_how_far_they_are),
+        TEST(idle_watchers_get_progress_notifications),
         TEST(an_event_published_during_a_read_is_not_skipped),
         TEST(progress_is_sent_with_a_compaction_and_before_shutdown),
         TEST(large_messages_come_in_fragments),

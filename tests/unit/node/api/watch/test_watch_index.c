@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The index of watchers against a plain list: random intervals come and go, and every key must find
- * the same ones in both.
+ * Tests the watcher index against a plain list. Random intervals are added and removed, and every
+ * key must match the same ones in both.
  */
 #include "tests/unit/cmocka.h"
 
@@ -32,7 +32,7 @@ static size_t any(size_t below)
     return (size_t)(seed % below);
 }
 
-/* Few different bytes, so that there are equal ones, nested ones, and neighbours. */
+/* Uses few distinct bytes, to produce equal, nested, and adjacent intervals. */
 static struct sr_bytes any_bytes(uint8_t out[4])
 {
     size_t size = 1 + any(3);
