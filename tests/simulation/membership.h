@@ -4,8 +4,8 @@
  * learners, and removes members through the log. The links follow the membership, as in
  * node/consensus/membership.c. A removed machine does not return.
  */
-#ifndef SR_TESTS_SIMULATION_ROSTER_H
-#define SR_TESTS_SIMULATION_ROSTER_H
+#ifndef SR_TESTS_SIMULATION_MEMBERSHIP_H
+#define SR_TESTS_SIMULATION_MEMBERSHIP_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -28,42 +28,42 @@
 #include "node/config/config.h"
 #include "tests/simulation/checks/audit.h"
 #include "tests/simulation/checks/check.h"
-#include "tests/simulation/workload/clients.h"
-#include "tests/simulation/faults.h"
 #include "tests/simulation/checks/history.h"
+#include "tests/simulation/checks/model.h"
+#include "tests/simulation/faults.h"
+#include "tests/simulation/member/member.h"
+#include "tests/simulation/membership.h"
+#include "tests/simulation/network.h"
+#include "tests/simulation/rpc.h"
+#include "tests/simulation/workload/clients.h"
 #include "tests/simulation/workload/leases.h"
 #include "tests/simulation/workload/locks.h"
-#include "tests/simulation/member/member.h"
-#include "tests/simulation/checks/model.h"
-#include "tests/simulation/network.h"
-#include "tests/simulation/membership.h"
-#include "tests/simulation/rpc.h"
 #include "tests/simulation/workload/users.h"
 #include "tests/simulation/workload/watchers.h"
 
 #define WORLD_MEMBERS_MAX 5
 #define WORLD_MS          UINT64_C(1000000) /* in nanoseconds */
 #define WORLD_NEVER       UINT64_MAX
-#define WORLD_RUN_MS     30000              /* of faults, by default */
+#define WORLD_RUN_MS      30000              /* of faults, by default */
 #define WORLD_OUTAGE_NS   (12000 * WORLD_MS) /* longer than every default timeout */
 #define WORLD_CLUSTER     UINT64_C(0xc1)
 
 /* Bugs that can be planted in the simulator's own code, to show that the checks find them. Those of
  * the core are in enum sr_core_guard. */
 enum world_bug {
-    WORLD_BUG_EARLY_RESPONSE = 1 << 0,   /* acknowledged once it is in the proposer's local log */
+    WORLD_BUG_EARLY_RESPONSE = 1 << 0, /* acknowledged once it is in the proposer's local log */
     WORLD_BUG_NO_REQUEST_IDS = 1 << 1, /* a retried command takes effect again */
-    WORLD_BUG_IGNORED_SYNC = 1 << 2,     /* a sync of a file does nothing */
+    WORLD_BUG_IGNORED_SYNC = 1 << 2,   /* a sync of a file does nothing */
     WORLD_BUG_LOCAL_RENEWAL = 1 << 3,  /* a member confirms a keepalive without the leader */
     WORLD_BUG_WATCH_SKIPS = 1 << 4,    /* a watch is resumed one revision too late */
     WORLD_BUG_WATCH_REPEATS = 1 << 5,  /* or one too early */
     WORLD_BUG_WATCH_GAPS = 1 << 6,     /* a watcher continues past a compaction */
-    WORLD_BUG_NO_APPLY_CHECK = 1 << 7,      /* permissions are not rechecked at apply */
+    WORLD_BUG_NO_APPLY_CHECK = 1 << 7, /* permissions are not rechecked at apply */
     WORLD_BUG_OLD_PASSWORD = 1 << 8,   /* a command does not identify the password used to log in */
-    WORLD_BUG_STALE_READ_PERMISSION = 1 << 9,     /* a read is permitted before its read index */
-    WORLD_BUG_STALE_DENIAL = 1 << 10, /* a member denies a call before it has caught up */
-    WORLD_BUG_EARLY_UNLOCK = 1 << 11,  /* a client uses a lock that it has released */
-    WORLD_BUG_AUDIT_GAP = 1 << 12,     /* some audit entries do not name their client */
+    WORLD_BUG_STALE_READ_PERMISSION = 1 << 9, /* a read is permitted before its read index */
+    WORLD_BUG_STALE_DENIAL = 1 << 10,         /* a member denies a call before it has caught up */
+    WORLD_BUG_EARLY_UNLOCK = 1 << 11,         /* a client uses a lock that it has released */
+    WORLD_BUG_AUDIT_GAP = 1 << 12,            /* some audit entries do not name their client */
 };
 
 struct world_options {
@@ -97,9 +97,9 @@ struct world {
     struct faults faults;
     struct membership membership;
     struct check check;
-    bool snapshots_wanted; /* this run keeps short logs, to force snapshots */
-    uint64_t snapshots;    /* installed */
-    size_t rollback_member;      /* the member whose directory is rolled back; out of range: none */
+    bool snapshots_wanted;  /* this run keeps short logs, to force snapshots */
+    uint64_t snapshots;     /* installed */
+    size_t rollback_member; /* the member whose directory is rolled back; out of range: none */
     uint64_t rollbacks;
     uint64_t timeouts_before; /* of its rollback check, before its first rollback */
     uint64_t preemptions;     /* of client loops, by the storage thread */
@@ -139,7 +139,7 @@ struct world_summary {
     char violation[512];
 };
 
-/* One whole run. Returns whether no rule was broken. */
+/* Runs one complete simulation. Returns true if no invariant was violated. */
 bool world_run(const struct world_options *options, struct world_summary *ret);
 
 /* ---- For the simulator's components ---- */

@@ -2,8 +2,8 @@
  *
  * A small reference model of users, roles, and permissions. It shares no code with the product.
  */
-#ifndef SR_TESTS_SIMULATION_RIGHTS_H
-#define SR_TESTS_SIMULATION_RIGHTS_H
+#ifndef SR_TESTS_SIMULATION_PERMISSIONS_H
+#define SR_TESTS_SIMULATION_PERMISSIONS_H
 
 #include <stdbool.h>
 #include <stddef.h>

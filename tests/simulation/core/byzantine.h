@@ -4,8 +4,8 @@
  * messages are sent in addition. Faults that Raft cannot tolerate are excluded: double votes, and
  * false claims that entries are written or committed.
  */
-#ifndef SR_TESTS_SIMULATION_LIES_H
-#define SR_TESTS_SIMULATION_LIES_H
+#ifndef SR_TESTS_SIMULATION_BYZANTINE_H
+#define SR_TESTS_SIMULATION_BYZANTINE_H
 
 #include "sim.h"
 

@@ -3,8 +3,8 @@
  * Injects faults other than network faults: slow, stuck, or full disks, pauses, apply lag,
  * leadership transfers, and power failures.
  */
-#ifndef SR_TESTS_SIMULATION_TROUBLES_H
-#define SR_TESTS_SIMULATION_TROUBLES_H
+#ifndef SR_TESTS_SIMULATION_NODE_FAULTS_H
+#define SR_TESTS_SIMULATION_NODE_FAULTS_H
 
 #include "sim.h"
 

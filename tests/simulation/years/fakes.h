@@ -2,8 +2,8 @@
  *
  * Declares the link-time replacements in fakes.c and parse_cache.c. Not thread-safe.
  */
-#ifndef SR_TESTS_SIMULATION_YEARS_QUICK_H
-#define SR_TESTS_SIMULATION_YEARS_QUICK_H
+#ifndef SR_TESTS_SIMULATION_YEARS_FAKES_H
+#define SR_TESTS_SIMULATION_YEARS_FAKES_H
 
 #include <openssl/evp.h>
 #include <stdbool.h>

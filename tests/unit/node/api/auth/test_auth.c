@@ -1003,7 +1003,7 @@ static bool has_text(const struct sr_buf *buf, const char *needle)
     return memmem(buf->data, buf->size, needle, strlen(needle)) != NULL;
 }
 
-/* Nor a token: what is proposed goes to disks and to other machines. */
+/* Commands are written to disks and sent to peers, so they must not contain tokens either. */
 static void no_password_is_in_a_command(void **state)
 {
     struct world *world = *state;

@@ -76,7 +76,7 @@ static void read_only_transactions_yield_to_other_calls(void **state)
     protobuf_c_message_free_unpacked(&response->base, NULL);
 }
 
-/* Each of the 128 looks at 2,500 keys. */
+/* Each of the 128 operations scans 2,500 keys. */
 static void transactions_that_would_block_all_writes_are_rejected(void **state)
 {
     struct world *world = *state;
