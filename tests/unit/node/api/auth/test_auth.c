@@ -924,7 +924,7 @@ static void a_long_read_is_authorized_for_each_batch(void **state)
     struct test_call *read = call_new("/etcdserverpb.KV/Range", &request.base);
     read->call.token = anna;
     call_make(world, read);
-    assert_true(turn(world)); /* the first batch */
+    assert_true(iterate(world)); /* the first batch */
     expect_open(read);
     Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
     removal.role = text("care");

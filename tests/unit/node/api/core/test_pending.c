@@ -29,7 +29,7 @@ static unsigned accepted_results(struct world *world, enum api_source source, bo
         result->is_local = is_local;
         sr_mailbox_post_always(&world->mailbox, &result->msg);
     }
-    turns(world);
+    iterate_until_idle(world);
     call_cancel(world, test);
     return resumed;
 }
