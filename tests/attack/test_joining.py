@@ -8,7 +8,7 @@ import pytest
 
 from harness.cluster import wait_for
 from harness.members import wait_settled
-from harness.peer.join import REFUSAL, Asker, ask, is_taken, make_place
+from harness.peer.join import REFUSAL, JoinClient, ask, is_taken, make_place
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def trickle(askers, ended):
 
 def test_who_asks_slowly_keeps_nobody_from_joining(settled):
     node, _ = make_place(settled, "token")
-    askers = [Asker(member, "app", settled.pki)
+    askers = [JoinClient(member, "app", settled.pki)
               for member in settled.nodes if member is not node for _ in range(4)]
     ended = threading.Event()
     thread = threading.Thread(target=trickle, args=(askers, ended))
@@ -53,7 +53,7 @@ def test_tokens_cannot_be_guessed(settled):
                b"0" * 4000, *(b"%032x" % guess for guess in range(20))]
     for guess in guesses:
         assert ask(member, node, guess)[REFUSAL]
-    stranger = Asker(member, "app", settled.pki)  # the right token, and another's certificate
+    stranger = JoinClient(member, "app", settled.pki)  # the right token, and another's certificate
     stranger.ask(node, token)
     assert stranger.answer()[REFUSAL]
     stranger.close()

@@ -7,7 +7,7 @@ import zlib
 import pytest
 
 from attack.member import MEMBERS, Impostor, forward, frame, message, refused, speak_as
-from harness.cluster import PATIENCE_S, STRONGROOM, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 
 REMOVED = 1  # of Hello.Refusal
 
@@ -56,7 +56,7 @@ def test_the_data_of_a_removed_node_can_be_recovered(cluster, liar, tmp_path):
     node.write_config()
     report = subprocess.run([STRONGROOM, "cluster", "recover", "--config", node.config_path, "--from-dir",
                              f"{old}={node.master_key_path}", "--report"], capture_output=True, text=True,
-                            timeout=PATIENCE_S, check=False)
+                            timeout=WAIT_TIMEOUT_S, check=False)
     assert report.returncode == 0, report.stderr
     assert "most recent is" in report.stdout
     node.data_dir = old

@@ -8,34 +8,34 @@ import subprocess
 
 import pytest
 
-from harness.backup.local import Shipping
-from harness.backup.restore import Shipped
+from harness.backup.local import BackupCluster
+from harness.backup.restore import BackedUpCluster
 from harness.cluster import BUILD, wait_for
 
 HEADER = 116  # SR_ARCHIVE_HEADER_BYTES; then a byte for whom, and the id of the cluster's key
 
 
 @pytest.fixture
-def shipping(tmp_path):
-    shipping = Shipping(tmp_path, restore_test={"min_interval": "1s"})
+def backup_cluster(tmp_path):
+    backup_cluster = BackupCluster(tmp_path, restore_test={"min_interval": "1s"})
     try:
-        shipping.cluster.start()
-        yield shipping
+        backup_cluster.cluster.start()
+        yield backup_cluster
     finally:
-        shipping.cluster.close()
+        backup_cluster.cluster.close()
 
 
-def sealed_for(shipping):
+def sealed_for(backup_cluster):
     """The ids of the keys, of the snapshots in their order."""
-    paths = sorted(shipping.target.glob("*/full/*.sra"), key=lambda path: path.name)
+    paths = sorted(backup_cluster.target.glob("*/full/*.sra"), key=lambda path: path.name)
     return [path.read_bytes()[HEADER + 1:HEADER + 9] for path in paths]
 
 
-def test_a_removed_member_cannot_open_later_backups(shipping):
-    cluster = shipping.cluster
+def test_a_removed_member_cannot_open_later_backups(backup_cluster):
+    cluster = backup_cluster.cluster
     cluster.wait_ready()
     cluster.put("before", "1")
-    wait_for(lambda: (found := shipping.list()) and found[0]["test_passed"], "a snapshot", timeout=120)
+    wait_for(lambda: (found := backup_cluster.list()) and found[0]["test_passed"], "a snapshot", timeout=120)
     cluster.wait_caught_up()
     gone = cluster.followers()[0]
     cluster.strongroom("member", "remove", gone.name, "--force")
@@ -45,22 +45,22 @@ def test_a_removed_member_cannot_open_later_backups(shipping):
              "other keys")
     cluster.put("after", "2", nodes=left)
     cluster.strongroom("backup", "create", nodes=left)
-    listed = wait_for(lambda: len(found := shipping.list()) >= 2 and found[-1]["test_passed"] and found,
+    listed = wait_for(lambda: len(found := backup_cluster.list()) >= 2 and found[-1]["test_passed"] and found,
                       "another snapshot, and its drill", timeout=120)
-    keys = sealed_for(shipping)
+    keys = sealed_for(backup_cluster)
     assert len(keys) >= 2 and keys[0] != keys[-1], listed
 
 
 @pytest.fixture
-def shipped(tmp_path):
-    there = Shipped(tmp_path)
+def backed_up(tmp_path):
+    there = BackedUpCluster(tmp_path)
     there.cluster.start()
     yield there
     there.cluster.close()
 
 
-def signer(shipped):
-    return json.loads(shipped.cluster.strongroom("backup", "status", "--json").stdout)
+def signer(backed_up):
+    return json.loads(backed_up.cluster.strongroom("backup", "status", "--json").stdout)
 
 
 def sign_again(node, manifest, sequence, revision):
@@ -69,11 +69,11 @@ def sign_again(node, manifest, sequence, revision):
                            str(sequence), str(revision)], check=True, capture_output=True, text=True)
 
 
-def test_a_removed_member_cannot_sign_later_backups(shipped, tmp_path):
-    cluster = shipped.cluster
+def test_a_removed_member_cannot_sign_later_backups(backed_up, tmp_path):
+    cluster = backed_up.cluster
     cluster.put("before", "1")
-    before = shipped.wait_shipped()
-    old = signer(shipped)["fingerprint"]
+    before = backed_up.wait_shipped()
+    old = signer(backed_up)["fingerprint"]
     cluster.wait_caught_up()
     gone = cluster.followers()[0]
     mark = gone.data_dir / "format"
@@ -82,25 +82,25 @@ def test_a_removed_member_cannot_sign_later_backups(shipped, tmp_path):
     assert gone.wait_exit() == 3
     mark.write_bytes(as_member)
     cluster.nodes = [node for node in cluster.nodes if node is not gone]
-    present = wait_for(lambda: (now := signer(shipped)["fingerprint"]) != old and now, "a new key")
-    assert signer(shipped)["retired_fingerprints"] == [old]
+    present = wait_for(lambda: (now := signer(backed_up)["fingerprint"]) != old and now, "a new key")
+    assert signer(backed_up)["retired_fingerprints"] == [old]
     cluster.put("after", "2")
-    after = shipped.wait_shipped()
+    after = backed_up.wait_shipped()
 
     def manifests():
-        return sorted(shipped.target.glob("*/full/*.srm"))
+        return sorted(backed_up.target.glob("*/full/*.srm"))
     wait_for(lambda: len(manifests()) >= 2, "a snapshot by the new key", timeout=120)
     sign_again(gone, manifests()[0], 99, after + 1000)
 
     for options in ((), ("--signed-by", present)):
-        looked = shipped.restore("--dry-run", *options)
+        looked = backed_up.restore("--dry-run", *options)
         assert looked.returncode == 0, looked.stderr
         assert f"signed by    {present}" in looked.stdout
         assert f"up to        revision {after}\n" in looked.stdout
         assert "which a removed member has" in looked.stdout
-    looked = shipped.restore("--dry-run", "--signed-by", old)
+    looked = backed_up.restore("--dry-run", "--signed-by", old)
     assert "THE REQUESTED SIGNER IS RETIRED" in looked.stdout and present in looked.stdout
     for revision in (before, after):
-        made = shipped.restore("--at", str(revision), "--to", tmp_path / f"at-{revision}")
+        made = backed_up.restore("--at", str(revision), "--to", tmp_path / f"at-{revision}")
         assert made.returncode == 0, made.stderr
         assert f"revision {revision}, written at" in made.stdout

@@ -12,7 +12,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.backup.ceph import REGION
 from harness.backup.fleet import Fleet, Journal, records_of
-from harness.cluster import PATIENCE_S, STRONGROOM, Cluster
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster
 from harness.runbook import Runbook
 
 BUMP = 1_000_000_000
@@ -94,7 +94,7 @@ def by_hand(ruins, command, *options):
          "--region", REGION, "--ca-file", ceph.ca,
          "--credentials-file", ruins.fleet.path / "credentials",
          "--recovery-key", ruins.spare_key, "--cluster", ruins.cluster_id, *options],
-        capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False)
+        capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 

@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from harness.cluster import PATIENCE_S
+from harness.cluster import WAIT_TIMEOUT_S
 
 SUITES = {"3.4": "bookworm", "3.5": "trixie"}
 
@@ -38,7 +38,7 @@ def is_release(program, release):
 class Etcdctl:
     def __init__(self, program, cluster):
         pki = cluster.pki
-        self.command = ["timeout", "--foreground", str(PATIENCE_S), program, "--endpoints", cluster.endpoints(),
+        self.command = ["timeout", "--foreground", str(WAIT_TIMEOUT_S), program, "--endpoints", cluster.endpoints(),
                         "--dial-timeout=30s", "--command-timeout=30s", "--cacert", pki.path("ca.crt"),
                         "--cert", pki.path("app.crt"), "--key", pki.path("app.key")]
 

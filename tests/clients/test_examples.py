@@ -11,7 +11,7 @@ import urllib.request
 
 import pytest
 
-from harness.cluster import BUILD, PATIENCE_S, wait_for
+from harness.cluster import BUILD, WAIT_TIMEOUT_S, wait_for
 from harness.dev_node import dev_node, run, running
 
 EXAMPLES = BUILD / "client" / "examples"
@@ -20,7 +20,7 @@ NOTE = {"carer": "Bo", "text": "Ate well.\nÇa va."}
 
 @pytest.fixture(scope="module")
 def env(tmp_path_factory):
-    with dev_node(tmp_path_factory.mktemp("dev"), limit_s=10 * PATIENCE_S) as (_, told):
+    with dev_node(tmp_path_factory.mktemp("dev"), limit_s=10 * WAIT_TIMEOUT_S) as (_, told):
         yield told["environment"]
 
 

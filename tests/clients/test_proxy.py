@@ -11,14 +11,14 @@ import urllib.parse
 import etcd3
 import pytest
 
-from harness.cluster import PATIENCE_S, STRONGROOM, free_port, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, free_port, wait_for
 from harness.dev_node import run, running
 
 
 @pytest.fixture(scope="module")
 def dev(tmp_path_factory):
     """The environment of a node whose user nurse may use care/."""
-    with running(STRONGROOM, "dev", "--plaintext", "--port=0", "--user=nurse=care/", "--json", limit_s=10 * PATIENCE_S,
+    with running(STRONGROOM, "dev", "--plaintext", "--port=0", "--user=nurse=care/", "--json", limit_s=10 * WAIT_TIMEOUT_S,
                  env={"TMPDIR": tmp_path_factory.mktemp("dev")}) as process:
         yield json.loads(process.stdout.readline())["environment"]
 
@@ -44,7 +44,7 @@ def test_clients_without_tls_use_a_development_node(dev):
     port = port_of(dev["ETCDCTL_ENDPOINTS"])
     assert dev["ETCDCTL_ENDPOINTS"].startswith("http://") and "ETCDCTL_CERT" not in dev
     run("etcdctl", "put", "a", "1", env=dev)
-    with etcd3.client(host="127.0.0.1", port=port, timeout=PATIENCE_S) as client:
+    with etcd3.client(host="127.0.0.1", port=port, timeout=WAIT_TIMEOUT_S) as client:
         events, cancel = client.watch("large")
         value = os.urandom(1 << 20)  # many times the proxy's buffers
         client.put("large", value)
@@ -87,7 +87,7 @@ def test_it_verifies_the_node(dev, tmp_path):
 def test_it_limits_connections(dev):
     with proxy(dev, "--listen=127.0.0.1:0", "--connections-max=1") as url:
         address = ("127.0.0.1", port_of(url))
-        with socket.create_connection(address, PATIENCE_S) as first, socket.create_connection(address, PATIENCE_S) as second:
+        with socket.create_connection(address, WAIT_TIMEOUT_S) as first, socket.create_connection(address, WAIT_TIMEOUT_S) as second:
             first.sendall(b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n")
             assert second.recv(1) == b""
             assert first.recv(12) == b"HTTP/1.1 200"

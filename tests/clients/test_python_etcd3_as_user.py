@@ -7,7 +7,7 @@ import etcd3
 import grpc
 import pytest
 
-from harness.cluster import PATIENCE_S
+from harness.cluster import WAIT_TIMEOUT_S
 
 
 @pytest.fixture(params=range(3))
@@ -15,7 +15,7 @@ def client(guarded, request):
     pki = guarded.pki
     with etcd3.client("localhost", guarded.nodes[request.param].client_port, ca_cert=pki.path("ca.crt"),
                       cert_cert=pki.path("app.crt"), cert_key=pki.path("app.key"), user="service",
-                      password="only-for-tests", timeout=PATIENCE_S) as client:
+                      password="only-for-tests", timeout=WAIT_TIMEOUT_S) as client:
         yield client
 
 
@@ -26,10 +26,10 @@ def test_a_leased_key_is_watched(client):
     watch = client.add_watch_callback("/service/a", answers.put)
     lease = client.lease(600)
     client.put("/service/a", "1", lease=lease)
-    assert answers.get(timeout=PATIENCE_S).events[0].value == b"1"
+    assert answers.get(timeout=WAIT_TIMEOUT_S).events[0].value == b"1"
     assert lease.refresh()[0].TTL == 600 and lease.keys == [b"/service/a"]
     lease.revoke()
-    assert isinstance(answers.get(timeout=PATIENCE_S).events[0], etcd3.events.DeleteEvent)
+    assert isinstance(answers.get(timeout=WAIT_TIMEOUT_S).events[0], etcd3.events.DeleteEvent)
     client.cancel_watch(watch)
 
 

@@ -9,7 +9,7 @@ import subprocess
 import urllib.error
 import urllib.request
 
-from harness.cluster import PATIENCE_S, free_port, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 from harness.conda import install
 from harness.initialized import Initialized  # noqa: F401
 from harness.initialized import openssl  # noqa: F401
@@ -79,11 +79,11 @@ def test_kube_apiserver(stack):  # noqa: F811
     admin = {"Authorization": "Bearer only-for-tests"}
 
     def create(name):  # 409: an earlier attempt has succeeded
-        wait_for(lambda: request(url, {"metadata": {"name": name}}, admin, accepted=[409]), f"{name} to be created", 2 * PATIENCE_S)
+        wait_for(lambda: request(url, {"metadata": {"name": name}}, admin, accepted=[409]), f"{name} to be created", 2 * WAIT_TIMEOUT_S)
 
     create("before")
     watch = stack.enter_context(urllib.request.urlopen(urllib.request.Request(url + "?watch=1", headers=admin),
-                                                       timeout=PATIENCE_S, context=UNVERIFIED))
+                                                       timeout=WAIT_TIMEOUT_S, context=UNVERIFIED))
     store.kill_leader()
     create("after")
     assert [json.loads(watch.readline())["object"]["metadata"]["name"] for _ in range(2)] == ["before", "after"]

@@ -14,7 +14,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 IMAGE = "localhost/strongroom:0.1.0"
 ENVIRONMENT = {"PATH": f"{TOOLS}/bin:{STRONGROOM.parent}:/usr/sbin:/usr/bin", "SOURCE": str(ROOT), "IMAGE": IMAGE,
                "CONTAINERS_CONF": str(HERE / "containers.conf")}
-PATIENCE_S = 400
+WAIT_TIMEOUT_S = 400
 
 
 class Sandbox:
@@ -33,7 +33,7 @@ class Sandbox:
             ["nsenter", f"--net={spaces}/net", f"--mount={spaces}/mnt", f"--pid={spaces}/pid_for_children",
              "bash", "-euo", "pipefail", "-c", f"cd\n{script}"],
             env={**ENVIRONMENT, "HOME": str(self.dir), **variables},
-            input="", capture_output=True, text=True, timeout=PATIENCE_S)
+            input="", capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
 
     def run(self, script, **variables):
         done = self.attempt(script, **variables)
@@ -47,7 +47,7 @@ class Sandbox:
 
     def wait(self, script):
         """Run it until it succeeds."""
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + WAIT_TIMEOUT_S
         while (done := self.attempt(script)).returncode != 0:
             assert time.monotonic() < deadline, f"{script}\n{done.stdout}{done.stderr}"
             time.sleep(2)

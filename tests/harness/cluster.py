@@ -21,10 +21,10 @@ STRONGROOMD = BUILD / "node" / "strongroomd"
 STRONGROOM = BUILD / "client" / "strongroom"
 
 # A sanitized or busy machine is slow; these only bound how long a failing test takes.
-PATIENCE_S = 60
+WAIT_TIMEOUT_S = 60
 
 
-def wait_for(condition, what, timeout=PATIENCE_S):
+def wait_for(condition, what, timeout=WAIT_TIMEOUT_S):
     """Call condition() until it returns something true, and return that."""
     deadline = time.monotonic() + timeout
     while True:
@@ -218,13 +218,13 @@ class Node:
     def stop(self):
         """Ask it to stop; returns its exit code."""
         self.process.send_signal(signal.SIGTERM)
-        code = self.process.wait(timeout=PATIENCE_S)
+        code = self.process.wait(timeout=WAIT_TIMEOUT_S)
         self.process = None
         return code
 
     def wait_exit(self):
         """It ends by itself; returns its exit code."""
-        code = self.process.wait(timeout=PATIENCE_S)
+        code = self.process.wait(timeout=WAIT_TIMEOUT_S)
         self.process = None
         return code
 
@@ -241,7 +241,7 @@ class Node:
     def run_once(self, *arguments, config=None):
         """Run in the foreground what is expected to fail at once."""
         return subprocess.run([STRONGROOMD, "--config", config or self.config_path, *arguments],
-                              capture_output=True, text=True, timeout=PATIENCE_S)
+                              capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
 
     def channel(self, **options):
         return self.cluster.channel(self.client_port, host=self.address, **options)
@@ -376,7 +376,7 @@ class Cluster:
                 "--cacert", self.pki.path("ca.crt"), "--cert", self.pki.path(f"{self.caller}.crt"),
                 "--key", self.pki.path(f"{self.caller}.key"), *arguments]
 
-    def etcdctl(self, *arguments, nodes=None, check=True, stdin="", timeout=PATIENCE_S):
+    def etcdctl(self, *arguments, nodes=None, check=True, stdin="", timeout=WAIT_TIMEOUT_S):
         result = subprocess.run(self.etcdctl_command(*arguments, nodes=nodes), input=stdin,
                                 capture_output=True, text=True, timeout=timeout,
                                 env={**os.environ, "ETCDCTL_API": "3"}, check=False)
@@ -411,7 +411,7 @@ class Cluster:
 
     def strongroom(self, *arguments, nodes=None, check=True, client="app", env=None):
         result = subprocess.run([STRONGROOM, *arguments], capture_output=True, text=True,
-                                timeout=PATIENCE_S, check=False,
+                                timeout=WAIT_TIMEOUT_S, check=False,
                                 env={**self.environment(nodes, client), **(env or {})})
         if check:
             assert result.returncode == 0, f"strongroom {arguments}: {result.stderr}"

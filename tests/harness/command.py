@@ -10,7 +10,7 @@ import termios
 
 import pytest
 
-from harness.cluster import PATIENCE_S, STRONGROOM, Cluster
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster
 
 
 class Terminal:
@@ -34,7 +34,7 @@ class Terminal:
         os.close(self.fd)
 
     def read(self):
-        assert select.select([self.fd], [], [], PATIENCE_S)[0], self.shown
+        assert select.select([self.fd], [], [], WAIT_TIMEOUT_S)[0], self.shown
         try:
             self.shown += os.read(self.fd, 65536)
         except OSError:
@@ -52,7 +52,7 @@ class Terminal:
     def finish(self, code=0):
         while self.read():
             pass
-        assert self.process.wait(PATIENCE_S) == code, self.shown
+        assert self.process.wait(WAIT_TIMEOUT_S) == code, self.shown
         return self.shown.decode().replace("\r\n", "\n")
 
 
@@ -69,7 +69,7 @@ class Command:
 
     def run(self, words, code, stdin, env):
         result = subprocess.run([STRONGROOM, *words], input=stdin, capture_output=True, check=False,
-                                env=self.environment(env), timeout=PATIENCE_S, start_new_session=True)
+                                env=self.environment(env), timeout=WAIT_TIMEOUT_S, start_new_session=True)
         assert result.returncode == code, result.stderr
         return result
 
@@ -113,7 +113,7 @@ def told(cluster, *words, **options):
 
 
 def next_line(process):
-    assert select.select([process.stdout], [], [], PATIENCE_S)[0]
+    assert select.select([process.stdout], [], [], WAIT_TIMEOUT_S)[0]
     return process.stdout.readline().decode().rstrip("\n")
 
 

@@ -7,19 +7,19 @@ import os
 import subprocess
 import threading
 
-from harness.cluster import PATIENCE_S, STRONGROOM
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM
 
 
 def run(*command, code=0, env=None, **options):
     """Expects this exit code. env: beside ours."""
-    done = subprocess.run(command, capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False,
+    done = subprocess.run(command, capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S, check=False,
                           env={**os.environ, **(env or {})}, **options)
     assert done.returncode == code, f"{command}\n{done.stdout}{done.stderr}"
     return done
 
 
 @contextlib.contextmanager
-def running(*command, env=None, limit_s=PATIENCE_S):
+def running(*command, env=None, limit_s=WAIT_TIMEOUT_S):
     """A process in a group of its own. It is killed after limit_s, so that no read waits for ever."""
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, start_new_session=True,
                           env={**os.environ, **(env or {})}) as process:

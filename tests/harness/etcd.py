@@ -7,7 +7,7 @@ import subprocess
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import PATIENCE_S, free_port, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 
 
 class Etcd:
@@ -34,7 +34,7 @@ class Etcd:
     def __exit__(self, *_):
         self.channel.close()
         self.process.terminate()
-        self.process.wait(timeout=PATIENCE_S)
+        self.process.wait(timeout=WAIT_TIMEOUT_S)
 
     def serves(self):
         try:
@@ -50,6 +50,6 @@ class Etcd:
 def etcdctl(*arguments):
     """Without a certificate, or for no server at all."""
     result = subprocess.run(["etcdctl", *arguments], capture_output=True, text=True, check=False,
-                            timeout=PATIENCE_S, env={**os.environ, "ETCDCTL_API": "3"})
+                            timeout=WAIT_TIMEOUT_S, env={**os.environ, "ETCDCTL_API": "3"})
     assert result.returncode == 0, f"etcdctl {arguments}: {result.stderr}"
     return result.stdout

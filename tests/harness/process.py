@@ -5,7 +5,7 @@ import pathlib
 import re
 import time
 
-from harness.cluster import PATIENCE_S, STRONGROOMD
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOMD
 
 
 def is_sanitized():
@@ -22,8 +22,8 @@ def peak_mib(node):
 
 
 def hear(manager, word):
-    end = time.monotonic() + PATIENCE_S
-    manager.settimeout(PATIENCE_S)
+    end = time.monotonic() + WAIT_TIMEOUT_S
+    manager.settimeout(WAIT_TIMEOUT_S)
     while word not in manager.recv(999).decode():
         assert time.monotonic() < end, word
 

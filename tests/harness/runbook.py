@@ -4,7 +4,7 @@
 import re
 import subprocess
 
-from harness.cluster import PATIENCE_S, ROOT
+from harness.cluster import WAIT_TIMEOUT_S, ROOT
 
 SYSTEMCTL = re.compile(r"systemctl (start|stop) strongroom")
 
@@ -42,7 +42,7 @@ class Runbook:
 
     def shell(self, script):
         result = subprocess.run(["bash", "-euo", "pipefail", "-c", script], check=False,
-                                capture_output=True, text=True, timeout=2 * PATIENCE_S,
+                                capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S,
                                 env={**self.cluster.environment(), **self.variables})
         self.output += result.stdout
         assert result.returncode == 0, f"{self.name}: {script}\n{result.stdout}{result.stderr}"

@@ -10,7 +10,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-from harness.backup.local import DAY_MS, Shipping
+from harness.backup.local import DAY_MS, BackupCluster
 from harness.cluster import wait_for
 from harness.consistency import lose_entries
 from harness.encryption.authority import in_days
@@ -126,7 +126,7 @@ WINDOWS_S = {"FailedLogins": 300, "SlowSyncs/n3": 120}
 
 @pytest.fixture
 def there(tmp_path):
-    made = Shipping(tmp_path, full_interval="1d", incremental_interval="5s", claim_timeout="10s")
+    made = BackupCluster(tmp_path, full_interval="1d", incremental_interval="5s", claim_timeout="10s")
     made.cluster.election_timeout_ms = 1000
     made.cluster.storage = {"log_segment_bytes": disk.MIB, "disk_reserve_bytes": 20 * disk.MIB}
     with contextlib.ExitStack() as stack:

@@ -8,7 +8,7 @@ import pytest
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 
-from harness.backup.local import Shipping
+from harness.backup.local import BackupCluster
 from harness.cluster import wait_for
 from monitoring.browser import PICTURES, Browser
 from monitoring.watching import light_load
@@ -16,7 +16,7 @@ from monitoring.watching import light_load
 
 @pytest.fixture(scope="module")
 def there(tmp_path_factory):
-    made = Shipping(tmp_path_factory.mktemp("page"))
+    made = BackupCluster(tmp_path_factory.mktemp("page"))
     made.cluster.name = "care-records"
     made.configure()
     try:

@@ -14,7 +14,7 @@ import pytest
 from harness import messages as m
 from harness.audit.cluster import configure, search, status, verify, wait_on
 from harness.audit.report import Page
-from harness.cluster import PATIENCE_S, Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import Command, told
 from harness.search import in_directory
 
@@ -34,7 +34,7 @@ def audited(tmp_path_factory):
 def call(channel, method, *requests):
     """The packed answers."""
     path = f"/{method}" if "." in method else f"/etcdserverpb.{method}"
-    return channel.stream_stream(path)((one.SerializeToString() for one in requests), timeout=PATIENCE_S)
+    return channel.stream_stream(path)((one.SerializeToString() for one in requests), timeout=WAIT_TIMEOUT_S)
 
 
 def ask(cluster, method, request):
@@ -158,7 +158,7 @@ def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
         with audited.channel(audited.nodes[0].client_port, client) as channel:
             for _ in range(count):
                 with pytest.raises(grpc.RpcError):
-                    channel.unary_unary("/etcdserverpb.KV/DeleteRange")(b"", timeout=PATIENCE_S)
+                    channel.unary_unary("/etcdserverpb.KV/DeleteRange")(b"", timeout=WAIT_TIMEOUT_S)
     recorded = len(search(audited, "--user", "flood", "--operation", "delete_range"))
     assert 200 <= recorded < 250
     audited.etcdctl("auth", "enable")  # with the users of the test before

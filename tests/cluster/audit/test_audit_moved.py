@@ -8,8 +8,8 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import metric
 from harness.audit.cluster import configure, search, status, verify, wait_on
-from harness.backup.restore import Shipped
-from harness.cluster import PATIENCE_S, wait_for
+from harness.backup.restore import BackedUpCluster
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import Command
 
 BUDGET = 512 * 1024
@@ -19,7 +19,7 @@ FIRST = "person/the-first-entry"
 @pytest.fixture
 def there(tmp_path):
     """Three nodes with two targets."""
-    site = Shipped(tmp_path)
+    site = BackedUpCluster(tmp_path)
     site.second = tmp_path / "second"
     site.second.mkdir()
     site.nodes[0].backup["targets"].append({"name": "second", "url": f"file://{site.second}"})
@@ -41,7 +41,7 @@ def fill(cluster):
         for _ in range(20):
             rpc_pb2_grpc.KVStub(channel).Txn(rpc_pb2.TxnRequest(success=[
                 rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=os.urandom(200).hex().encode()))
-                for _ in range(70)]), timeout=PATIENCE_S)
+                for _ in range(70)]), timeout=WAIT_TIMEOUT_S)
 
 
 def wait_shrunk(cluster):
@@ -83,7 +83,7 @@ def test_moved_entries_are_searched_verified_and_restored(there):
         log = status(cluster)["log"]
         fill(cluster)
         wait_for(lambda: status(cluster)["log"]["first"] > log["first"] + 5, "further moves")
-        rest, error = slow.communicate(timeout=PATIENCE_S)
+        rest, error = slow.communicate(timeout=WAIT_TIMEOUT_S)
         numbers = [int(line.split()[0]) for line in (shown + rest).splitlines()]
         assert slow.returncode == 0 and numbers == list(range(1, len(numbers) + 1)), error
     wait_shrunk(cluster)

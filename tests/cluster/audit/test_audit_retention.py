@@ -10,8 +10,8 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.audit.cluster import Chaos, configure, search, status, verify, wait_on
-from harness.backup.recover import Left, add, move, recover
-from harness.backup.restore import Shipped
+from harness.backup.recover import RecoverySource, add, move, recover
+from harness.backup.restore import BackedUpCluster
 from harness.cluster import wait_for
 from harness.command import Command
 from harness.runbook import Runbook
@@ -19,14 +19,14 @@ from harness.runbook import Runbook
 
 @pytest.fixture
 def there(tmp_path):
-    shipped = Shipped(tmp_path)
-    configure(shipped.nodes)
+    backed_up = BackedUpCluster(tmp_path)
+    configure(backed_up.nodes)
     try:
-        shipped.cluster.start()
-        wait_on(shipped.cluster)
-        yield shipped
+        backed_up.cluster.start()
+        wait_on(backed_up.cluster)
+        yield backed_up
     finally:
-        shipped.cluster.close()
+        backed_up.cluster.close()
 
 
 def export_and_wait_anchored(there, name):
@@ -98,7 +98,7 @@ def test_through_a_lost_majority_and_new_members(there):
         with pytest.raises(grpc.RpcError):
             read(rpc_pb2.RangeRequest(key=b"person/1", serializable=True), timeout=1)
     survivor.kill()
-    left = Left(survivor)
+    left = RecoverySource(survivor)
     survivor.backup = None
     move(survivor, "recovered")
     recovered = recover(cluster, survivor, [left], "--i-know-they-are-gone")

@@ -5,7 +5,7 @@ import pytest
 
 from harness.audit.cluster import configure, search, wait_on
 from harness.audit.expected import faults_of
-from harness.cluster import PATIENCE_S, Cluster
+from harness.cluster import WAIT_TIMEOUT_S, Cluster
 from harness.linearizability.history import FAILED, PUT, UNKNOWN, Op
 from harness.linearizability.recorded import RecordedLoad
 
@@ -18,7 +18,7 @@ def run(tmp_path_factory):
     try:
         cluster.start()
         wait_on(cluster)
-        with RecordedLoad(cluster, "person", clients=4, call_timeout_s=PATIENCE_S) as load:
+        with RecordedLoad(cluster, "person", clients=4, call_timeout_s=WAIT_TIMEOUT_S) as load:
             load.wait_writes(300)
         return load.history.ops, search(cluster, "--prefix", "person/")
     finally:

@@ -24,7 +24,7 @@ from harness.audit import cluster as audited
 from harness.audit.report import Page, page_in, wait_page
 from harness.audit.report_cluster import there  # noqa: F401
 from harness.audit.report_cluster import RECORD, VALUE, as_ann
-from harness.cluster import PATIENCE_S, STRONGROOM, free_port, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, free_port, wait_for
 from harness.command import told
 from harness.erasure import cluster as erasing
 
@@ -145,7 +145,7 @@ def test_ports_speak_what_it_says(there, page):
     assert len(page["Ports"]) == 9
     for row in page["Ports"]:
         host, port = row["address"].split(":")
-        with socket.create_connection((host, int(port)), PATIENCE_S) as plain:
+        with socket.create_connection((host, int(port)), WAIT_TIMEOUT_S) as plain:
             if row["versions"] == ["no TLS"]:
                 plain.sendall(b"GET /livez HTTP/1.0\r\n\r\n")
                 assert plain.recv(4) == b"HTTP"
@@ -171,7 +171,7 @@ def test_its_commands_show_the_same(there, page):
                "ADDRESS": page["Ports"][0]["address"],
                "FILE": there.cluster.pki.path("ca.crt" if title == "Certificates" else "ca.crl")}
         done = subprocess.run(["bash", "-ec", table["command"] + " --json" * is_search], env=env, text=True,
-                              capture_output=True, timeout=PATIENCE_S, check=title != "Ports")
+                              capture_output=True, timeout=WAIT_TIMEOUT_S, check=title != "Ports")
         if is_search:
             assert [json.loads(line) for line in done.stdout.splitlines()][:len(page[title])] == page[title]
         else:
@@ -254,9 +254,9 @@ def test_a_long_table_says_what_it_leaves_out(one_node):
     with one_node.nodes[0].channel() as channel:
         put = erasing.method(channel, "/etcdserverpb.KV/Put", request)
         revisions = sorted(call.result().header.revision for _ in range(20)
-                           for call in [put.future(request, timeout=PATIENCE_S) for _ in range(50)])
+                           for call in [put.future(request, timeout=WAIT_TIMEOUT_S) for _ in range(50)])
         Page(one_node, "--record", "person/1").lacks("record", "the newest")
-        revisions.append(put(request, timeout=PATIENCE_S).header.revision)
+        revisions.append(put(request, timeout=WAIT_TIMEOUT_S).header.revision)
     page = Page(one_node, "--record", "person/1")
     page.says("record", "ok", "Calls: these are the newest 1000 of 1001.")
     assert [row["revision"] for row in page["Calls"]] == revisions[1:]

@@ -17,7 +17,7 @@ from google.protobuf import json_format
 
 from harness import messages
 from harness.auth.methods import API, KEY, METHODS, SERVED, Client, field
-from harness.cluster import PATIENCE_S, Cluster, Pki, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, Pki, wait_for
 from harness.faults.inject import give_clocks, set_clock
 
 # (path, method, the name of its request)
@@ -46,7 +46,7 @@ GO_CODES = {grpc.StatusCode.INVALID_ARGUMENT: "InvalidArgument",
 
 def post(cluster, path, body, headers=(), **certificate):
     """The first value of the answer."""
-    connection = http.client.HTTPSConnection("127.0.0.1", cluster.nodes[0].client_port, timeout=PATIENCE_S,
+    connection = http.client.HTTPSConnection("127.0.0.1", cluster.nodes[0].client_port, timeout=WAIT_TIMEOUT_S,
                                              context=cluster.tls_context(alpn=(), **certificate))
     try:
         connection.request("POST", f"/v3{path}", body, dict(headers))

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from harness.admin import metric
 from harness.auth.tls import connect, is_served
 from harness.backup.local import offsite
-from harness.cluster import PATIENCE_S, Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.encryption.authority import CLIENT, SERVER, Authority, install
 from harness.settings import configure, reload
 
@@ -90,7 +90,7 @@ def test_an_intermediate_is_an_anchor_for_a_backup_target(node):
     (login := node.dir / "login").touch(mode=0o600)
     login.write_text("[default]\naws_access_key_id = a\naws_secret_access_key = b\n")
     with socket.create_server(("127.0.0.1", 0)) as server:
-        server.settimeout(PATIENCE_S)
+        server.settimeout(WAIT_TIMEOUT_S)
         configure(node, {**offsite(node), "backup.targets": [{
             "name": "s3", "url": "s3://bucket", "endpoint": f"https://127.0.0.1:{server.getsockname()[1]}",
             "region": "far", "ca_file": node.cluster.pki.path("ca.crt"), "credentials_file": login}]})

@@ -15,7 +15,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.auth.methods import SERVED
-from harness.cluster import PATIENCE_S, Cluster, Pki, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, Pki, wait_for
 from harness.settings import configure, reload
 
 SETTINGS = {"client.tls.client_certificates": "optional", "auth.required": True, "audit.enabled": True,
@@ -48,7 +48,7 @@ def channel(node):
 
 def web(node, **options):
     context = node.cluster.tls_context(alpn=None, **(options or {"certificate": False}))
-    return http.client.HTTPSConnection("127.0.0.1", node.client_port, context=context, timeout=PATIENCE_S)
+    return http.client.HTTPSConnection("127.0.0.1", node.client_port, context=context, timeout=WAIT_TIMEOUT_S)
 
 
 def ask(connection, path, body=None, token=None):
@@ -80,7 +80,7 @@ def test_without_a_valid_token_no_method_responds(node, token, reason):
     with channel(node) as stranger:
         for method in set(SERVED) - {"/etcdserverpb.Auth/Authenticate"}:
             with pytest.raises(grpc.RpcError) as raised:
-                next(stranger.unary_stream(method)(b"", timeout=PATIENCE_S, metadata=token and [("token", token)]))
+                next(stranger.unary_stream(method)(b"", timeout=WAIT_TIMEOUT_S, metadata=token and [("token", token)]))
             assert reason in raised.value.details(), method
 
 
@@ -96,7 +96,7 @@ def test_a_password_gives_the_permissions_of_its_user(node):
     def etcdctl(*words, user="nurse:secret"):
         done = subprocess.run(["etcdctl", "--endpoints", node.endpoint, "--cacert", node.cluster.pki.path("ca.crt"),
                                "--command-timeout=60s", "--dial-timeout=60s", "--user", user, *words],
-                              capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+                              capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
         return done.stdout + done.stderr
 
     assert etcdctl("put", "care/1", "x") == "OK\n"
@@ -106,7 +106,7 @@ def test_a_password_gives_the_permissions_of_its_user(node):
     assert "a password and no certificate" in node.cluster.strongroom("audit", "report", client="root", check=False).stdout
     with channel(node) as client:
         request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=b"care/1", start_revision=1))
-        watch = rpc_pb2_grpc.WatchStub(client).Watch(iter([request]), timeout=PATIENCE_S,
+        watch = rpc_pb2_grpc.WatchStub(client).Watch(iter([request]), timeout=WAIT_TIMEOUT_S,
                                                      metadata=[("token", login(web(node)))])
         assert next(watch).created and next(watch).events[0].kv.value == b"x"
     node.cluster.etcdctl("user", "passwd", "root", "--interactive=false", stdin="secret\n")
@@ -117,7 +117,7 @@ def test_lease_renewals_end_with_the_token(node):
     node.cluster.etcdctl("user", "add", "leaver:secret")
     requests = queue.Queue()
     with channel(node) as client:
-        call = rpc_pb2_grpc.LeaseStub(client).LeaseKeepAlive(iter(requests.get, None), timeout=PATIENCE_S,
+        call = rpc_pb2_grpc.LeaseStub(client).LeaseKeepAlive(iter(requests.get, None), timeout=WAIT_TIMEOUT_S,
                                                              metadata=[("token", login(web(node), "leaver"))])
         requests.put(rpc_pb2.LeaseKeepAliveRequest(ID=1))
         next(call)
@@ -132,7 +132,7 @@ def test_strangers_take_no_slot_from_clients(node):
     client = web(node)
     token = login(client)
     context = node.cluster.tls_context(alpn=None, certificate=False)
-    strangers = [http.client.HTTPSConnection("127.0.0.1", node.client_port, context=context, timeout=PATIENCE_S)
+    strangers = [http.client.HTTPSConnection("127.0.0.1", node.client_port, context=context, timeout=WAIT_TIMEOUT_S)
                  for _ in range(300)]  # more than connections_max and SR_PENDING_HANDSHAKES_MAX
     assert not any(is_rejected(stranger) for stranger in strangers)
     assert is_rejected(strangers[0])
@@ -151,7 +151,7 @@ def hold_calls(node, count, body):
     headers = b"".join(bytes([0, len(name)]) + name + bytes([len(value)]) + value for name, value in fields.items())
     ping = b"all sent"
     stranger = node.cluster.tls_context(certificate=False).wrap_socket(
-        socket.create_connection(("127.0.0.1", node.client_port), PATIENCE_S), server_hostname="127.0.0.1")
+        socket.create_connection(("127.0.0.1", node.client_port), WAIT_TIMEOUT_S), server_hostname="127.0.0.1")
     stranger.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS_FRAME, 0, 0, b""))
     for first in range(0, count, 100):
         stranger.sendall(b"".join(
@@ -168,10 +168,10 @@ def hold_calls(node, count, body):
 def test_clients_without_a_login_leave_memory_for_the_others(node, count, body):
     with hold_calls(node, count, body), hold_calls(node, count, body):
         with node.cluster.channel(node.client_port, "root") as client:
-            rpc_pb2_grpc.KVStub(client).Put(rpc_pb2.PutRequest(key=b"large", value=bytes(100000)), timeout=PATIENCE_S)
+            rpc_pb2_grpc.KVStub(client).Put(rpc_pb2.PutRequest(key=b"large", value=bytes(100000)), timeout=WAIT_TIMEOUT_S)
             watch = client.unary_stream("/etcdserverpb.Watch/Watch", rpc_pb2.WatchRequest.SerializeToString)
             request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=b"k"))
-            watches = [watch(request, timeout=PATIENCE_S) for _ in range(50)]
+            watches = [watch(request, timeout=WAIT_TIMEOUT_S) for _ in range(50)]
             assert all(next(call) for call in watches)
         client = web(node)
         value = base64.b64encode(bytes(100000)).decode()
@@ -198,7 +198,7 @@ def test_a_bad_certificate_and_plaintext_are_still_rejected(node, tmp_path):
     other = Pki(tmp_path / "pki")
     other.client("root")
     assert is_rejected(web(node, client="root", pki=other))
-    assert is_rejected(http.client.HTTPConnection("127.0.0.1", node.client_port, timeout=PATIENCE_S))
+    assert is_rejected(http.client.HTTPConnection("127.0.0.1", node.client_port, timeout=WAIT_TIMEOUT_S))
 
 
 def test_a_reload_requires_certificates_again(node):

@@ -17,7 +17,7 @@ import pytest
 from harness import messages as m
 from harness.audit.cluster import configure, search, status, verify, wait_on
 from harness.auth.methods import METHODS
-from harness.cluster import PATIENCE_S, Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import Command
 from harness.erasure.cluster import erase  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
@@ -84,7 +84,7 @@ def path_of(method):
 
 def error_of(channel, method, request):
     """The error text of the first answer, or ""."""
-    call = channel.unary_stream(f"/{path_of(method)}")(request.SerializeToString(), timeout=PATIENCE_S)
+    call = channel.unary_stream(f"/{path_of(method)}")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
     try:
         answer = next(call)
         return m.WatchResponse.FromString(answer).cancel_reason if method == "Watch/Watch" else ""

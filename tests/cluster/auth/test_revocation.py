@@ -14,7 +14,7 @@ from harness import messages
 from harness.audit import cluster as audited
 from harness.audit.report import Page
 from harness.auth.tls import connect, is_served
-from harness.cluster import PATIENCE_S, Pki, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Pki, wait_for
 from harness.command import told
 from harness.faults import inject as faults
 from harness.runbook import Runbook
@@ -84,10 +84,10 @@ def test_a_list_that_has_expired(node, expired):
 
 
 def test_a_revoked_member_has_no_link_in_either_direction(cluster):
-    judge, other, revoked = cluster.nodes
+    check_run, other, revoked = cluster.nodes
     cluster.pki.make("revoke", cluster.pki.path("n3.crt"))
-    reload(judge, {"peer.tls.crl": cluster.pki.path("ca.crl")})
-    for node, text in ((judge, "other side: certificate revoked"), (revoked, "alert certificate revoked")):
+    reload(check_run, {"peer.tls.crl": cluster.pki.path("ca.crl")})
+    for node, text in ((check_run, "other side: certificate revoked"), (revoked, "alert certificate revoked")):
         wait_for(lambda: any(text in line and "direction=out" in line for line in node.log().splitlines()), text)
     cluster.put("k", "v", nodes=[other])
 
@@ -182,7 +182,7 @@ def test_a_node_tells_what_it_has_loaded(node):
         revoke(node, name)
     (node.dir / "crl").write_text("not loaded")
     with node.channel() as channel:
-        answer = channel.unary_unary("/strongroom.v1.Node/TlsStatus")(b"", timeout=PATIENCE_S)
+        answer = channel.unary_unary("/strongroom.v1.Node/TlsStatus")(b"", timeout=WAIT_TIMEOUT_S)
     ports = messages.TlsStatusResponse.FromString(answer).ports
     own, ca = (x509.load_pem_x509_certificate(pki.read(name)) for name in ("n1.crt", "ca.crt"))
     crl = x509.load_pem_x509_crl(pki.read("ca.crl"))

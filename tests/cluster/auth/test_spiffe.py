@@ -7,7 +7,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.audit import cluster as audited
-from harness.cluster import PATIENCE_S, Cluster
+from harness.cluster import WAIT_TIMEOUT_S, Cluster
 from harness.encryption.authority import Authority, install
 from harness.library.client import connect, identity
 from harness.messages import with_id
@@ -32,7 +32,7 @@ def cluster(tmp_path_factory):
 
 def put(cluster, client, key, **options):
     with cluster.nodes[0].channel(client=client) as channel:
-        return rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=key.encode()), timeout=PATIENCE_S, **options)
+        return rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=key.encode()), timeout=WAIT_TIMEOUT_S, **options)
 
 
 def test_the_identity_of_a_certificate(cluster):
@@ -88,7 +88,7 @@ def test_it_names_a_user(cluster):
         cluster.caller = "billing"
         with closing(cluster.nodes[0].channel()) as channel:  # a watch is authorized again by its user's name
             request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=b"care"))
-            watch = rpc_pb2_grpc.WatchStub(channel).Watch(iter([request]), timeout=PATIENCE_S)
+            watch = rpc_pb2_grpc.WatchStub(channel).Watch(iter([request]), timeout=WAIT_TIMEOUT_S)
             assert next(watch).created
             cluster.etcdctl("--user", "root:p", "role", "add", "unrelated")
             put(cluster, "billing", "care")

@@ -12,7 +12,7 @@ import pytest
 from etcd3 import etcdrpc
 
 from harness.auth.users import ROOT, setup_users
-from harness.cluster import PATIENCE_S, Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.search import found_in
 
 READER = ("--user", "reader:rrr")
@@ -54,13 +54,13 @@ def connect(cluster, node, **login):
     pki = cluster.pki
     return etcd3.client(host="127.0.0.1", port=node.client_port, ca_cert=pki.path("ca.crt"),
                         cert_cert=pki.path("app.crt"), cert_key=pki.path("app.key"),
-                        timeout=PATIENCE_S, **login)
+                        timeout=WAIT_TIMEOUT_S, **login)
 
 
 def token_of(cluster, node, name, password):
     stub = etcdrpc.AuthStub(cluster.channel(node.client_port))
     return stub.Authenticate(etcdrpc.AuthenticateRequest(name=name, password=password),
-                             timeout=PATIENCE_S).token
+                             timeout=WAIT_TIMEOUT_S).token
 
 
 def test_a_remembered_answer_is_for_its_user_alone(guarded):
@@ -69,7 +69,7 @@ def test_a_remembered_answer_is_for_its_user_alone(guarded):
     def put(user, password, key):
         metadata = [("token", token_of(guarded, node, user, password)), ("strongroom-request-id", "ab" * 16)]
         return etcdrpc.KVStub(node.channel()).Put(etcdrpc.PutRequest(key=key, prev_kv=True), metadata=metadata,
-                                                  timeout=PATIENCE_S).prev_kv.value
+                                                  timeout=WAIT_TIMEOUT_S).prev_kv.value
     guarded.etcdctl(*ROOT, "put", "hidden", "secret")
     assert put("root", "open sesame", b"hidden") == b"secret"
     assert put("writer", "www", b"care/new") == b""
@@ -84,7 +84,7 @@ def test_a_replay_needs_the_permissions_of_its_request(guarded):
     def read(key, *metadata):
         request = etcdrpc.TxnRequest(success=[{"request_range": {"key": key}}, {"request_put": {"key": b"care/seen"}}])
         metadata = [("token", token_of(guarded, node, "writer", "www")), *metadata]
-        return etcdrpc.KVStub(node.channel()).Txn(request, metadata=metadata, timeout=PATIENCE_S)
+        return etcdrpc.KVStub(node.channel()).Txn(request, metadata=metadata, timeout=WAIT_TIMEOUT_S)
     attempts = ([("strongroom-request-id", "cd" * 16)],
                 [("strongroom-request-id", "ce" * 16), ("strongroom-request-tag", "01" * 16)])
     for metadata in attempts:
@@ -100,22 +100,22 @@ def test_request_ids_with_passwords(guarded):
     stubs = [etcdrpc.AuthStub(node.channel()) for node in guarded.nodes]
     once = ("strongroom-request-id", "00112233-4455-6677-8899-aabbccddeeff")
     root = {"metadata": [("token", token_of(guarded, guarded.nodes[0], "root", "open sesame")), once],
-            "timeout": PATIENCE_S}
+            "timeout": WAIT_TIMEOUT_S}
     for stub in stubs:  # each node hashes it again
         stub.UserAdd(etcdrpc.AuthUserAddRequest(name="retried", password="first"), **root)
     with pytest.raises(grpc.RpcError, match="already used"):
         stubs[0].UserAdd(etcdrpc.AuthUserAddRequest(name="retried", password="second"), **root)
     for stub in stubs:  # a login ignores the ID: each token is valid
         token = stub.Authenticate(etcdrpc.AuthenticateRequest(name="retried", password="first"), metadata=[once],
-                                  timeout=PATIENCE_S).token
-        stub.UserGet(etcdrpc.AuthUserGetRequest(name="retried"), metadata=[("token", token)], timeout=PATIENCE_S)
-    stubs[0].UserDelete(etcdrpc.AuthUserDeleteRequest(name="retried"), metadata=root["metadata"][:1], timeout=PATIENCE_S)
+                                  timeout=WAIT_TIMEOUT_S).token
+        stub.UserGet(etcdrpc.AuthUserGetRequest(name="retried"), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S)
+    stubs[0].UserDelete(etcdrpc.AuthUserDeleteRequest(name="retried"), metadata=root["metadata"][:1], timeout=WAIT_TIMEOUT_S)
 
 
 def get(cluster, node, token, key):
     stub = etcdrpc.KVStub(cluster.channel(node.client_port))
     return stub.Range(etcdrpc.RangeRequest(key=key), metadata=[("token", token)],
-                      timeout=PATIENCE_S).kvs
+                      timeout=WAIT_TIMEOUT_S).kvs
 
 
 def serves(cluster, node, token):
@@ -160,16 +160,16 @@ def test_etcdctl_resumes_its_watch_with_a_new_token(tmp_path):
         setup_users(cluster)
         revision = cluster.etcdctl_json(*WRITER, "put", "care/a", "first")["header"]["revision"]
         command = cluster.etcdctl_command(*READER, "watch", "care/a", "--rev", str(revision))
-        with subprocess.Popen(["timeout", str(PATIENCE_S), *command], stdout=subprocess.PIPE, text=True) as watch:
+        with subprocess.Popen(["timeout", str(WAIT_TIMEOUT_S), *command], stdout=subprocess.PIPE, text=True) as watch:
             try:
                 assert [watch.stdout.readline() for _ in range(3)][2] == "first\n"
                 with cluster.nodes[0].channel() as channel:  # this token is no older than etcdctl's
                     token = etcdrpc.AuthStub(channel).Authenticate(
-                        etcdrpc.AuthenticateRequest(name="reader", password="rrr"), timeout=PATIENCE_S).token
+                        etcdrpc.AuthenticateRequest(name="reader", password="rrr"), timeout=WAIT_TIMEOUT_S).token
                     request = etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(key=b"care/a"))
                     with pytest.raises(grpc.RpcError, match="log in again"):
                         list(etcdrpc.WatchStub(channel).Watch(iter([request]), metadata=[("token", token)],
-                                                              timeout=PATIENCE_S))
+                                                              timeout=WAIT_TIMEOUT_S))
                 cluster.etcdctl(*WRITER, "put", "care/a", "second")
                 assert [watch.stdout.readline() for _ in range(3)][2] == "second\n"
             finally:
@@ -180,7 +180,7 @@ def test_simultaneous_logins_succeed_or_can_be_retried(guarded):
     guarded.etcdctl(*ROOT, "user", "add", "crowd:only-for-tests")
     stub = etcdrpc.AuthStub(guarded.channel(guarded.nodes[0].client_port))
     request = etcdrpc.AuthenticateRequest(name="crowd", password="only-for-tests")
-    logins = [stub.Authenticate.future(request, timeout=PATIENCE_S) for _ in range(150)]
+    logins = [stub.Authenticate.future(request, timeout=WAIT_TIMEOUT_S) for _ in range(150)]
     assert {login.code() for login in logins} <= {grpc.StatusCode.OK, grpc.StatusCode.UNAVAILABLE}
 
 
@@ -195,7 +195,7 @@ def test_a_flood_of_logins_does_not_stop_others(guarded):
         errors = set()
         while time.monotonic() < until:
             request = etcdrpc.AuthenticateRequest(name=f"nobody{number}", password="guess")
-            errors.add(stub.Authenticate.future(request, timeout=PATIENCE_S).exception().details())
+            errors.add(stub.Authenticate.future(request, timeout=WAIT_TIMEOUT_S).exception().details())
         return errors
 
     with concurrent.futures.ThreadPoolExecutor(64) as pool:

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import time
 
-from harness.backup.local import shipping  # noqa: F401
+from harness.backup.local import backup_cluster  # noqa: F401
 from harness.backup.local import DAY_MS
 from harness.cluster import STRONGROOM, wait_for
 from harness.faults.inject import CLOCK_SHIFT
@@ -15,12 +15,12 @@ from harness.faults.inject import CLOCK_SHIFT
 SLOT_MS = DAY_MS // 5  # by default
 
 
-def shift_clocks(shipping, shift_ms):
-    path = shipping.cluster.dir / "clock"
+def shift_clocks(backup_cluster, shift_ms):
+    path = backup_cluster.cluster.dir / "clock"
     path.touch()
     with open(path, "r+b") as file:  # nodes that run have it before their eyes
         file.write((shift_ms * 1000000).to_bytes(8, "little", signed=True))
-    for node in shipping.cluster.nodes:
+    for node in backup_cluster.cluster.nodes:
         node.environment = {"LD_PRELOAD": str(CLOCK_SHIFT), "STRONGROOM_CLOCK_SHIFT": str(path)}
 
 
@@ -42,10 +42,10 @@ def kill_the_shipper(there):
     return sequence
 
 
-def test_a_day_and_the_shipper_killed_during_three(shipping):
+def test_a_day_and_the_shipper_killed_during_three(backup_cluster):
     """Five a day, as they are by default; the wall clocks go from one to the next."""
     # A second or two each, so that there is a time to be killed in.
-    there = shipping(target={"bytes_per_second": 400000})
+    there = backup_cluster(target={"bytes_per_second": 400000})
     cluster = there.cluster
     start_ms = (SLOT_MS // 2 - int(time.time() * 1000)) % SLOT_MS  # far from the next one
     shift_clocks(there, start_ms)
@@ -72,8 +72,8 @@ def test_a_day_and_the_shipper_killed_during_three(shipping):
              "what the killed ones left to be gone")
 
 
-def test_missed_ones_are_made_up(shipping):
-    there = shipping(full_interval="1d")
+def test_missed_ones_are_made_up(backup_cluster):
+    there = backup_cluster(full_interval="1d")
     cluster = there.cluster
     shift_clocks(there, 0)
     cluster.start()
@@ -89,8 +89,8 @@ def test_missed_ones_are_made_up(shipping):
     assert len(there.list()) == 2  # one makes up for all three
 
 
-def test_changes_follow_and_are_told_of(shipping):
-    there = shipping(full_interval="1d")
+def test_changes_follow_and_are_told_of(backup_cluster):
+    there = backup_cluster(full_interval="1d")
     cluster = there.cluster
     cluster.start()
     there.wait_snapshots(1)
@@ -124,8 +124,8 @@ def test_changes_follow_and_are_told_of(shipping):
     assert "signed by: SHA256:" in status and "lag: 0 revisions, 0.0 s" in status
 
 
-def test_now(shipping):
-    there = shipping(full_interval="1d")
+def test_now(backup_cluster):
+    there = backup_cluster(full_interval="1d")
     cluster = there.cluster
     cluster.start()
     there.wait_snapshots(1)
@@ -140,8 +140,8 @@ def test_now(shipping):
     assert there.command("create", "--no-wait") == {"done": "requested", "target": "far"}
 
 
-def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
-    there = shipping(full_interval="1d")
+def test_a_target_that_fails_is_told_of_and_made_up_for(backup_cluster):
+    there = backup_cluster(full_interval="1d")
     cluster = there.cluster
     away = there.target.with_name("away")
     cluster.start()
@@ -157,9 +157,9 @@ def test_a_target_that_fails_is_told_of_and_made_up_for(shipping):
     assert there.status()["full"]["failure"] == ""
 
 
-def test_what_need_not_be_kept_goes(shipping):
+def test_what_need_not_be_kept_goes(backup_cluster):
     """Without restore tests: where they lag, the last snapshot that they restored stays, too."""
-    there = shipping(full_interval="1d", restore_test={"enabled": False},
+    there = backup_cluster(full_interval="1d", restore_test={"enabled": False},
                      retention={"last": 2, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0})
     cluster = there.cluster
     cluster.start()
@@ -176,8 +176,8 @@ def test_what_need_not_be_kept_goes(shipping):
     wait_for(are_gone, "the others to be gone from the target")
 
 
-def test_a_target_that_is_no_more_is_forgotten(shipping):
-    there = shipping(full_interval="1d")
+def test_a_target_that_is_no_more_is_forgotten(backup_cluster):
+    there = backup_cluster(full_interval="1d")
     cluster = there.cluster
 
     def forget(target):
@@ -208,10 +208,10 @@ def pictures(there):
     return {path: path.read_bytes() for path in there.target.rglob("*.sr?")}
 
 
-def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
+def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(backup_cluster):
     """All nodes are lost, and provisioning makes them again from the same configuration. The new
     cluster has another ID. Backups signed by another key are also planted under that ID."""
-    there = shipping(full_interval="1d", retention={"last": 1, "daily": 0, "monthly": 0, "yearly": 0,
+    there = backup_cluster(full_interval="1d", retention={"last": 1, "daily": 0, "monthly": 0, "yearly": 0,
                                                  "incremental_days": 0})
     cluster = there.cluster
     cluster.start()
@@ -242,8 +242,8 @@ def test_a_cluster_made_anew_leaves_what_the_lost_one_shipped(shipping):
                        check=True, capture_output=True)
 
 
-def test_what_was_deleted_is_told_and_shipped_again(shipping):
-    there = shipping(full_interval="1d")
+def test_what_was_deleted_is_told_and_shipped_again(backup_cluster):
+    there = backup_cluster(full_interval="1d")
     there.cluster.start()
     there.wait_snapshots(1)
     for path in there.target.rglob("*.sr?"):
@@ -254,8 +254,8 @@ def test_what_was_deleted_is_told_and_shipped_again(shipping):
     wait_metric(there, 'full_missing{target="far",type="full"} 1')
 
 
-def test_deleted_changes_are_told(shipping):
-    there = shipping(full_interval="1d")
+def test_deleted_changes_are_told(backup_cluster):
+    there = backup_cluster(full_interval="1d")
     there.cluster.start()
     there.wait_snapshots(1)
     there.cluster.put("key", "value")
@@ -265,8 +265,8 @@ def test_deleted_changes_are_told(shipping):
     wait_metric(there, 'missing_detected_total{target="far",type="incremental"} 1')
 
 
-def test_a_target_in_another_region_is_refused(shipping):
-    there = shipping(full_interval="1d", allowed_regions=["here"])
+def test_a_target_in_another_region_is_refused(backup_cluster):
+    there = backup_cluster(full_interval="1d", allowed_regions=["here"])
     refused = there.cluster.nodes[0].run_once()
     assert refused.returncode == 2
     assert 'backup.targets[0].region: "elsewhere" is not in backup.allowed_regions' \

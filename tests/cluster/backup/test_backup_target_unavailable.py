@@ -6,15 +6,15 @@ import time
 
 import pytest
 
-from harness.backup.local import DAY_MS, shipping
+from harness.backup.local import DAY_MS, backup_cluster
 from harness.cluster import BUILD, wait_for
 from harness.faults.disk_errors import faults
 
-__all__ = ["faults", "shipping"]  # fixtures
+__all__ = ["faults", "backup_cluster"]  # fixtures
 
 
-def test_nodes_start_while_the_file_server_is_late(shipping):
-    there = shipping(full_interval="1d")
+def test_nodes_start_while_the_file_server_is_late(backup_cluster):
+    there = backup_cluster(full_interval="1d")
     cluster = there.cluster
     there.target.rmdir()
     cluster.start()
@@ -27,8 +27,8 @@ def test_nodes_start_while_the_file_server_is_late(shipping):
 
 @pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
                     reason="a sanitizer's own calls come first")
-def test_a_node_stops_although_a_mount_hangs(shipping, faults):
-    there = shipping(full_interval="1d")
+def test_a_node_stops_although_a_mount_hangs(backup_cluster, faults):
+    there = backup_cluster(full_interval="1d")
     cluster = there.cluster
     for node in cluster.nodes:
         node.environment = {**os.environ, "LD_PRELOAD": str(faults),

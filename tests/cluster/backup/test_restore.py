@@ -14,8 +14,8 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import wait_blocked
-from harness.backup.restore import Shipped, listing, write
-from harness.cluster import PATIENCE_S, STRONGROOM, wait_for
+from harness.backup.restore import BackedUpCluster, listing, write
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import findings
 from harness.consistency import everything, wait_equal
 
@@ -23,8 +23,8 @@ BUMP = 1000000000
 
 
 @pytest.fixture
-def shipped(tmp_path):
-    there = Shipped(tmp_path)
+def backed_up(tmp_path):
+    there = BackedUpCluster(tmp_path)
     there.cluster.start()
     yield there
     there.cluster.close()
@@ -38,43 +38,43 @@ def read_at(node, revision):
     return refused.value.details()
 
 
-def test_a_cluster_comes_back_from_what_it_shipped(shipped):
-    cluster = shipped.cluster
+def test_a_cluster_comes_back_from_what_it_shipped(backed_up):
+    cluster = backed_up.cluster
     write(cluster, 0, 200)
-    shipped.wait_shipped()
+    backed_up.wait_shipped()
     write(cluster, 200, 50)
-    revision = shipped.wait_shipped()
+    revision = backed_up.wait_shipped()
     wait_equal(cluster.nodes)
     before = everything(cluster.nodes[0])
-    shipped.end()
+    backed_up.end()
     node = cluster.nodes[0]
-    stored = listing(shipped.target)
-    files = listing(shipped.path)
+    stored = listing(backed_up.target)
+    files = listing(backed_up.path)
 
-    result = shipped.restore("--dry-run")
+    result = backed_up.restore("--dry-run")
     assert result.returncode == 0, result.stderr
     assert f"up to        revision {revision}" in result.stdout
     fingerprint = re.search(r"SHA256:[0-9a-f]{64}", result.stdout).group()
-    assert findings(shipped.restore("--dry-run", "-o", "json"))["plan"]["revision"] == revision
-    assert listing(shipped.path) == files  # nothing was changed, or made
+    assert findings(backed_up.restore("--dry-run", "-o", "json"))["plan"]["revision"] == revision
+    assert listing(backed_up.path) == files  # nothing was changed, or made
     assert not node.data_dir.exists()
 
-    made = findings(shipped.restore("--to", node.dir / "for-a-program", "-o", "json"))["created"]
+    made = findings(backed_up.restore("--to", node.dir / "for-a-program", "-o", "json"))["created"]
     assert (made["restored_revision"], made["revision"]) == (revision, revision + BUMP)
 
-    result = shipped.restore("--signed-by", fingerprint, "--known", str(revision))
+    result = backed_up.restore("--signed-by", fingerprint, "--known", str(revision))
     assert result.returncode == 0, result.stderr
     assert f"created {node.data_dir}: member" in result.stdout
     assert f"revision {revision}, written at" in result.stdout
     assert "matches the manifest" in result.stdout
     assert f"at revision {revision + BUMP}, with all earlier ones compacted" in result.stdout
     assert not node.data_dir.with_name(node.data_dir.name + ".restoring").exists()
-    assert listing(shipped.target) == stored
+    assert listing(backed_up.target) == stored
 
-    result = shipped.restore()
+    result = backed_up.restore()
     assert result.returncode == 1 and "is not empty" in result.stderr, result.stderr
 
-    shipped.start()
+    backed_up.start()
     after = everything(node)
     assert after == (revision + BUMP, before[1])
     assert "has been compacted" in read_at(node, revision)
@@ -100,91 +100,91 @@ def test_a_cluster_comes_back_from_what_it_shipped(shipped):
     assert records == before[1]
 
 
-def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicate(shipped):
-    first, *others = shipped.nodes
-    write(shipped.cluster, 0, 2)
-    shipped.wait_shipped()
+def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicate(backed_up):
+    first, *others = backed_up.nodes
+    write(backed_up.cluster, 0, 2)
+    backed_up.wait_shipped()
     cluster_ids = {first.stored_cluster_id()}
-    shipped.end()
+    backed_up.end()
     for _ in range(2):
         shutil.rmtree(first.data_dir, ignore_errors=True)
-        result = shipped.restore()
+        result = backed_up.restore()
         assert result.returncode == 0, result.stderr
         cluster_ids.add(first.stored_cluster_id())
     assert len(cluster_ids) == 3
-    for node in shipped.nodes:
+    for node in backed_up.nodes:
         node.start()
     for node in others:
         wait_blocked(node, int(first.stored_cluster_id(), 16))
 
 
-def test_a_restore_stops_where_it_is_told_to(shipped):
-    cluster = shipped.cluster
+def test_a_restore_stops_where_it_is_told_to(backed_up):
+    cluster = backed_up.cluster
     node = cluster.nodes[0]
     write(cluster, 0, 30)
-    first = shipped.wait_shipped()
+    first = backed_up.wait_shipped()
     time.sleep(2.5)  # marks are made once a second
     moment = time.time()
     time.sleep(2.5)
     write(cluster, 30, 30)
-    last = shipped.wait_shipped()
+    last = backed_up.wait_shipped()
     wait_equal(cluster.nodes)
-    shipped.end()
+    backed_up.end()
     when = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
 
-    result = shipped.restore("--at", str(last + 1))
+    result = backed_up.restore("--at", str(last + 1))
     assert result.returncode == 1
     assert f"revision {last + 1} is not available: the backups end at {last}" in result.stderr
-    result = shipped.restore("--at", "2001-01-01T00:00:00Z")
+    result = backed_up.restore("--at", "2001-01-01T00:00:00Z")
     assert result.returncode == 1
     assert "is before the oldest full backup" in result.stderr, result.stderr
-    result = shipped.restore("--at", "yesterday")
+    result = backed_up.restore("--at", "yesterday")
     assert result.returncode == 2 and "a revision, or a time such as" in result.stderr
     for parallel in ("0", "33", "all", ""):
-        result = shipped.restore("--parallel", parallel)
+        result = backed_up.restore("--parallel", parallel)
         assert result.returncode == 2 and "must be a number from 1 to 32" in result.stderr
     assert not node.data_dir.exists()
 
     places = {}
     for name, at, parallel in (("revision", str(first + 7), "1"), ("time", when, "32")):
-        result = shipped.restore("--at", at, "--to", shipped.path / name, "--bump", "0",
+        result = backed_up.restore("--at", at, "--to", backed_up.path / name, "--bump", "0",
                                  "--parallel", parallel)
         assert result.returncode == 0, result.stderr
         places[name] = int(re.search(r"continues    at revision (\d+)\n", result.stdout).group(1))
     assert places == {"revision": first + 7, "time": first}
-    node.data_dir = shipped.path / "revision"
-    shipped.start()
+    node.data_dir = backed_up.path / "revision"
+    backed_up.start()
     revision, records = everything(node)
     assert revision == first + 7
     assert sorted(key for key, *_ in records) == sorted(
         [f"k/{i}".encode() for i in range(1, 30)] + [f"k/{30 + i}".encode() for i in range(7)])
 
 
-def test_it_goes_on_after_an_interruption(shipped):
-    cluster = shipped.cluster
+def test_it_goes_on_after_an_interruption(backed_up):
+    cluster = backed_up.cluster
     node = cluster.nodes[0]
     with cluster.wait_leader().channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(40):
             stub.Put(rpc_pb2.PutRequest(key=f"large/{i}".encode(), value=os.urandom(1000000)),
                      timeout=60)
-    revision = shipped.wait_shipped()
+    revision = backed_up.wait_shipped()
     cluster.strongroom("backup", "create")
-    wait_for(lambda: len(list(shipped.target.glob("*/full/*.srm"))) >= 2, "a large snapshot",
+    wait_for(lambda: len(list(backed_up.target.glob("*/full/*.srm"))) >= 2, "a large snapshot",
              timeout=120)
     wait_equal(cluster.nodes)
     before = everything(node)
-    shipped.end()
+    backed_up.end()
     work = node.data_dir.with_name(node.data_dir.name + ".restoring")
 
     # Again and again, a little later each time, until it has been left in peace for long enough.
     interrupted = 0
     for wait_s in (0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.5):
-        with subprocess.Popen(shipped.words(), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+        with subprocess.Popen(backed_up.words(), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                               text=True) as process:
             time.sleep(wait_s)
             process.terminate()
-            process.communicate(timeout=PATIENCE_S)
+            process.communicate(timeout=WAIT_TIMEOUT_S)
         if process.returncode == 0:
             break
         assert process.returncode == -signal.SIGTERM
@@ -192,40 +192,40 @@ def test_it_goes_on_after_an_interruption(shipped):
         interrupted += 1
     assert interrupted > 0
     if process.returncode != 0:
-        result = shipped.restore()
+        result = backed_up.restore()
         assert result.returncode == 0, result.stderr
     assert not work.exists()
-    shipped.start()
+    backed_up.start()
     assert everything(node) == (revision + BUMP, before[1])
 
 
-def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
-    cluster = shipped.cluster
+def test_what_is_wrong_is_refused_and_nothing_is_made(backed_up):
+    cluster = backed_up.cluster
     node = cluster.nodes[0]
     write(cluster, 0, 20)
-    shipped.wait_shipped()
+    backed_up.wait_shipped()
     cluster.put("k/last", "1")
-    revision = shipped.wait_shipped()
-    shipped.end()
+    revision = backed_up.wait_shipped()
+    backed_up.end()
     work = node.data_dir.with_name(node.data_dir.name + ".restoring")
 
     def refused(sentence, *options, code=1, **others):
-        result = shipped.restore(*options, **others)
+        result = backed_up.restore(*options, **others)
         assert result.returncode == code, result.stdout + result.stderr
         assert sentence in result.stderr, result.stderr
         assert not node.data_dir.exists() and not (work / "new").exists()
 
-    other = shipped.path / "other.key"
-    made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", shipped.path / "x.pub"],
+    other = backed_up.path / "other.key"
+    made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", backed_up.path / "x.pub"],
                           check=True, capture_output=True, text=True)
     other.touch(mode=0o600)
     other.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group())
     refused("is not encrypted for recovery key", key=other)
-    refused("No such file", key=shipped.path / "missing.key")
+    refused("No such file", key=backed_up.path / "missing.key")
     refused("signed by", "--signed-by", "SHA256:" + "ab" * 32)
     refused("there are no backups of cluster 00000000000000aa", "--cluster", "aa")
     refused("is known to have been backed up", "--known", "1000000")
-    archive = next(iter(shipped.target.glob("*/full/*.sra")))
+    archive = next(iter(backed_up.target.glob("*/full/*.sra")))
     good = archive.read_bytes()
     archive.write_bytes(good[:-1])
     refused("truncated: ")
@@ -236,16 +236,16 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
     archive.unlink()
     refused("is missing, although its manifest exists")
     archive.write_bytes(good)
-    (shipped.target / "00000000000000aa/full").mkdir(parents=True)
+    (backed_up.target / "00000000000000aa/full").mkdir(parents=True)
     for path in archive.parent.iterdir():
-        shutil.copy(path, shipped.target / "00000000000000aa/full" / path.name)
+        shutil.copy(path, backed_up.target / "00000000000000aa/full" / path.name)
     refused("there are 2 clusters: specify which one")
     refused("foreign: it belongs to cluster", "--cluster", "00000000000000aa")
-    shutil.rmtree(shipped.target / "00000000000000aa")
+    shutil.rmtree(backed_up.target / "00000000000000aa")
 
     # What is damaged can be done without, as far as that goes.
     shutil.rmtree(work)  # they were fetched beside the snapshot, and would do
-    newest = sorted(shipped.target.glob("*/incremental/*.sra"))[-1]
+    newest = sorted(backed_up.target.glob("*/incremental/*.sra"))[-1]
     newest.write_bytes(newest.read_bytes()[:-1])
     refused("--salvage restores what is not corrupt")
     work.mkdir(exist_ok=True)
@@ -253,24 +253,24 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(shipped):
         fcntl.flock(lock, fcntl.LOCK_EX)
         refused("another restore is running in", "--salvage")
         assert (work / "lock").exists()
-    result = shipped.restore("--salvage")
+    result = backed_up.restore("--salvage")
     assert result.returncode == 0, result.stderr
     assert "truncated: " in result.stderr and "skipped: the backup of" in result.stdout
     assert f"revision {revision - 1}, written at" in result.stdout
 
 
-def test_all_that_is_there_is_verified(shipped):
+def test_all_that_is_there_is_verified(backed_up):
     """Where it lies, beside the nodes that go on shipping."""
-    write(shipped.cluster, 0, 20)
-    shipped.wait_shipped()
-    shipped.cluster.put("k/last", "1")
-    shipped.wait_shipped()
+    write(backed_up.cluster, 0, 20)
+    backed_up.wait_shipped()
+    backed_up.cluster.put("k/last", "1")
+    backed_up.wait_shipped()
 
-    def verify(*options, key=shipped.key, url=shipped.url):
+    def verify(*options, key=backed_up.key, url=backed_up.url):
         keys = ["--recovery-key", key] if key else []
         return subprocess.run([str(word) for word in (
             STRONGROOM, "backup", "verify", "--from", url, *keys, *options)],
-            capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+            capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
 
     result = verify()
     assert result.returncode == 0, result.stdout + result.stderr
@@ -278,10 +278,10 @@ def test_all_that_is_there_is_verified(shipped):
     assert re.search(r"signed by    SHA256:[0-9a-f]{64}\n", result.stdout)
     result = verify(key=None)
     assert result.returncode == 0 and "nothing was decrypted" in result.stdout
-    archive = sorted(shipped.target.glob("*/incremental/*.sra"))[0]
+    archive = sorted(backed_up.target.glob("*/incremental/*.sra"))[0]
     good = archive.read_bytes()
     archive.write_bytes(good[:-1])
-    for key in (shipped.key, None):
+    for key in (backed_up.key, None):
         result = verify(key=key)
         assert result.returncode == 1 and "VERIFICATION FAILED: 1 fault" in result.stderr
         assert re.search(rf"BAD  \S+/{archive.name}: truncated: ", result.stdout), result.stdout
@@ -296,5 +296,5 @@ def test_all_that_is_there_is_verified(shipped):
             (("--signed-by", "SHA256:" + "ab" * 32), 1, "VERIFICATION FAILED")):
         result = verify(*words)
         assert (result.returncode, sentence in result.stderr) == (code, True), result.stderr
-    result = verify(url=f"file://{shipped.path}/missing")
+    result = verify(url=f"file://{backed_up.path}/missing")
     assert result.returncode == 1 and "No such file" in result.stderr

@@ -9,7 +9,7 @@ import tempfile
 
 import pytest
 
-from harness.backup.restore import Shipped, write
+from harness.backup.restore import BackedUpCluster, write
 from harness.cluster import STRONGROOM, wait_for
 from harness.consistency import everything
 
@@ -27,8 +27,8 @@ def path():
 
 
 @pytest.fixture
-def shipped(path):
-    there = Shipped(path)
+def backed_up(path):
+    there = BackedUpCluster(path)
     there.cluster.start()
     yield there
     there.cluster.close()
@@ -77,18 +77,18 @@ def made_by(result):
     assert result.returncode == 0, result.stderr
 
 
-def test_a_restore_by_root_is_for_the_services_own_user(shipped, mounts, path):
-    cluster = shipped.cluster
+def test_a_restore_by_root_is_for_the_services_own_user(backed_up, mounts, path):
+    cluster = backed_up.cluster
     write(cluster, 0, 20)
-    shipped.wait_shipped()
+    backed_up.wait_shipped()
     before = everything(cluster.nodes[0])
-    shipped.end()
+    backed_up.end()
     node = cluster.nodes[0]
     os.chown(node.master_key_path, SERVICE, SERVICE)
 
     # There is a directory, made with the service.
     service_dir(node.data_dir)
-    made_by(shipped.restore())
+    made_by(backed_up.restore())
     assert all_owners(node.data_dir) == {(SERVICE, SERVICE)}
     assert node.data_dir.stat().st_mode & 0o7777 == 0o750
     check(node)
@@ -96,7 +96,7 @@ def test_a_restore_by_root_is_for_the_services_own_user(shipped, mounts, path):
 
     # There is none: it is for who can read the master key.
     subprocess.run(["rm", "-r", node.data_dir], check=True)
-    made_by(shipped.restore())
+    made_by(backed_up.restore())
     assert all_owners(node.data_dir) == {(SERVICE, SERVICE)}
 
     # A link to another disk: that is where it is made.
@@ -104,7 +104,7 @@ def test_a_restore_by_root_is_for_the_services_own_user(shipped, mounts, path):
     disk = path / "disk"
     disk.mkdir()
     node.data_dir.symlink_to(disk / "node")
-    made_by(shipped.restore())
+    made_by(backed_up.restore())
     assert node.data_dir.is_symlink()
     assert (disk / "node" / "format").exists()
     assert all_owners(disk / "node") == {(SERVICE, SERVICE)}
@@ -115,13 +115,13 @@ def test_a_restore_by_root_is_for_the_services_own_user(shipped, mounts, path):
     (whole / "lost+found").mkdir()
     node.data_dir.mkdir()
     mounts(whole, node.data_dir)
-    made_by(shipped.restore())
+    made_by(backed_up.restore())
     assert (whole / "format").exists()
     assert not [entry for entry in whole.iterdir() if entry.name.startswith(".")]
     assert all_owners(whole / "state") == {(SERVICE, SERVICE)}
-    assert "is not empty" in shipped.restore().stderr
+    assert "is not empty" in backed_up.restore().stderr
     run_as_service(node)
-    restored = shipped.start()
+    restored = backed_up.start()
     assert everything(restored)[1] == before[1]
 
 
@@ -134,8 +134,8 @@ def test_check_leaves_no_file_to_root_whose_master_key_it_is(one_node):
     assert all_owners(node.data_dir) == {(SERVICE, SERVICE)}
 
 
-def test_rebuild_fills_the_disk_that_a_link_leads_to(shipped, mounts, path):
-    cluster = shipped.cluster
+def test_rebuild_fills_the_disk_that_a_link_leads_to(backed_up, mounts, path):
+    cluster = backed_up.cluster
     write(cluster, 0, 20)
     node = next(node for node in cluster.nodes if node is not cluster.wait_leader())
     node.kill()

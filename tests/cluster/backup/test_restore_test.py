@@ -9,12 +9,12 @@ import subprocess
 import pytest
 
 from harness.audit.report import Page, wait_page
-from harness.backup.local import DAY_MS, Shipping
+from harness.backup.local import DAY_MS, BackupCluster
 from harness.cluster import ROOT, STRONGROOM, wait_for
 from harness.command import findings
 
 
-class Drilling(Shipping):
+class Drilling(BackupCluster):
     """With a recovery key whose private half is at hand."""
 
     def __init__(self, path, **section):

@@ -12,7 +12,7 @@ import time
 
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import PATIENCE_S, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.faults.chaos import make_place  # noqa: F401
 from harness.faults.chaos import needs_network  # noqa: F401
 from harness.faults.chaos import one_fault  # noqa: F401
@@ -46,7 +46,7 @@ class Load(contextlib.AbstractContextManager):
     def __exit__(self, *_):
         self.process.stdin.close()
         try:
-            assert self.process.wait(PATIENCE_S) == 0
+            assert self.process.wait(WAIT_TIMEOUT_S) == 0
         finally:
             self.process.kill()
             self.reader.join()
@@ -72,7 +72,7 @@ def run(cluster, seconds, flags=0, unknown_min=1):
         wait_for(lambda: all(map(load.done, KINDS)), "writes of each kind")
         begun = time.monotonic()
         while time.monotonic() - begun < seconds or len(load.said["unknown"]) < unknown_min:
-            assert time.monotonic() - begun < seconds + PATIENCE_S, "too few outcomes are unknown"
+            assert time.monotonic() - begun < seconds + WAIT_TIMEOUT_S, "too few outcomes are unknown"
             one_fault(cluster, load, chooser, next(order), begun)
         cluster.wait_ready()
     return load
@@ -82,7 +82,7 @@ def stored(cluster, prefix):
     """[key, value], as another client than ours reads them."""
     with cluster.wait_leader().channel() as channel:
         found = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(
-            key=prefix.encode(), range_end=prefix.encode() + b"~"), timeout=PATIENCE_S)
+            key=prefix.encode(), range_end=prefix.encode() + b"~"), timeout=WAIT_TIMEOUT_S)
     return [[record.key.decode(), record.value.decode()] for record in found.kvs]
 
 

@@ -13,7 +13,7 @@ from harness.faults.chaos import make_place  # noqa: F401
 from harness.faults.chaos import needs_network  # noqa: F401
 from harness.faults.network import Network
 from harness.library.client import PREFIX, SOAK, Repeating, connect, is_from, soak_only
-from harness.library.faults import hurt, kill, part, pause
+from harness.library.faults import inject_fault, kill, part, pause
 from harness.members import etcdctl_add, restart
 
 
@@ -52,7 +52,7 @@ def test_calls_and_watches_leave_a_node_and_come_back(zoned, fault, leads):
         watcher.wait_reads_at(node)
         watcher.watch("n")  # it makes no other call, which could tell it of the fault
         client.counter_add("n")
-        with hurt(node, fault):
+        with inject_fault(node, fault):
             assert client.counter_add("n").number == 2
             assert not is_from(client.get("n"), node)
             assert watcher.values(2) == ["1", "2"]
@@ -71,7 +71,7 @@ def test_a_watch_leaves_a_node_whose_disk_hangs(make_place):
     with connect(cluster) as writer, connect(cluster, zone=node.zone) as watcher:
         watcher.wait_reads_at(node)
         watcher.watch("n")
-        with hurt(node, lambda _: faults.freeze_follower(cluster, random.Random(1))[1]):
+        with inject_fault(node, lambda _: faults.freeze_follower(cluster, random.Random(1))[1]):
             for _ in range(20):
                 number = writer.counter_add("n").number
                 assert watcher.values(1) == [str(number)]
@@ -133,7 +133,7 @@ def test_a_range_goes_on_at_another_node_with_its_revision(shared, limit):
         read = client.values(130)  # past the first page
         assert len(read) < 300
         client.delete("range/", flags=PREFIX)
-        with hurt(node, kill):
+        with inject_fault(node, kill):
             assert read + client.values(len(values) - len(read)) == values
             client.next(expect="END")
 
@@ -144,6 +144,6 @@ def test_a_lease_outlives_the_leader(shared, fault):
     with connect(shared) as client:
         lease = client.lease_grant(ttl=5).lease
         client.put("leased", lease=lease)
-        with hurt(shared.wait_leader(), fault):
+        with inject_fault(shared.wait_leader(), fault):
             client.lease_wait(id=lease, timeout_ms=8000, expect="TIMEOUT")
             client.get("leased")

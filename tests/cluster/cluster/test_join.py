@@ -8,7 +8,7 @@ import pytest
 
 from harness.cluster import Cluster, Pki, wait_for
 from harness.members import etcdctl_add, wait_settled
-from harness.peer.join import HELLO, LATER, MEMBER_ID, REFUSAL, Asker, ask, frame, is_taken, make_place, number
+from harness.peer.join import HELLO, LATER, MEMBER_ID, REFUSAL, JoinClient, ask, frame, is_taken, make_place, number
 from harness.peer.wire import FORMAT
 
 
@@ -23,7 +23,7 @@ def test_an_answer_that_was_lost_costs_nothing(settled, tmp_path, how):
     cluster = settled
     first, second, _ = cluster.nodes
     node, token = make_place(cluster, how)
-    lost = Asker(first, node.name, cluster.pki)
+    lost = JoinClient(first, node.name, cluster.pki)
     lost.ask(node, token)
     lost.close()
     wait_for(lambda: is_taken(cluster, node), "the place to be taken")
@@ -93,7 +93,7 @@ def test_one_claim_does_not_wait_for_another(patient):
     others = [node for node in cluster.nodes if node is not leader]
     node, token = make_place(cluster, "token")
     wait_for(lambda: node.name in cluster.members([leader])["members"], "the leader to know it")
-    waiting = Asker(leader, node.name, cluster.pki)
+    waiting = JoinClient(leader, node.name, cluster.pki)
     freeze(others)
     waiting.ask(node, token)
     refusal = ask(leader, node, b"0" * 64)
@@ -116,7 +116,7 @@ def test_what_is_no_request_is_refused(settled):
     cluster = settled
     first = cluster.nodes[0]
     node, token = make_place(cluster, "token")
-    asker = Asker(first, node.name, cluster.pki)
+    asker = JoinClient(first, node.name, cluster.pki)
     asker.stream.sendall(frame(HELLO, number(4, FORMAT)))
     with pytest.raises((AssertionError, OSError)):
         asker.receive()
@@ -124,7 +124,7 @@ def test_what_is_no_request_is_refused(settled):
     wait_for(lambda: "expected a join request, but received message type 1" in first.log(),
              "the reason in the log")
     node.name = "n4\" forged=\"yes"
-    asker = Asker(first, "n4", cluster.pki)
+    asker = JoinClient(first, "n4", cluster.pki)
     asker.ask(node, token)
     assert b"invalid" in asker.answer()[REFUSAL]
     asker.close()

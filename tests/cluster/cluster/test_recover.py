@@ -9,8 +9,8 @@ import subprocess
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.backup.recover import Left, add, move, recover
-from harness.cluster import PATIENCE_S, STRONGROOM, wait_for
+from harness.backup.recover import RecoverySource, add, move, recover
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import findings
 from harness.consistency import everything, wait_equal
 
@@ -43,7 +43,7 @@ def ruins(cluster):
 def test_a_cluster_is_made_of_what_is_left(ruins):
     cluster = ruins
     first, second, _ = cluster.nodes
-    left = [Left(first), Left(second)]
+    left = [RecoverySource(first), RecoverySource(second)]
     before = [fingerprint(one.data_dir) for one in left]
     cluster_ids = {first.stored_cluster_id()}
     move(first, "for-a-program")
@@ -117,7 +117,7 @@ def test_a_cluster_is_made_of_what_is_left(ruins):
 def test_a_member_that_answers_forbids_it(ruins):
     cluster = ruins
     first, second, third = cluster.nodes
-    left = [Left(first)]
+    left = [RecoverySource(first)]
     move(first, "recovered")
     with socket.create_server((third.address, third.peer_port)):
         result = recover(cluster, first, left)
@@ -125,7 +125,7 @@ def test_a_member_that_answers_forbids_it(ruins):
         assert f"member address {third.peer_address} accepts connections" in result.stderr, result.stderr
     second.start()
     wait_for(lambda: second.log().count('msg="storage open"') == 2, "it to hold its directory")
-    result = recover(cluster, first, [Left(second)], "--i-know-they-are-gone")
+    result = recover(cluster, first, [RecoverySource(second)], "--i-know-they-are-gone")
     assert result.returncode == 1
     assert "in use by a running strongroomd" in result.stderr, result.stderr
     second.kill()
@@ -141,7 +141,7 @@ def test_the_survivor_with_the_most_is_taken(cluster):
     cluster.put("late", "2", nodes=[second, third])
     for node in (second, third):
         node.kill()
-    left = [Left(first), Left(third)]
+    left = [RecoverySource(first), RecoverySource(third)]
     move(first, "recovered")
     result = recover(cluster, first, left, "--i-know-they-are-gone")
     assert result.returncode == 0, result.stderr
@@ -156,15 +156,15 @@ def test_the_survivor_with_the_most_is_taken(cluster):
 def test_what_cannot_be_read_is_said(ruins):
     cluster = ruins
     first, second, _ = cluster.nodes
-    left = [Left(first)]
+    left = [RecoverySource(first)]
     move(first, "recovered")
-    wrong = Left(second)
+    wrong = RecoverySource(second)
     wrong.data_dir = left[0].data_dir
     result = recover(cluster, first, [wrong], "--i-know-they-are-gone")
     assert result.returncode == 1
     assert str(left[0].data_dir) in result.stderr
     assert not first.data_dir.exists()
-    missing = Left(second)
+    missing = RecoverySource(second)
     missing.data_dir = cluster.dir / "nothing"
     result = recover(cluster, first, [missing])
     assert result.returncode == 1
@@ -173,7 +173,7 @@ def test_what_cannot_be_read_is_said(ruins):
 
 def check(node, *options):
     return subprocess.run([STRONGROOM, "node", "check", "--config", node.config_path, *options],
-                          capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+                          capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
 
 
 def test_check_reads_everything(cluster):

@@ -8,7 +8,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import Cluster, wait_for
 from harness.consistency import wait_equal
-from harness.faults.chaos import judge, needs_network
+from harness.faults.chaos import check_run, needs_network
 from harness.faults.inject import leader_of
 from harness.faults.network import Network
 from harness.linearizability.recorded import RecordedLoad
@@ -83,7 +83,7 @@ def test_any_zone_may_vanish(five, record_property):
     for node in five.nodes:
         load.read_all(node)
     wait_equal(five.nodes)
-    judge("zones", load.history.ops, record_property)
+    check_run("zones", load.history.ops, record_property)
     gaps.sort()
     record_property("figures", f"{len(gaps)} times a zone lost: no write for "
                                f"{gaps[len(gaps) // 2]:.2f} s at the median, {gaps[-1]:.2f} s at most")

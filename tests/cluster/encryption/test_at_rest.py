@@ -12,7 +12,7 @@ import sys
 import pytest
 
 from harness import search
-from harness.cluster import PATIENCE_S, STRONGROOM, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.process import is_sanitized
 from harness.search import files, found_in
 
@@ -66,7 +66,7 @@ def core_dir(tmp_path):
     path = tmp_path / "cores"
     path.mkdir()
     aborted = subprocess.run([*UNLIMITED, path, sys.executable, "-c", "import os; os.abort()"],
-                             check=False, timeout=PATIENCE_S, capture_output=True)
+                             check=False, timeout=WAIT_TIMEOUT_S, capture_output=True)
     assert aborted.returncode == -signal.SIGABRT
     cores = list(path.iterdir())
     if not cores:
@@ -105,10 +105,10 @@ def test_a_command_with_a_recovery_key_leaves_no_core(one_node, core_dir):
                  "--endpoint", f"http://127.0.0.1:{server.getsockname()[1]}", "--recovery-key",
                  key, "--config", node.config_path], stderr=subprocess.DEVNULL,
                 env={**os.environ, "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"}) as it:
-            server.settimeout(PATIENCE_S)
+            server.settimeout(WAIT_TIMEOUT_S)
             server.accept()[0].recv(1)
             it.send_signal(signal.SIGABRT)
-            assert it.wait(timeout=PATIENCE_S) == -signal.SIGABRT
+            assert it.wait(timeout=WAIT_TIMEOUT_S) == -signal.SIGABRT
     assert list(core_dir.iterdir()) == []
 
 

@@ -16,7 +16,7 @@ from cryptography.exceptions import InvalidTag
 from harness import search
 from harness.admin import metric
 from harness.audit.report import Page
-from harness.cluster import PATIENCE_S, ROOT, free_port, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, ROOT, free_port, wait_for
 from harness.encryption.rotation import change_master_key, keys
 
 EXAMPLES = ROOT / "deploy" / "master-key"
@@ -25,7 +25,7 @@ soak = pytest.mark.skipif(not os.environ.get("STRONGROOM_SOAK"), reason="STRONGR
 
 
 def run(*words):
-    done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    done = subprocess.run(words, capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
 

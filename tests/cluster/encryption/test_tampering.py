@@ -15,7 +15,7 @@ import grpc
 import pytest
 
 from harness import messages as m
-from harness.cluster import PATIENCE_S, Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.encryption import lmdb_file
 
 # The number of bit flips. Each costs one start of the node.
@@ -26,7 +26,7 @@ STORED_DATA_ERRORS = (1, 2, 3, 4)  # exit codes that are not crashes
 
 
 def call(channel, method, request, **options):
-    return channel.unary_unary(f"/etcdserverpb.{method}")(request.SerializeToString(), timeout=PATIENCE_S, **options)
+    return channel.unary_unary(f"/etcdserverpb.{method}")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S, **options)
 
 
 class Victim:
@@ -114,7 +114,7 @@ class Victim:
         self.node.log_path.unlink()
         tamper()
         self.node.start()
-        deadline = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + WAIT_TIMEOUT_S
         while self.node.is_running() and 'msg="up"' not in self.node.log():
             assert time.monotonic() < deadline, f"{what}: the node neither starts nor exits"
             time.sleep(0.005)

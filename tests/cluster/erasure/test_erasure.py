@@ -23,7 +23,7 @@ from harness.erasure.cluster import start_with_subjects  # noqa: F401
 from harness.erasure.cluster import status  # noqa: F401
 from harness.erasure.cluster import there  # noqa: F401
 from harness.erasure.cluster import wait_complete  # noqa: F401
-from harness.erasure.cluster import restore_anew
+from harness.erasure.cluster import restore_new_cluster
 from harness.erasure.investigator import Investigator, derive
 from harness.faults.inject import give_clocks, set_clock
 from harness.runbook import Runbook
@@ -121,7 +121,7 @@ def test_a_year_of_backups_is_noise_for_her_alone(there, record_property):
     assert backups.items() <= listing(there.target).items(), "no backup has changed"
     cluster.strongroom("backup", "verify", "--from", there.url, "--recovery-key", there.key)
     for revision, state in states.items():
-        done = restore_anew(there, "--at", str(revision), "--bump", "0")
+        done = restore_new_cluster(there, "--at", str(revision), "--bump", "0")
         assert "1 records of erased subjects, and 0" in done.stdout, done.stderr
         assert "matches the manifest" in done.stdout
         after.read_node(there.nodes[0])
@@ -179,18 +179,18 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     new_keys = second.read_bytes()
     for content, word in ((old_keys, "swapped"), (b"\0\0\0\0" + new_keys[4:], "edited"), (b"", "truncated")):
         second.write_bytes(content)
-        assert word in restore_anew(there).stderr and not node.data_dir.exists()
+        assert word in restore_new_cluster(there).stderr and not node.data_dir.exists()
     second.unlink()
     first.write_bytes(old_keys)  # they would bring her back
-    assert "nor a newer one" in restore_anew(there, "--at", str(early)).stderr
+    assert "nor a newer one" in restore_new_cluster(there, "--at", str(early)).stderr
     assert "subject keys" in cluster.strongroom("backup", "verify", "--from", there.url, check=False).stdout
-    assert "4 whose keys are lost" in restore_anew(there, "--drop-keyless").stdout
-    assert "3 whose keys are lost" in restore_anew(there, "--stale-keys", "--drop-keyless").stdout
-    assert "do not decrypt 3 records" in restore_anew(there, "--stale-keys").stderr
+    assert "4 whose keys are lost" in restore_new_cluster(there, "--drop-keyless").stdout
+    assert "3 whose keys are lost" in restore_new_cluster(there, "--stale-keys", "--drop-keyless").stdout
+    assert "do not decrypt 3 records" in restore_new_cluster(there, "--stale-keys").stderr
     first.unlink()
     second.write_bytes(new_keys)
 
-    assert restore_anew(there).returncode == 0
+    assert restore_new_cluster(there).returncode == 0
     node.subjects = "[]"  # no pattern, but the grace period of 0
     assert records(there.start(section)) == state  # the patterns come with it
     there.wait_shipped()
@@ -201,9 +201,9 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     second.unlink()
     wait_complete(node, 2)
     options = ["--cluster", old_cluster, "--keys-signed-by", fingerprint(cluster)]
-    assert restore_anew(there, *options, "--at", str(early)).returncode == 0
+    assert restore_new_cluster(there, *options, "--at", str(early)).returncode == 0
     assert records(there.start()) == {b"ward/1": b"nobody's"}
-    assert restore_anew(there, *options).returncode == 0
+    assert restore_new_cluster(there, *options).returncode == 0
     del state[b"person/1/notes"]
     assert records(there.start()) == state
 
@@ -232,10 +232,10 @@ def test_the_keys_follow_a_new_recovery_key(there):
     erase(cluster, "person/3/")
     cluster.strongroom("backup", "create")
     cluster.close()
-    assert "--keys-recovery-key" in restore_anew(there, "--at", str(early)).stderr
-    assert restore_anew(there, "--at", str(early), "--keys-recovery-key", newer).returncode == 0
+    assert "--keys-recovery-key" in restore_new_cluster(there, "--at", str(early)).stderr
+    assert restore_new_cluster(there, "--at", str(early), "--keys-recovery-key", newer).returncode == 0
     assert records(there.start()) == {b"person/1/notes": b"one"}
-    assert restore_anew(there, "--recovery-key", newer).returncode == 0
+    assert restore_new_cluster(there, "--recovery-key", newer).returncode == 0
     assert len(records(there.start())) == 2
 
 
@@ -289,4 +289,4 @@ def test_erasures_while_keys_change(there):
     cluster.close()
     left = Investigator(there.key).read_target(there.target).read_node(node)
     assert [number for number in range(20) if not left.opens(b"person/%d/" % number)] == [*range(9)]
-    assert restore_anew(there).returncode == 0 and len(records(there.start())) == 11
+    assert restore_new_cluster(there).returncode == 0 and len(records(there.start())) == 11

@@ -20,7 +20,7 @@ from harness.erasure.cluster import start_with_subjects  # noqa: F401
 from harness.erasure.cluster import status  # noqa: F401
 from harness.erasure.cluster import there  # noqa: F401
 from harness.erasure.cluster import wait_complete  # noqa: F401
-from harness.erasure.cluster import history, restore_anew
+from harness.erasure.cluster import history, restore_new_cluster
 from harness.erasure.investigator import Investigator
 from harness.faults.clock import DAY_S, confirm, wait_rounds
 from harness.faults.inject import give_clocks, set_clock
@@ -87,7 +87,7 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(there, node, tmp_path
     assert "no erasure in its grace period" in as_client(cluster, "root", "--cancel").stderr
     assert steps(cluster) == [("erasure.erase", "ok"), ("erasure.cancel", "ok"),
                               ("erasure.cancel", "SUBJECT_NOT_HIDDEN")]
-    assert restore_anew(there).returncode == 0 and records(there.start()) == EVERYONE
+    assert restore_new_cluster(there).returncode == 0 and records(there.start()) == EVERYONE
 
 
 def test_only_a_second_listed_administrator_confirms(there, node):
@@ -158,7 +158,7 @@ def test_a_restored_cluster_hides_the_subject_and_restarts_the_grace_period(ther
     cluster, early = there.cluster, there.revision()
     erase(cluster, HER)
     erase(cluster, "person/2/")
-    assert restore_anew(there, "--at", str(early)).returncode == 0
+    assert restore_new_cluster(there, "--at", str(early)).returncode == 0
     set_clock(node, 30 * DAY_S)  # long after the due date, and a new data directory trusts its clock
     there.start()
     wait_for(lambda: all(one.due_ms for one in status(node).state.hidden), "new due dates")
@@ -259,7 +259,7 @@ def test_a_restore_to_before_the_pattern_keeps_track_of_older_values(there):
     cluster.strongroom("backup", "create")
     wait_for(lambda: list(there.target.glob("subjects/*/*.srk")), "the upload of the keys")
 
-    assert restore_anew(there, "--at", str(old), "--bump", "0").returncode == 0
+    assert restore_new_cluster(there, "--at", str(old), "--bump", "0").returncode == 0
     assert put(there.start(), b"person/1/old", b"encrypted by subject") < old + 3
     cluster.strongroom("erase", HER, "--reason", "article 17", "--yes", "--wait", "0")
     assert "compacted" in refusal(node, messages.RangeRequest(key=b"person/1/old", revision=old))

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from harness.cluster import PATIENCE_S, STRONGROOM, free_port, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, free_port, wait_for
 from harness.command import Command  # noqa: F401
 from harness.command import next_line  # noqa: F401
 from harness.command import sr  # noqa: F401
@@ -142,7 +142,7 @@ def test_watch_outlives_a_restart(sr):
         sr.cluster.start()
         sr("del", "w/1")
         assert next_line(watch) == f"{at + 1}\tdelete\tw/1\t\ta"
-        assert watch.wait(PATIENCE_S) == 0
+        assert watch.wait(WAIT_TIMEOUT_S) == 0
     sr.cluster.etcdctl("compact", str(at + 1))
     assert f"starts at revision {at + 1}" in sr.fails(1, "watch", "w/1", "--revision", str(at))
 
@@ -164,7 +164,7 @@ def test_leases(sr):
     with sr.start("lease", "keep-alive", lease) as keeper:
         assert "renewed" in next_line(keeper)
         sr("lease", "revoke", lease)
-        assert keeper.wait(PATIENCE_S) == 6
+        assert keeper.wait(WAIT_TIMEOUT_S) == 6
 
 
 def test_an_unknown_outcome_is_resolved(cluster):
@@ -219,7 +219,7 @@ def test_a_slow_pipe_is_not_waited_for(sr):
     with sr.start("import", "-") as process:
         process.stdin.write(lines_of([("slow", "x")]))
         wait_for(lambda: sr("list", "slow"), "the first record")
-        _, error = process.communicate(b"{", PATIENCE_S)
+        _, error = process.communicate(b"{", WAIT_TIMEOUT_S)
         assert process.returncode == 1 and b"line 2" in error and b"earlier lines were written" in error
 
 

@@ -10,7 +10,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import messages as m
-from harness.cluster import PATIENCE_S, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 ETCD_METRICS = """etcd_server_has_leader etcd_server_leader_changes_seen_total etcd_server_proposals_failed_total
     etcd_mvcc_db_total_size_in_bytes etcd_mvcc_db_total_size_in_use_in_bytes etcd_disk_wal_fsync_duration_seconds_count
@@ -43,7 +43,7 @@ def test_an_alarm_for_member_0_is_for_the_cluster(shared):
     def alarm(action):
         with shared.nodes[0].channel() as channel:
             request = rpc_pb2.AlarmRequest(action=action, alarm="NOSPACE")
-            return [one.memberID for one in rpc_pb2_grpc.MaintenanceStub(channel).Alarm(request, timeout=PATIENCE_S).alarms]
+            return [one.memberID for one in rpc_pb2_grpc.MaintenanceStub(channel).Alarm(request, timeout=WAIT_TIMEOUT_S).alarms]
 
     assert alarm("ACTIVATE") == alarm("GET") == [0]
     assert "space exceeded" in shared.etcdctl("put", "alarm", "1", check=False).stderr
@@ -54,7 +54,7 @@ def test_an_alarm_for_member_0_is_for_the_cluster(shared):
 
 def test_a_snapshot_names_its_version(shared):
     with shared.nodes[0].channel() as channel:
-        responses = list(channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", timeout=PATIENCE_S))
+        responses = list(channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", timeout=WAIT_TIMEOUT_S))
     assert m.SnapshotResponse.FromString(responses[0]).version == "3.7.0"
 
 
@@ -69,7 +69,7 @@ def test_a_learner_returns_the_code_of_the_clients_release(one_node):
     old, new = grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.FAILED_PRECONDITION
     for version, code in ((None, old), ("3.5", old), ("3.6", new), ("3.10", new), ("4.0", new)):
         with learner.channel() as channel, pytest.raises(grpc.RpcError) as raised:
-            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"a"), timeout=PATIENCE_S,
+            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"a"), timeout=WAIT_TIMEOUT_S,
                                                metadata=version and [("client-api-version", version)])
         assert (raised.value.code(), raised.value.details()) == (code, "etcdserver: rpc not supported for learner")
 
@@ -86,7 +86,7 @@ def test_a_stream_without_a_message_ends_without_a_leader(cluster):
     requests = queue.Queue()
     with node.channel() as channel:
         def open_stream(method):
-            return channel.stream_stream(f"/etcdserverpb.{method}")(iter(requests.get, None), timeout=PATIENCE_S,
+            return channel.stream_stream(f"/etcdserverpb.{method}")(iter(requests.get, None), timeout=WAIT_TIMEOUT_S,
                                                                     metadata=[("hasleader", "true")])
 
         calls = [open_stream("Watch/Watch"), open_stream("Lease/LeaseKeepAlive")]

@@ -21,7 +21,7 @@ from harness.audit import expected as owed
 from harness.consistency import wait_equal
 from harness.faults import inject as faults
 from harness.faults.chaos import make_place  # noqa: F401
-from harness.faults.chaos import (ALL_FAULTS, MINUTES, judge, keep, needs_network, one_fault, seed_of_run,
+from harness.faults.chaos import (ALL_FAULTS, MINUTES, check_run, keep, needs_network, one_fault, seed_of_run,
                                   shuffled_forever)
 from harness.linearizability.check import check
 from harness.linearizability.recorded import RecordedLoad
@@ -65,7 +65,7 @@ def chaos(cluster, chooser, order, name, seconds, record_property):
     for node in cluster.nodes:
         load.read_all(node)
     wait_equal(cluster.nodes)
-    judge(name, load.history.ops, record_property)
+    check_run(name, load.history.ops, record_property)
     if audit:
         judge_audit(cluster, load, record_property)
     return counts

@@ -6,7 +6,7 @@ import shutil
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.audit import cluster as audited
-from harness.cluster import PATIENCE_S
+from harness.cluster import WAIT_TIMEOUT_S
 from harness.erasure.cluster import erase  # noqa: F401
 from harness.erasure.cluster import put  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
@@ -23,7 +23,7 @@ KEYS = [STEM[:size - 1] + last for size in (465, 466, 900, 901, 5000, LONGEST)
 def watched(channel, key, end, count):
     """The keys of the first events since the first revision."""
     request = rpc_pb2.WatchRequest(create_request={"key": key, "range_end": end, "start_revision": 1})
-    responses = rpc_pb2_grpc.WatchStub(channel).Watch(iter([request]), timeout=PATIENCE_S)
+    responses = rpc_pb2_grpc.WatchStub(channel).Watch(iter([request]), timeout=WAIT_TIMEOUT_S)
     keys = []
     while len(keys) < count:
         keys += [event.kv.key for event in next(responses).events]
@@ -44,7 +44,7 @@ def test_long_keys_work_from_the_first_write_to_a_restore(there):  # noqa: F811
             rpc_pb2_grpc.KVStub(channel).Put(
                 rpc_pb2.PutRequest(key=key, value=value, lease=7 if key.endswith(b"a") else 0))
     put(node, SUBJECT + b"notes", b"erased")
-    assert erase(cluster, SUBJECT.decode(), "--wait", str(PATIENCE_S))["records"] == 1
+    assert erase(cluster, SUBJECT.decode(), "--wait", str(WAIT_TIMEOUT_S))["records"] == 1
     locked = cluster.strongroom("lock", "l" * (LONGEST - 17), "--", "printenv", "STRONGROOM_LOCK_KEY")
     assert locked.stdout.startswith("l" * (LONGEST - 17) + "/")
 

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from harness.admin import metric
-from harness.cluster import PATIENCE_S, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import Command  # noqa: F401
 from harness.command import next_line  # noqa: F401
 from harness.command import sr  # noqa: F401
@@ -55,7 +55,7 @@ def test_one_at_a_time(sr):
         with sr.start(*lock, *HOLD) as impatient, sr.start(*lock, *HOLD) as second:
             queue_has(3)
             impatient.terminate()
-            assert impatient.wait(PATIENCE_S) == 143 and impatient.stdout.read() == b""
+            assert impatient.wait(WAIT_TIMEOUT_S) == 143 and impatient.stdout.read() == b""
             first.terminate()
             assert int(next_line(second).split()[0]) > int(token)
             sr.fails(6, "put", "fenced", "too late", "--fence", **fence)
@@ -67,7 +67,7 @@ def test_one_at_a_time(sr):
 def test_a_lock_that_is_taken_away(sr):
     with sr.start("lock", "c", "--ttl", "600", *HOLD) as holder:
         sr("del", next_line(holder).split()[1])
-        assert holder.wait(PATIENCE_S) == 6 and b"lost" in holder.stderr.read()
+        assert holder.wait(WAIT_TIMEOUT_S) == 6 and b"lost" in holder.stderr.read()
 
 
 def test_a_lock_that_cannot_be_renewed(sr):
@@ -75,7 +75,7 @@ def test_a_lock_that_cannot_be_renewed(sr):
         orphan = int(next_line(holder))
         sr.nodes[0].process.send_signal(signal.SIGSTOP)
         try:
-            assert holder.wait(PATIENCE_S) == 6
+            assert holder.wait(WAIT_TIMEOUT_S) == 6
         finally:
             sr.nodes[0].process.send_signal(signal.SIGCONT)
         assert not os.path.exists(f"/proc/{orphan}") and b"renewed" in holder.stderr.read()
@@ -96,7 +96,7 @@ def test_a_killed_process_leaves_no_job(sr, victim):
         orphan, supervisor = int(next_line(holder)), int(next_line(holder))
         os.kill(holder.pid if victim == "command" else supervisor, signal.SIGKILL)
         wait_for(lambda: not is_running(orphan), "the job's child to be killed")
-        assert holder.wait(PATIENCE_S) == (-9 if victim == "command" else 137)
+        assert holder.wait(WAIT_TIMEOUT_S) == (-9 if victim == "command" else 137)
 
 
 def test_the_job_of_a_stopped_command_is_gone_before_the_next_holder(sr):
@@ -105,7 +105,7 @@ def test_the_job_of_a_stopped_command_is_gone_before_the_next_holder(sr):
         holder.send_signal(signal.SIGSTOP)
         sr("lock", "f", "--", "test", "!", "-e", f"/proc/{orphan}")
         holder.send_signal(signal.SIGCONT)
-        assert holder.wait(PATIENCE_S) == 6
+        assert holder.wait(WAIT_TIMEOUT_S) == 6
 
 
 def test_a_loss_just_before_the_job_exits_is_reported(sr):
@@ -116,7 +116,7 @@ def test_a_loss_just_before_the_job_exits_is_reported(sr):
         holder.stdin.write(b"done\n")
         wait_for(lambda: not is_running(pid), "the job to exit")
         holder.send_signal(signal.SIGCONT)
-        assert holder.wait(PATIENCE_S) == 6 and b"exited with 0" in holder.stderr.read()
+        assert holder.wait(WAIT_TIMEOUT_S) == 6 and b"exited with 0" in holder.stderr.read()
 
 
 def test_a_compacted_watch_is_started_again(sr):
@@ -133,7 +133,7 @@ def test_a_compacted_watch_is_started_again(sr):
         holder.send_signal(signal.SIGCONT)
         wait_for(lambda: metric(node, "watchers_canceled_total") == 1, "the watch to fail")
         sr("del", key)
-        assert holder.wait(PATIENCE_S) == 6 and b"lost" in holder.stderr.read()
+        assert holder.wait(WAIT_TIMEOUT_S) == 6 and b"lost" in holder.stderr.read()
 
 
 def test_an_outage_is_not_reported_as_a_held_lock(cluster):
@@ -149,4 +149,4 @@ def test_an_outage_is_not_reported_as_a_held_lock(cluster):
                 node.start()
             cluster.wait_ready()
             holder.terminate()
-            assert next_line(standby) == "runs" and standby.wait(PATIENCE_S) == 0
+            assert next_line(standby) == "runs" and standby.wait(WAIT_TIMEOUT_S) == 0

@@ -16,7 +16,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import admin, metric
 from harness.audit import cluster as audited
-from harness.cluster import PATIENCE_S, Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.faults import disk
 from harness.faults.disk import MIB, Disk
 from harness.process import peak_mib
@@ -178,7 +178,7 @@ def test_no_operator_is_needed_and_no_client_is_stuck(node):
             application.is_stopping = True
             print(dict(application.steps), dict(application.errors))
         for client in clients:
-            client.result(PATIENCE_S)
+            client.result(WAIT_TIMEOUT_S)
         application.check_objects()
     assert peak_mib(node) < 220
     wait_for(lambda: admin(node, "/health")[0] == 200, "the node to be healthy")

@@ -10,7 +10,7 @@ from harness.cluster import Cluster, wait_for
 from harness.consistency import wait_equal
 from harness.faults import disk
 from harness.faults.disk import MIB, Disk
-from harness.faults.space import get, put, refuses_puts
+from harness.faults.space import get, put, rejects_puts
 from harness.workload import Workload
 
 RESERVE = 12 * MIB
@@ -51,7 +51,7 @@ def shows_alarm(node, of):
 
 def expect_short(node):
     """What a node that is short of space says and does, and what the others say of it."""
-    wait_for(lambda: refuses_puts(node), f"{node.name} to refuse puts")
+    wait_for(lambda: rejects_puts(node), f"{node.name} to refuse puts")
     assert shows_alarm(node, node)
     for other in node.cluster.nodes:
         wait_for(lambda other=other: shows_alarm(other, node), f"{other.name} to know")
@@ -127,7 +127,7 @@ def test_one_node_has_no_space_at_all(disks, role):
         wait_for(lambda: all(put(other, "more") is None for other in others),
                  "the others to go on")
         assert disks.wait_leader() is not node
-        wait_for(lambda: refuses_puts(node), f"{node.name} to refuse puts")
+        wait_for(lambda: rejects_puts(node), f"{node.name} to refuse puts")
         assert get(node, "kept", serializable=True) == b"kept"
         code, page = admin(node, "/readyz")
         assert (code, "disk" in page) == (503, True), page
@@ -183,7 +183,7 @@ def test_all_nodes_have_no_space(disks):
         for node in disks.nodes:
             node.disk.fill()
         for node in disks.nodes:
-            wait_for(lambda node=node: refuses_puts(node), f"{node.name} to refuse puts")
+            wait_for(lambda node=node: rejects_puts(node), f"{node.name} to refuse puts")
             assert get(node, "kept") == b"kept"
         for node in disks.nodes:
             node.kill()

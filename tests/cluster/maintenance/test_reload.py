@@ -81,16 +81,16 @@ def test_a_file_that_does_not_pass_changes_nothing(node):
 def test_targets_schedules_and_recovery_keys(node):
     cluster = node.cluster
 
-    def shipped(name):
+    def backed_up(name):
         return len(list((node.dir / name).glob("*/full/*.srm")))
 
     assert reload(node, offsite(node, "a"))["changed"] == ["backup"]
-    wait_for(lambda: shipped("a"), "a first backup")
+    wait_for(lambda: backed_up("a"), "a first backup")
     assert reload(node, offsite(node, "b"))["changed"] == ["backup.targets"]
-    wait_for(lambda: shipped("b"), "a backup at the new target")
+    wait_for(lambda: backed_up("b"), "a backup at the new target")
     (node.dir / "recovery").unlink()
     assert reload(node, offsite(node, "b"))["changed"] == ["backup.recovery_keys"]
-    wait_for(lambda: shipped("b") > 1, "a backup for the new key")
+    wait_for(lambda: backed_up("b") > 1, "a backup for the new key")
     reload(node, offsite(node, "b", full_times=["03:17"]))
     assert "03:17" in cluster.strongroom("backup", "status").stdout
     assert 'target="b"' in admin(node, "/metrics")[1]

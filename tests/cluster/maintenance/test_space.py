@@ -14,11 +14,11 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import admin, metric
 from harness.audit import cluster as audited
-from harness.cluster import PATIENCE_S, ROOT, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, ROOT, wait_for
 from harness.consistency import wait_equal
 from harness.faults import disk
 from harness.faults.disk import MIB, Disk
-from harness.faults.space import EXCEEDED, get, put, refuses_puts
+from harness.faults.space import EXCEEDED, get, put, rejects_puts
 from harness.initialized import Initialized  # noqa: F401
 from harness.initialized import stack  # noqa: F401
 from harness.runbook import blocks
@@ -93,7 +93,7 @@ def test_compaction_and_defragmentation_recover_a_full_disk(small_disk):
     leave_free(node, 384 << 10)
     assert "MiB of free disk" in small_disk.etcdctl(*DEFRAG, check=False).stderr
     leave_free(node, 5 * MIB)
-    wait_for(lambda: refuses_puts(node), "puts to be rejected")
+    wait_for(lambda: rejects_puts(node), "puts to be rejected")
     small_disk.etcdctl(*DEFRAG)
     wait_for(lambda: file_bytes(node) < 2 * MIB, "the file to shrink")
     node.disk.empty()
@@ -162,7 +162,7 @@ def test_an_audit_log_over_its_budget_throttles_only_its_heavy_readers(one_node)
         with one_node.channel(node.client_port, "flood") as channel:
             try:
                 for _ in range(count):
-                    rpc_pb2_grpc.KVStub(channel).Txn(request, timeout=PATIENCE_S)
+                    rpc_pb2_grpc.KVStub(channel).Txn(request, timeout=WAIT_TIMEOUT_S)
             except grpc.RpcError as error:
                 assert error.details() == EXCEEDED
                 return True
@@ -213,7 +213,7 @@ def test_the_kubernetes_recipe_permits_compaction_and_nothing_else(stack):  # no
         return subprocess.run(
             ["etcdctl", f"--endpoints=https://127.0.0.1:{cluster.ports['2379']}", "--cacert=r/operator/ca.crt",
              "--cert=r/operator/kube-apiserver.crt", "--key=r/operator/kube-apiserver.key",
-             f"--command-timeout={PATIENCE_S}s", *words], capture_output=True, text=True)
+             f"--command-timeout={WAIT_TIMEOUT_S}s", *words], capture_output=True, text=True)
 
     for key in ("/registry/pods/a", "compact_rev_key"):
         assert as_kubernetes("put", key, "1").returncode == 0

@@ -11,7 +11,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import PATIENCE_S, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 
 class Watch:
@@ -37,7 +37,7 @@ class Watch:
             self.responses.put(error)
 
     def next(self):
-        response = self.responses.get(timeout=PATIENCE_S)
+        response = self.responses.get(timeout=WAIT_TIMEOUT_S)
         assert not isinstance(response, grpc.RpcError), response
         return response
 
@@ -71,7 +71,7 @@ class Ctl:
 
     def expect(self, *lines):
         for line in lines:
-            assert self.lines.get(timeout=PATIENCE_S) == line
+            assert self.lines.get(timeout=WAIT_TIMEOUT_S) == line
 
     def say(self, line):
         self.process.stdin.write(line + "\n")

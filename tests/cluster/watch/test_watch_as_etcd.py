@@ -16,7 +16,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import PATIENCE_S, free_port, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 
 KEYS = [b"a", b"ab", b"b", b"ba", b"c", b"d"]
 STEPS = 80
@@ -63,11 +63,11 @@ class Side:
             def answered():
                 return [number for number, told in self.control.items()
                         if len(told) > before.get(number, 0)]
-            return self.changed.wait_for(answered, PATIENCE_S)[0]
+            return self.changed.wait_for(answered, WAIT_TIMEOUT_S)[0]
 
     def wait_cancelled(self, watcher):
         with self.changed:
-            assert self.changed.wait_for(lambda: self.control[watcher][-1][1], PATIENCE_S)
+            assert self.changed.wait_for(lambda: self.control[watcher][-1][1], WAIT_TIMEOUT_S)
 
     def counts(self):
         with self.changed:
@@ -77,7 +77,7 @@ class Side:
         with self.changed:
             assert self.changed.wait_for(
                 lambda: self.events[watcher] and
-                self.events[watcher][-1].kv.mod_revision >= revision, PATIENCE_S), \
+                self.events[watcher][-1].kv.mod_revision >= revision, WAIT_TIMEOUT_S), \
                 f"watcher {watcher} did not get revision {revision}"
 
 
@@ -92,7 +92,7 @@ class Sequence:
         self.watchers = {}  # those that get events: the first key, and whether they see puts
 
     def write(self, method, request):
-        revisions = [getattr(side.kv, method)(request, timeout=PATIENCE_S).header.revision
+        revisions = [getattr(side.kv, method)(request, timeout=WAIT_TIMEOUT_S).header.revision
                      for side in self.sides]
         assert revisions[0] == revisions[1]
         self.revision = revisions[0]
@@ -157,7 +157,7 @@ class Sequence:
             self.compacted = self.random.randint(self.compacted + 1, self.revision)
             for side in self.sides:
                 side.kv.Compact(rpc_pb2.CompactionRequest(revision=self.compacted, physical=True),
-                                timeout=PATIENCE_S)
+                                timeout=WAIT_TIMEOUT_S)
 
     def step(self):
         chance = self.random.randrange(20)

@@ -54,7 +54,7 @@ class Chaos:
             clients = [pool.submit(self.client, number) for number in range(4)]
             try:
                 for number in range(rounds):
-                    self.hurt(cluster, number)
+                    self.inject_fault(cluster, number)
             finally:
                 self.stopping.set()
             for client in clients:
@@ -85,7 +85,7 @@ class Chaos:
         goal = len(self.read) + 10
         wait_for(lambda: len(self.read) >= goal, "calls to succeed")
 
-    def hurt(self, cluster, number):
+    def inject_fault(self, cluster, number):
         self.wait_more()
         leader = cluster.wait_leader()
         if number % 4 == 3:

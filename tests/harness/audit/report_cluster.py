@@ -7,7 +7,7 @@ import time
 import pytest
 
 from harness.audit import cluster as audited
-from harness.backup.restore import Shipped
+from harness.backup.restore import BackedUpCluster
 from harness.cluster import wait_for
 from harness.command import told
 from harness.erasure import cluster as erasing
@@ -38,7 +38,7 @@ def change_master_key(node):
 
 @pytest.fixture(scope="module")
 def there(tmp_path_factory):
-    made = Shipped(tmp_path_factory.mktemp("evidence"))
+    made = BackedUpCluster(tmp_path_factory.mktemp("evidence"))
     cluster = made.cluster
     cluster.election_timeout_ms = 1000
     cluster.storage["log_segment_bytes"] = 1 << 20

@@ -7,7 +7,7 @@ import re
 import grpc
 from etcd3 import etcdrpc
 
-from harness.cluster import PATIENCE_S
+from harness.cluster import WAIT_TIMEOUT_S
 
 API = pathlib.Path(__file__).resolve().parents[3] / "node" / "api"
 # The paths in the method tables of all services.
@@ -147,7 +147,7 @@ class Client:
     def call(self, method, request):
         """The first answer, or the error. A watch has its errors in the answer."""
         call = self.channel.unary_stream(f"/{method}", None, None)(
-            request, metadata=self.metadata, timeout=PATIENCE_S)
+            request, metadata=self.metadata, timeout=WAIT_TIMEOUT_S)
         try:
             return next(call, b"")
         except grpc.RpcError as error:

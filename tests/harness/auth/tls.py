@@ -7,7 +7,7 @@ from contextlib import suppress
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import PATIENCE_S
+from harness.cluster import WAIT_TIMEOUT_S
 
 
 def can_call(node):
@@ -24,7 +24,7 @@ def can_call(node):
 def connect(context, port, session=None):
     """A connection on which a request was answered, or None."""
     with suppress(OSError):
-        tls = context.wrap_socket(socket.create_connection(("127.0.0.1", port), PATIENCE_S),
+        tls = context.wrap_socket(socket.create_connection(("127.0.0.1", port), WAIT_TIMEOUT_S),
                                   server_hostname="127.0.0.1", session=session)
         if is_served(tls):
             return tls

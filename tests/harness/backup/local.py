@@ -12,7 +12,7 @@ from harness.cluster import STRONGROOM, Cluster, wait_for
 DAY_MS = 86400000
 
 
-class Shipping:
+class BackupCluster:
     """A cluster of three that ships to a directory."""
 
     def __init__(self, path, **section):
@@ -73,11 +73,11 @@ class Shipping:
 
 
 @pytest.fixture
-def shipping(tmp_path):
+def backup_cluster(tmp_path):
     made = []
 
     def make(**section):
-        made.append(Shipping(tmp_path, **section))
+        made.append(BackupCluster(tmp_path, **section))
         return made[-1]
 
     yield make

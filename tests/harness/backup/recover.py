@@ -3,7 +3,7 @@
 
 import subprocess
 
-from harness.cluster import PATIENCE_S, STRONGROOM
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM
 
 
 def add(cluster, node, *options, nodes):
@@ -15,7 +15,7 @@ def recover(cluster, node, survivors, *options):
     named = [word for survivor in survivors
              for word in ("--from-dir", f"{survivor.data_dir}={survivor.master_key_path}")]
     return subprocess.run([STRONGROOM, "cluster", "recover", "--config", node.config_path, *named, *options],
-                          capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+                          capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
 
 
 def move(node, name):
@@ -26,7 +26,7 @@ def move(node, name):
     return old
 
 
-class Left:
+class RecoverySource:
     """What is left of a member: its directory and its key."""
 
     def __init__(self, node):

@@ -10,7 +10,7 @@ import subprocess
 
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import PATIENCE_S, STRONGROOM, Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster, wait_for
 from harness.consistency import everything
 
 
@@ -19,7 +19,7 @@ def listing(directory):
             for path in sorted(directory.rglob("*")) if path.is_file()}
 
 
-class Shipped:
+class BackedUpCluster:
     """What a cluster of three has shipped to a directory before its end."""
 
     def __init__(self, path):
@@ -76,7 +76,7 @@ class Shipped:
 
     def restore(self, *options, **others):
         return subprocess.run(self.words(*options, **others), capture_output=True, text=True,
-                              timeout=PATIENCE_S, check=False)
+                              timeout=WAIT_TIMEOUT_S, check=False)
 
     def start(self, offsite=None):
         """Start the first node, alone, on what was restored."""

@@ -3,7 +3,7 @@
 
 import json
 
-from harness.cluster import PATIENCE_S, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.runbook import Runbook
 
 
@@ -29,7 +29,7 @@ def change_master_key(node, between=None):
 
 
 def wait_destroyed(cluster):
-    assert "refused" not in cluster.strongroom("key", "wait", "--wait-timeout", str(PATIENCE_S - 5)).stdout
+    assert "refused" not in cluster.strongroom("key", "wait", "--wait-timeout", str(WAIT_TIMEOUT_S - 5)).stdout
 
 
 def change_data_keys(cluster):

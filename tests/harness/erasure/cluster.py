@@ -10,8 +10,8 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import messages
-from harness.backup.restore import Shipped
-from harness.cluster import PATIENCE_S, wait_for
+from harness.backup.restore import BackedUpCluster
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 PATTERN = "person/*/"
 
@@ -25,7 +25,7 @@ def call(channel, request, **options):
     name = request.DESCRIPTOR.name.removesuffix("Request")
     path = {"Erase": "/strongroom.v1.Erasure/Erase", "ErasureStatus": "/strongroom.v1.Erasure/Status",
             "HashKV": "/etcdserverpb.Maintenance/HashKV"}.get(name, f"/etcdserverpb.KV/{name}")
-    return method(channel, path, request)(request, timeout=PATIENCE_S, **options)
+    return method(channel, path, request)(request, timeout=WAIT_TIMEOUT_S, **options)
 
 
 def ask(node, request, **options):
@@ -75,7 +75,7 @@ def start_with_subjects(cluster):
 @pytest.fixture
 def there(tmp_path):
     """Three nodes that will ship to a directory; not started."""
-    made = Shipped(tmp_path)
+    made = BackedUpCluster(tmp_path)
     made.cluster.storage["log_segment_bytes"] = 1 << 20
     made.cluster.election_timeout_ms = 1000
     nodes = list(made.nodes)
@@ -84,7 +84,7 @@ def there(tmp_path):
     made.cluster.close()
 
 
-def restore_anew(there, *options):
+def restore_new_cluster(there, *options):
     node = there.nodes[0]
     if node.process is not None:
         node.kill()

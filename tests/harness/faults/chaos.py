@@ -35,7 +35,7 @@ def seed_of_run():
     return seed
 
 
-class Place:
+class ChaosEnvironment:
     """A cluster on a network of its own, with clocks and disks that can be hurt."""
 
     def __init__(self, directory, zones, audit):
@@ -73,7 +73,7 @@ def make_place(tmp_path):
     places = []
 
     def make(zones, audit=False):
-        places.append(Place(tmp_path, zones, audit))
+        places.append(ChaosEnvironment(tmp_path, zones, audit))
         make.nodes += places[-1].cluster.nodes
         places[-1].cluster.start()
         if audit:
@@ -92,7 +92,7 @@ def keep(name, ops):
     return path
 
 
-def judge(name, ops, record_property):
+def check_run(name, ops, record_property):
     """Fails when ops are not linearizable, and keeps them then."""
     verdict = check(ops)
     print(verdict.summary())

@@ -18,7 +18,7 @@ def put(node, key, value=b"x" * 1000, timeout=10):
             return error
 
 
-def refuses_puts(node):
+def rejects_puts(node):
     error = put(node, "probe")
     if error is None:
         return False

@@ -17,7 +17,7 @@ import types
 
 import pytest
 
-from harness.cluster import BUILD, PATIENCE_S, wait_for
+from harness.cluster import BUILD, WAIT_TIMEOUT_S, wait_for
 
 PROGRAMS = pathlib.Path(os.environ.get("STRONGROOM_LIBRARY_BUILD", BUILD)) / "tests" / "harness" / "programs"
 PREFIX, STALE, TRY, FAIL_FAST, REPEATABLE = 1 << 0, 1 << 2, 1 << 8, 1 << 9, 1 << 10
@@ -49,11 +49,11 @@ class Client(contextlib.AbstractContextManager):
         env = {**os.environ, "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
         self.process = subprocess.Popen([PROGRAMS / "library_remote"], text=True, env=env,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.open(**{"timeout_ms": PATIENCE_S * 500, **config})
+        self.open(**{"timeout_ms": WAIT_TIMEOUT_S * 500, **config})
 
     def __exit__(self, *_):
         try:
-            self.process.communicate(timeout=PATIENCE_S)
+            self.process.communicate(timeout=WAIT_TIMEOUT_S)
         finally:
             self.process.kill()
         assert self.process.returncode == 0
@@ -66,7 +66,7 @@ class Client(contextlib.AbstractContextManager):
               file=self.process.stdin, flush=True)
         answer = select.poll()
         answer.register(self.process.stdout, select.POLLIN)
-        assert answer.poll(PATIENCE_S * 1000), f"{name} hangs"
+        assert answer.poll(WAIT_TIMEOUT_S * 1000), f"{name} hangs"
         result = json.loads(self.process.stdout.readline(),
                             object_hook=lambda fields: types.SimpleNamespace(**fields))
         assert expect in (None, result.code), f"{name}: {result}"

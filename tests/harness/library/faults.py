@@ -24,7 +24,7 @@ def part(node):
 
 
 @contextlib.contextmanager
-def hurt(node, fault):
+def inject_fault(node, fault):
     cure = fault(node)
     try:
         yield

@@ -69,7 +69,7 @@ class _Key:
         elif self.values.setdefault(op.mod, op.seen) != op.seen:
             self.errors.append(f"{op}: {self.values[op.mod]} was written at {op.mod}")
 
-    def judge(self, op):
+    def check_run(self, op):
         """What is wrong with a read, or None."""
         at = bisect.bisect_right(self.revisions, op.revision)
         revision = self.revisions[at - 1] if at else 0
@@ -91,7 +91,7 @@ def violations(ops):
         key = _Key(own)
         found += [f"{name}: {error}" for error in key.errors]
         for op in own:
-            error = key.judge(op) if op.reads and op.revision is not None else None
+            error = key.check_run(op) if op.reads and op.revision is not None else None
             if error is not None:
                 found.append(f"{name}: {error}")
     return found

@@ -55,7 +55,7 @@ def fields_of(message):
     return found
 
 
-class Asker:
+class JoinClient:
     """One connection to join, of the node that has the certificate @name of @pki."""
 
     def __init__(self, member, name, pki):
@@ -102,7 +102,7 @@ class Asker:
 
 def ask(member, node, token, pki=None):
     """The answer to one request."""
-    asker = Asker(member, node.name, pki or member.cluster.pki)
+    asker = JoinClient(member, node.name, pki or member.cluster.pki)
     asker.ask(node, token)
     answer = asker.answer()
     asker.close()
