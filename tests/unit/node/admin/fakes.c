@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the fake node behind the admin port tests.
+ */
 #include "tests/unit/node/admin/fakes.h"
 
 #include <string.h>

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the blocking gRPC test client.
+ */
 #include "client.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the etcd methods of the test server.
+ */
 #include "etcd.h"
 
 #include <string.h>

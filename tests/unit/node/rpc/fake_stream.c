@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements an in-memory replacement for the streams of node/net.
+ */
 #include "fake_stream.h"
 
 struct sr_stream fake_stream;

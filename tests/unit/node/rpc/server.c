@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the test server and its service.
+ */
 #include "server.h"
 
 #include <setjmp.h>

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests the gRPC header helpers: timeouts, status messages, content types, and request IDs.
+ */
 #include "node/rpc/grpc.h"
 
 #include <setjmp.h>
