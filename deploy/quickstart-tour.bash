@@ -62,7 +62,7 @@ write_load() {
     while [ -d tour ] && [ ! -e tour/stop ]; do
         n=$((n + 1))
         strongroom put "load/$1/$n" x >/dev/null 2>&1 && list=acknowledged || list=failed
-        say "load/$1/$n" >>"tour/$list"
+        print_line "load/$1/$n" >>"tour/$list"
     done
 }
 
@@ -161,7 +161,7 @@ tour() {
     add_profile officer >/dev/null
     add_user nurse person/ >/dev/null
     add_user billing invoice/ >/dev/null
-    say "A temporary cluster is running: three nodes in three zones, with backups to another directory."
+    print_line "A temporary cluster is running: three nodes in three zones, with backups to another directory."
     tour_write
     tour_failover
     tour_encryption

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Three zones on one machine, for trying things out: see docs/operations/containers.md.
+# Runs three zones on one machine, for evaluation: see docs/operations/containers.md.
 name: strongroom
 
 x-common: &common
@@ -20,7 +20,7 @@ x-node: &node
     start_period: 1m
 
 services:
-  # Makes keys, certificates and configurations, once. Each node gets only its own.
+  # Generates keys, certificates, and configurations once. Each node gets only its own.
   init:
     <<: *common
     user: "0"
@@ -54,7 +54,7 @@ services:
     <<: *node
     ports: ["127.0.0.1:23793:2379"]
     volumes: [n3-keys:/etc/strongroom:ro, n3-data:/var/lib/strongroom]
-  # The command, with the administrator's certificate.
+  # The CLI, with the administrator's certificate.
   console:
     <<: *common
     command: [sleep, 3650d]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# An issuer for certManager.issuerRef. Share it with nothing else: its certificates open the cluster.
+# An issuer for certManager.issuerRef. Do not share it: its certificates grant access to the cluster.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -8,7 +8,7 @@ metadata:
 spec:
   ca: {secretName: records-ca}
 ---
-# For an application. The common name is its user.
+# An application's certificate. The common name is the user name.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Made from the chart by deploy/kubernetes/render. See docs/operations/kubernetes.md.
+# Generated from the chart by deploy/kubernetes/render. See docs/operations/kubernetes.md.
 ---
 # Source: strongroom/templates/network-policy.yaml
 apiVersion: networking.k8s.io/v1
@@ -218,7 +218,7 @@ data:
         private_key: /etc/strongroom/tls.key
 ---
 # Source: strongroom/templates/services.yaml
-# For clients: the members that are ready.
+# The client Service, which routes to ready members.
 apiVersion: v1
 kind: Service
 metadata:
@@ -236,7 +236,7 @@ spec:
     - {name: client, port: 2379}
 ---
 # Source: strongroom/templates/services.yaml
-# A DNS name for each member. They need each other to become ready.
+# A DNS name for each member. Members must reach each other before they become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -284,7 +284,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        # Otherwise each mount opens all files to the group, and the node refuses its join token.
+        # Otherwise each mount makes all files group-accessible, and the node rejects its join token.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       nodeSelector: {}
@@ -326,7 +326,7 @@ metadata:
 spec:
   replicas: 1
   serviceName: records-members
-  # Otherwise a change restarts all members at once. deploy/kubernetes/roll takes them in turn.
+  # Otherwise a change restarts all members at once. deploy/kubernetes/roll restarts one at a time.
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels:
@@ -349,7 +349,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        # Otherwise each mount opens all files to the group, and the node refuses its join token.
+        # Otherwise each mount makes all files group-accessible, and the node rejects its join token.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       terminationGracePeriodSeconds: 60
@@ -406,7 +406,7 @@ spec:
       volumes:
         - name: config
           projected:
-            defaultMode: 288 # 0440: the node refuses a key that all can read
+            defaultMode: 288 # 0440: the node rejects a world-readable key
             sources:
               - configMap:
                   name: records
@@ -436,7 +436,7 @@ metadata:
 spec:
   replicas: 1
   serviceName: records-members
-  # Otherwise a change restarts all members at once. deploy/kubernetes/roll takes them in turn.
+  # Otherwise a change restarts all members at once. deploy/kubernetes/roll restarts one at a time.
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels:
@@ -459,7 +459,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        # Otherwise each mount opens all files to the group, and the node refuses its join token.
+        # Otherwise each mount makes all files group-accessible, and the node rejects its join token.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       terminationGracePeriodSeconds: 60
@@ -516,7 +516,7 @@ spec:
       volumes:
         - name: config
           projected:
-            defaultMode: 288 # 0440: the node refuses a key that all can read
+            defaultMode: 288 # 0440: the node rejects a world-readable key
             sources:
               - configMap:
                   name: records
@@ -546,7 +546,7 @@ metadata:
 spec:
   replicas: 1
   serviceName: records-members
-  # Otherwise a change restarts all members at once. deploy/kubernetes/roll takes them in turn.
+  # Otherwise a change restarts all members at once. deploy/kubernetes/roll restarts one at a time.
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels:
@@ -569,7 +569,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        # Otherwise each mount opens all files to the group, and the node refuses its join token.
+        # Otherwise each mount makes all files group-accessible, and the node rejects its join token.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       terminationGracePeriodSeconds: 60
@@ -626,7 +626,7 @@ spec:
       volumes:
         - name: config
           projected:
-            defaultMode: 288 # 0440: the node refuses a key that all can read
+            defaultMode: 288 # 0440: the node rejects a world-readable key
             sources:
               - configMap:
                   name: records

@@ -388,7 +388,7 @@ def test_lost_majority(site):
     for node in site.nodes:
         node.run("systemctl stop strongroom")
     a_minute_later = f"find {DATA}.old -exec touch -d '2 minutes ago' {{}} +"  # or `recover` refuses
-    follow("lost-majority", site.nodes[0], {0: f"mv {DATA} {DATA}.old; {MAKE_DIR} {DATA}", 1: a_minute_later},
+    follow("lost-quorum", site.nodes[0], {0: f"mv {DATA} {DATA}.old; {MAKE_DIR} {DATA}", 1: a_minute_later},
            DATA_DIR=f"{DATA}.old", KEK_FILE=KEY)
 
 

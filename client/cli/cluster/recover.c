@@ -2,7 +2,7 @@
  *
  * Implements `strongroom cluster recover`, which creates the first member of a new cluster from the
  * remaining data directories of one that has permanently lost its quorum. See
- * docs/operations/lost-majority.md.
+ * docs/operations/lost-quorum.md.
  *
  *   lock and copy each source ──► print its state ──► fail if the old cluster may be running
  *     ──► apply the log of the most recent one ──► create the new data directory

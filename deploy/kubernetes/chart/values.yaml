@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-# See docs/operations/kubernetes.md. The name of the release is that of the cluster.
+# See docs/operations/kubernetes.md. The release name is the cluster name.
 
 # Build it with deploy/container/Containerfile, and push it to your registry.
 image: localhost/strongroom:0.1.0
 imagePullSecrets: []
 
-# Each member has a StatefulSet, a volume, and a Secret RELEASE-MEMBER that you make.
+# Each member has a StatefulSet, a volume, and a Secret RELEASE-MEMBER that you create.
 #   zone   its pod runs where the label zoneLabel has this value
-#   join   true for a member that came after the first start
+#   join   true for a member that was added after bootstrap
 #   state  running (default); maintenance: a pod without the daemon; removed: no pod
-# The names of the first members make the id of the cluster. They stay here, also when removed.
+# The cluster ID is derived from the initial members' names. Keep them listed even after removal.
 members:
   n1: {zone: a}
   n2: {zone: b}
@@ -42,10 +42,10 @@ config:
   peer: {listen: "0.0.0.0:2380"}
   admin: {listen: "0.0.0.0:2381", loopback_listen: "127.0.0.1:2382"}
 
-# A pod with the command, and with the administrator's certificate of the Secret RELEASE-operator.
+# A pod with the CLI and the administrator's certificate from the Secret RELEASE-operator.
 console: true
 
-# Who may connect, besides members and console. An empty list lets nobody in.
+# Allowed sources besides the members and the console. An empty list allows no others.
 networkPolicy:
   enabled: true
   clients:
@@ -55,6 +55,6 @@ networkPolicy:
     - namespaceSelector:
         matchLabels: {kubernetes.io/metadata.name: monitoring}
 
-# With an issuer, cert-manager makes and renews the certificates of members and administrator.
+# If an issuer is set, cert-manager issues and renews the member and administrator certificates.
 certManager:
   issuerRef: {} # such as {name: records-ca}

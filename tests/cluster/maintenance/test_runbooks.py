@@ -203,7 +203,7 @@ def test_lost_majority(cluster):
     node.data_dir = node.dir / "new"
     node.write_config()
     cluster.nodes = [node]
-    Runbook(cluster, "lost-majority", node, CONFIG=node.config_path, DATA_DIR=old,
+    Runbook(cluster, "lost-quorum", node, CONFIG=node.config_path, DATA_DIR=old,
             KEK_FILE=node.master_key_path).run()
     cluster.wait_ready()
     assert cluster.get("key/19") == "19"

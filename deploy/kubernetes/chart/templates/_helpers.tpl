@@ -34,7 +34,7 @@ securityContext:
   runAsUser: 65532
   runAsGroup: 65532
   fsGroup: 65532
-  # Otherwise each mount opens all files to the group, and the node refuses its join token.
+  # Otherwise each mount makes all files group-accessible, and the node rejects its join token.
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 {{- range $field, $value := pick .Values "imagePullSecrets" "tolerations" "priorityClassName" "serviceAccountName" }}

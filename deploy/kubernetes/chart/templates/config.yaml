@@ -41,7 +41,7 @@ data:
 {{- end }}
 
 {{- define "strongroom.files" }}
-# The top of a volume belongs to root, and may have lost+found.
+# The volume's root directory is owned by root and may contain lost+found.
 data_dir: /var/lib/strongroom/data
 encryption:
   master_key: {file: /etc/strongroom/master.key}

@@ -15,7 +15,7 @@ metadata:
 spec:
   replicas: 1
   serviceName: {{ $.Release.Name }}-members
-  # Otherwise a change restarts all members at once. deploy/kubernetes/roll takes them in turn.
+  # Otherwise a change restarts all members at once. deploy/kubernetes/roll restarts one at a time.
   updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {{- include "strongroom.memberLabels" $ | nindent 6 }}
@@ -80,7 +80,7 @@ spec:
       volumes:
         - name: config
           projected:
-            defaultMode: 288 # 0440: the node refuses a key that all can read
+            defaultMode: 288 # 0440: the node rejects a world-readable key
             sources:
               - configMap:
                   name: {{ $.Release.Name }}

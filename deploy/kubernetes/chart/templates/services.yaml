@@ -1,5 +1,5 @@
 {{- /* SPDX-License-Identifier: Apache-2.0 */}}
-# For clients: the members that are ready.
+# The client Service, which routes to ready members.
 apiVersion: v1
 kind: Service
 metadata:
@@ -11,7 +11,7 @@ spec:
   ports:
     - {name: client, port: 2379}
 ---
-# A DNS name for each member. They need each other to become ready.
+# A DNS name for each member. Members must reach each other before they become ready.
 apiVersion: v1
 kind: Service
 metadata:
