@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""HTTP/2 frame by frame, for what no client library would send."""
+"""Builds raw HTTP/2 frames, to send what no client library would."""
 
 import struct
 
@@ -19,7 +19,7 @@ def settings(*pairs):
 
 
 def field(name, value):
-    """A header field that no table is asked for."""
+    """Encodes a literal header field without HPACK indexing."""
     return b"".join([b"\0", bytes([len(name)]), name, bytes([len(value)]), value])
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A member that was taken over: it has the certificate, knows the ids, and says what it likes."""
+"""Simulates a compromised member, which has a valid certificate and IDs and sends arbitrary peer messages."""
 
 import socket
 import ssl
@@ -7,7 +7,7 @@ import struct
 import threading
 import urllib.request
 
-from attack.position import listen, shake_hands
+from attack.tools import listen, tls_connect
 
 # Of strongroom.Envelope, in proto/peer.proto.
 HELLO, FORWARD, MEMBERS = 1, 7, 15
@@ -24,7 +24,7 @@ def varint(value):
 
 
 def message(fields):
-    """A packed message of numbers, texts, bytes and lists of these, by their field's number."""
+    """Encodes a protobuf message from {field number: integer, string, bytes, or list}."""
     packed = b""
     for number, value in fields.items():
         if isinstance(value, int):
@@ -46,12 +46,12 @@ def frame(kind, fields, payload=b""):
 
 
 def speak_as(cluster, name, node, *frames):
-    """Send frames to a node on a link of the member name; the stream, which ends when closed."""
+    """Connects to @node as the member @name and sends @frames. The caller closes the returned stream."""
     members = {member["name"]: member["ID"]
                for member in cluster.etcdctl_json("member", "list")["members"]}
     hello = frame(HELLO, {1: node.status().header.cluster_id, 2: members[name],
                           3: members[node.name], 4: FORMAT, 5: 1, 7: 1})
-    stream = shake_hands(cluster, "peer", (cluster.pki.path(f"{name}.crt"),
+    stream = tls_connect(cluster, "peer", (cluster.pki.path(f"{name}.crt"),
                                            cluster.pki.path(f"{name}.key")), node)
     stream.sendall(hello + b"".join(frames))
     return stream
@@ -64,7 +64,7 @@ def forward(term, *commands):
 
 
 def fields_of(packed):
-    """What message made: numbers and bytes by their field's number; the last one counts."""
+    """Decodes a protobuf message into {field number: value}. The last occurrence of a field wins."""
     fields, at = {}, 0
 
     def number():
@@ -90,8 +90,8 @@ def fields_of(packed):
 
 
 class Impostor:
-    """While it is entered: takes the links that others open to a member, which does not run, and
-    answers each hello with what answer(hello) adds to the fields of a polite one."""
+    """Context manager that accepts peer connections in place of a stopped member. It responds to each hello with a
+    valid one, plus the fields that response(hello) returns."""
 
     def __init__(self, cluster, node, answer):
         self.answer = answer

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An application with a certificate, or a typo, against what holds the cluster together: where the
-members are, and who may stop them."""
+"""Tests that neither an application nor a mistyped address can break the membership or stop members."""
 
 import pytest
 
@@ -10,7 +9,7 @@ NOWHERE = "127.0.0.1:1"
 
 
 def test_members_cannot_be_sent_where_they_are_not(cluster):
-    """Two such changes cost three nodes their majority, for good."""
+    """Two such updates would cost a three-node cluster its quorum permanently."""
     cluster.wait_caught_up()
     ids = {member["name"]: f"{member['ID']:x}"
            for member in cluster.etcdctl_json("member", "list")["members"]}
@@ -20,7 +19,7 @@ def test_members_cannot_be_sent_where_they_are_not(cluster):
         assert result.returncode != 0 and "is unreachable" in result.stderr
         result = cluster.strongroom("member", "update", name, "--peer-address", NOWHERE, check=False)
         assert result.returncode != 0 and "is unreachable" in result.stderr
-    # Nor where another member is.
+    # Another member's address is rejected too.
     result = cluster.strongroom("member", "update", "n1", "--peer-address",
                                 f"localhost:{cluster.nodes[1].peer_port}", check=False)
     assert result.returncode != 0
@@ -28,7 +27,7 @@ def test_members_cannot_be_sent_where_they_are_not(cluster):
 
 
 def test_a_majority_that_has_moved_is_told_by_hand(cluster):
-    """All have new addresses: nobody finds anybody, and the record cannot be changed."""
+    """All addresses change at once, so there is no quorum to update the membership."""
     cluster.wait_ready()
     cluster.put("k", "v")
     for node in cluster.nodes:
@@ -55,12 +54,12 @@ def test_a_majority_that_has_moved_is_told_by_hand(cluster):
 
 
 @pytest.fixture
-def guarded(cluster):
+def restricted(cluster):
     """The client "app" is an application, "admin" an administrator."""
     cluster.pki.client("admin")
     for node in cluster.nodes:
         node.kill()
-        node.administrators = ["somebody else", "admin"]
+        node.administrators = ["operator", "admin"]
         node.write_config()
         node.start()
     cluster.wait_ready()
@@ -68,28 +67,28 @@ def guarded(cluster):
     return cluster
 
 
-DEEDS = (("member", "drain", "n1"), ("member", "remove", "n1", "--force"),
+ADMIN_COMMANDS = (("member", "drain", "n1"), ("member", "remove", "n1", "--force"),
          ("member", "update", "n1", "--peer-address", NOWHERE, "--force"),
          ("member", "add", "n9", "--zone", "a", "--peer-address", "127.0.0.1:2"),
          ("member", "promote", "n1"), ("backup", "create"))
-ETCD_DEEDS = (("member", "remove", "1"), ("member", "add", "x", "--peer-urls=https://127.0.0.1:3"),
+ETCD_ADMIN_COMMANDS = (("member", "remove", "1"), ("member", "add", "x", "--peer-urls=https://127.0.0.1:3"),
               ("member", "update", "1", f"--peer-urls=https://{NOWHERE}"),
               ("member", "promote", "1"), ("move-leader", "1"), ("compaction", "1"),
               ("alarm", "disarm"))
 
 
-def test_an_application_cannot_stop_or_change_the_cluster(guarded):
-    cluster = guarded
-    for deed in DEEDS:
-        result = cluster.strongroom(*deed, check=False)
-        assert result.returncode != 0 and "administrators" in result.stderr, (deed, result)
+def test_an_application_cannot_stop_or_change_the_cluster(restricted):
+    cluster = restricted
+    for command in ADMIN_COMMANDS:
+        result = cluster.strongroom(*command, check=False)
+        assert result.returncode != 0 and "administrators" in result.stderr, (command, result)
     cluster.put("k", "v")
-    for deed in ETCD_DEEDS:
-        nodes = [cluster.wait_leader()] if deed[0] == "move-leader" else None
-        result = cluster.etcdctl(*deed, check=False, nodes=nodes)
-        if deed != ("alarm", "disarm"):  # which asks first, and finds none
-            assert result.returncode != 0 and "administrators" in result.stderr, (deed, result)
-    # It may look.
+    for command in ETCD_ADMIN_COMMANDS:
+        nodes = [cluster.wait_leader()] if command[0] == "move-leader" else None
+        result = cluster.etcdctl(*command, check=False, nodes=nodes)
+        if command != ("alarm", "disarm"):  # etcdctl lists the alarms first and finds none to disarm
+            assert result.returncode != 0 and "administrators" in result.stderr, (command, result)
+    # Read-only calls are allowed.
     cluster.strongroom("status")
     cluster.etcdctl("alarm", "list")
     cluster.etcdctl("member", "list")
@@ -99,4 +98,4 @@ def test_an_application_cannot_stop_or_change_the_cluster(guarded):
     cluster.strongroom("member", "drain", follower.name, client="admin")
     assert follower.wait_exit() == 0
     wait_for(lambda: any("call denied: the client is not an administrator" in node.log()
-                         for node in cluster.nodes), "the audit to tell of it")
+                         for node in cluster.nodes), "the audit event")

@@ -1,28 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A stranger, or somebody with a certificate for something else: nobody gets in by one that is not
-right, on any port, and the cluster does not notice."""
+"""Tests that the client and peer ports reject invalid certificates while the cluster keeps serving."""
 
 import ssl
 
 import pytest
 
-from attack.position import Issuer, listen, shake_hands
+from attack.tools import Issuer, listen, tls_connect
 from harness.cluster import Pki
 from harness.peer.wire import hello, ids, say
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\0\0\0\4\0\0\0\0\0"
-HALF_A_FRAME = b"\0\0"  # a member would say hello: silence would end it, too, and late
+HALF_A_FRAME = b"\0\0"  # an incomplete hello; silence would also close the connection, but later
 
 
 @pytest.fixture(autouse=True)
-def goes_on(shared):
+def keeps_serving(shared):
     yield
     shared.still_serves()
 
 
 @pytest.fixture(scope="module")
 def wrong(shared, tmp_path_factory):
-    """Certificates by what is wrong with them."""
+    """Invalid certificates, keyed by their defect."""
     directory = tmp_path_factory.mktemp("wrong")
     issuer = Issuer(shared.pki, directory / "ours")
     other = Issuer(Pki(directory / "other"), directory / "theirs")
@@ -41,7 +40,7 @@ def wrong(shared, tmp_path_factory):
                                   "for servers only"])
 def test_wrong_certificates_are_refused(shared, wrong, port, what):
     try:
-        with shake_hands(shared, port, wrong[what]) as stream:
+        with tls_connect(shared, port, wrong[what]) as stream:
             stream.sendall(PREFACE if port == "client" else HALF_A_FRAME)
             assert listen(stream) == b""
     except (ssl.SSLError, ConnectionError):
@@ -49,16 +48,16 @@ def test_wrong_certificates_are_refused(shared, wrong, port, what):
 
 
 def test_the_right_one_is_let_in(shared):
-    """Or else the test above would show nothing."""
+    """Positive control for the test above."""
     files = shared.pki.path("app.crt"), shared.pki.path("app.key")
-    with shake_hands(shared, "client", files) as stream:
+    with tls_connect(shared, "client", files) as stream:
         stream.sendall(PREFACE)
         assert stream.recv(65536)
 
 
 @pytest.mark.parametrize("certificate", ["app", "n3"])
 def test_nobody_is_a_member_by_anothers_certificate(shared, certificate):
-    """A client's, or another member's, with a hello that says "I am n2"."""
+    """Sends a hello that claims to be n2 with the certificate of a client or of another member."""
     cluster, members = ids(shared)
     answer = say(shared, certificate, hello(cluster, members["n2"], members["n1"]))
     assert b"the certificate is not valid for that name" in answer

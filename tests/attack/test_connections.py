@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A stranger who opens connections by the thousand, without a word or with half of one: no
-certificate is needed for that. The nodes have 1,024 descriptors, which is what a process gets where
-nobody has raised the limit."""
+"""Tests floods of unauthenticated connections that send nothing or half a TLS ClientHello. The nodes run with the
+default limit of 1,024 file descriptors."""
 
 import contextlib
 
 import pytest
 
-from attack.position import ALPN, FAR, Flood, dial, say_slowly
+from attack.tools import ALPN, FAR, Flood, dial, send_slowly
 from harness.cluster import Cluster, wait_for
 from harness.peer.wire import hello
 
@@ -30,7 +29,7 @@ def few(tmp_path):
 @pytest.mark.parametrize("words, source", [(b"", FAR), (HALF_A_HELLO, FAR), (b"", "127.0.0.1")],
                          ids=["silent", "half-a-hello", "silent-from-next-door"])
 def test_a_thousand_connections_take_nothing_from_anybody(few, words, source):
-    """The leader's log gets its segments, and clients and members are let in."""
+    """The leader can still create log segments and accept clients and members."""
     leader = few.wait_leader()
     with contextlib.ExitStack() as stack:
         floods = [stack.enter_context(Flood(leader, port, 1100, words, source, rate=500))
@@ -42,7 +41,7 @@ def test_a_thousand_connections_take_nothing_from_anybody(few, words, source):
 
 
 def test_members_find_each_other_through_a_flood(few):
-    """A thousand a second at the leader's peer port, while a member comes back."""
+    """A member reconnects while the leader's peer port gets 1,000 connections per second."""
     leader = few.wait_leader()
     away = few.followers()[0]
     away.kill()
@@ -53,11 +52,11 @@ def test_members_find_each_other_through_a_flood(few):
 
 
 def test_a_member_that_is_far_away_is_let_in_through_a_flood(few):
-    """One whose handshake takes half a second, while hundreds of newer connections come."""
+    """A handshake that takes half a second survives hundreds of newer connections."""
     leader = few.wait_leader()
     member = few.followers()[0].name
     context = few.tls_context(member, alpn=ALPN["peer"])
     with Flood(leader, "peer", 1000) as flood:
         wait_for(lambda: flood.opened >= 300, "the flood")
-        answer = say_slowly(context, dial(leader, "peer"), hello(1, 2, 3, form=99), pause_s=0.5)
+        answer = send_slowly(context, dial(leader, "peer"), hello(1, 2, 3, form=99), pause_s=0.5)
     assert b"peer format 99" in answer

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A member that was taken over hands the leader what is no command. It must not get into the log,
-where every member would have to live with it."""
+"""Tests that invalid commands forwarded by a compromised member never enter the Raft log."""
 
 
 import pytest
@@ -19,31 +18,31 @@ GARBAGE = {
 
 
 @pytest.fixture(scope="module")
-def liar(shared):
-    """A follower whose place somebody else takes; beside it, he would be refused as a clone."""
-    liar = shared.followers()[0]
-    liar.kill()
-    yield liar
-    liar.start()
+def compromised(shared):
+    """The follower to impersonate. It is stopped, or the attacker would be rejected as a duplicate."""
+    compromised = shared.followers()[0]
+    compromised.kill()
+    yield compromised
+    compromised.start()
     shared.wait_ready()
 
 
 @pytest.mark.parametrize("what", GARBAGE)
-def test_garbage_forwarded_as_a_command_is_refused(shared, liar, what):
+def test_garbage_forwarded_as_a_command_is_refused(shared, compromised, what):
     leader = shared.wait_ready()
     before = refused(leader)
-    good = message({4: b"liar", PUT: message({1: b"from/a/liar", 2: b"1"})})
+    good = message({4: b"compromised", PUT: message({1: b"from/a/compromised", 2: b"1"})})
     batch = forward(leader.status().raftTerm, good, GARBAGE[what])
-    with speak_as(shared, liar.name, leader, batch):
+    with speak_as(shared, compromised.name, leader, batch):
         wait_for(lambda: refused(leader) > before, "the leader to refuse it")
     shared.still_serves()
-    assert shared.get("from/a/liar") == ""  # all of the batch or nothing
+    assert shared.get("from/a/compromised") == ""  # all of the batch or nothing
 
 
-def test_a_command_of_a_member_is_taken(shared, liar):
-    """Or else the test above would show nothing."""
+def test_a_command_of_a_member_is_taken(shared, compromised):
+    """Positive control for the test above."""
     leader = shared.wait_ready()
-    good = message({4: b"liar", PUT: message({1: b"from/a/member", 2: b"1"})})
-    with speak_as(shared, liar.name, leader, forward(leader.status().raftTerm, good)):
+    good = message({4: b"compromised", PUT: message({1: b"from/a/member", 2: b"1"})})
+    with speak_as(shared, compromised.name, leader, forward(leader.status().raftTerm, good)):
         wait_for(lambda: shared.get("from/a/member") == "1", "the command to be applied")
     shared.still_serves()

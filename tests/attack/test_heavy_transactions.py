@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An application that asks for much work with little: 2.5 KB that look at the whole key space 128
-times. All writes would wait for it."""
+"""Tests that a 2.5 KB transaction cannot block all writes by scanning the key space 128 times."""
 
 import threading
 import time
@@ -24,7 +23,7 @@ def compare_all():
 
 
 class Writer:
-    """Puts on a connection of its own; the longest that one took."""
+    """Writes on a separate connection and records the highest latency."""
 
     def __init__(self, node):
         self.node, self.slowest, self.stopping = node, 0, threading.Event()

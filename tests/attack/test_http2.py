@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An application that speaks HTTP/2 as it is not meant to be: its connection ends, or has to wait;
-nobody else notices, and the node's memory stays what it was. Each is just beyond a limit of ours."""
+"""Tests HTTP/2 abuse just beyond each limit: the connection is closed or throttled, other clients are unaffected,
+and memory stays bounded."""
 
 import os
 import socket
@@ -11,7 +11,7 @@ import pytest
 from attack import http2
 from attack.http2 import (CONTINUATION, END_HEADERS, END_STREAM, HEADERS, INITIAL_WINDOW_SIZE, PING, PREFACE,
                           RST_STREAM, frame, settings)
-from attack.position import listen, shake_hands
+from attack.tools import listen, tls_connect
 
 RANGE = b"/etcdserverpb.KV/Range"
 MIB = 1 << 20
@@ -19,7 +19,7 @@ MIB = 1 << 20
 
 @pytest.fixture
 def node(shared):
-    """The cluster goes on, and the node takes no more than a little memory for it."""
+    """Checks afterward that the cluster still serves and that the node's memory grew little."""
     node = shared.nodes[0]
     before = resident(node)
     yield node
@@ -34,14 +34,14 @@ def resident(node):
 
 @pytest.fixture
 def stream(shared, node):
-    with shake_hands(shared, "client", (shared.pki.path("app.crt"), shared.pki.path("app.key")),
+    with tls_connect(shared, "client", (shared.pki.path("app.crt"), shared.pki.path("app.key")),
                      node) as stream:
         stream.sendall(PREFACE + settings())
         yield stream
 
 
 def send(stream, data):
-    """Until the node has had enough; False when it has."""
+    """Returns False if the node has closed the connection or stopped reading."""
     try:
         stream.sendall(data)
         return True
@@ -50,7 +50,7 @@ def send(stream, data):
 
 
 def expect_end(stream):
-    """The node hangs up, long before it would for silence."""
+    """Expects the node to close the connection well before the idle timeout."""
     stream.settimeout(30)
     listen(stream)
 
@@ -83,7 +83,7 @@ def test_settings_by_the_dozen(stream):
 @pytest.mark.parametrize("what", [frame(PING, payload=b"12345678"), settings()],
                          ids=["ping", "settings"])
 def test_questions_whose_answers_are_not_read(stream, what):
-    """Each has to be answered, and the answers pile up where they are bounded."""
+    """Each frame requires an acknowledgment; the queue of unread ones must be bounded."""
     stream.settimeout(2)
     for _ in range(200):
         if not send(stream, what * 1000):

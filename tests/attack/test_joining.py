@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An application with a certificate, at the door for new members: it gets no place by guessing, and
-keeps none from others."""
+"""Tests that an application can neither guess a join token nor block new members from joining."""
 
 import threading
 
@@ -17,24 +16,24 @@ def settled(cluster):
     return cluster
 
 
-def trickle(askers, ended):
-    """A request of 4 KiB, byte by byte: each is a sign of life."""
-    for asker in askers:
-        asker.stream.sendall(b"\0\0\x10\0")
+def trickle(joiners, ended):
+    """Sends a 4 KiB request one byte per second, so that the connection is never idle."""
+    for joiner in joiners:
+        joiner.stream.sendall(b"\0\0\x10\0")
     while not ended.wait(1):
-        for asker in askers:
+        for joiner in joiners:
             try:
-                asker.stream.sendall(b"\0")
+                joiner.stream.sendall(b"\0")
             except OSError:
                 pass
 
 
 def test_who_asks_slowly_keeps_nobody_from_joining(settled):
     node, _ = make_place(settled, "token")
-    askers = [JoinClient(member, "app", settled.pki)
+    joiners = [JoinClient(member, "app", settled.pki)
               for member in settled.nodes if member is not node for _ in range(4)]
     ended = threading.Event()
-    thread = threading.Thread(target=trickle, args=(askers, ended))
+    thread = threading.Thread(target=trickle, args=(joiners, ended))
     thread.start()
     try:
         node.start()
@@ -42,8 +41,8 @@ def test_who_asks_slowly_keeps_nobody_from_joining(settled):
     finally:
         ended.set()
         thread.join()
-        for asker in askers:
-            asker.close()
+        for joiner in joiners:
+            joiner.close()
 
 
 def test_tokens_cannot_be_guessed(settled):
@@ -53,11 +52,11 @@ def test_tokens_cannot_be_guessed(settled):
                b"0" * 4000, *(b"%032x" % guess for guess in range(20))]
     for guess in guesses:
         assert ask(member, node, guess)[REFUSAL]
-    stranger = JoinClient(member, "app", settled.pki)  # the right token, and another's certificate
-    stranger.ask(node, token)
-    assert stranger.answer()[REFUSAL]
-    stranger.close()
+    intruder = JoinClient(member, "app", settled.pki)  # the right token, and another's certificate
+    intruder.ask(node, token)
+    assert intruder.answer()[REFUSAL]
+    intruder.close()
     assert not is_taken(settled, node)
-    assert member.log().count('component=join msg="join request rejected"') < len(guesses) / 2  # a line a second
+    assert member.log().count('component=join msg="join request rejected"') < len(guesses) / 2  # rate-limited
     node.start()
     wait_for(lambda: is_taken(settled, node), "the one with the token")

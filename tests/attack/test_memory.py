@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An application with a certificate that is after the memory of a node: what it can take is bounded
-over all of its connections, and the others do not notice."""
+"""Tests that the memory one client can consume is bounded across all its connections, and that other clients are
+unaffected."""
 
 import re
 import time
@@ -8,8 +8,8 @@ import time
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from attack.hoarder import Hoarder
-from attack.position import shake_hands
+from attack.stalling_client import StallingClient
+from attack.tools import tls_connect
 from harness.cluster import Cluster
 
 MIB = 1 << 20
@@ -26,7 +26,7 @@ def node(tmp_path):
 
 
 def most_mib(node):
-    """What the node has held at most, once that grows no more."""
+    """Returns the node's peak memory once it has stopped growing."""
     most = -1
     while (now := peak_mib(node)) > most:
         most = now
@@ -41,7 +41,7 @@ def peak_mib(node):
 
 def connect(node):
     pki = node.cluster.pki
-    return Hoarder(shake_hands(node.cluster, "client", (pki.path("app.crt"), pki.path("app.key"))))
+    return StallingClient(tls_connect(node.cluster, "client", (pki.path("app.crt"), pki.path("app.key"))))
 
 
 def check_others(node):
@@ -83,9 +83,9 @@ def test_answers_that_nobody_takes(node, record_property):
     connections = [connect(node) for _ in range(60)]
     for connection in connections:
         connection.request("/etcdserverpb.KV/Range", len(everything), everything)
-    most_mib(node)  # all of them are being answered, as far as that goes
+    most_mib(node)  # wait until the node has buffered all the responses that it will
     check_others(node)
-    with node.channel() as channel:  # who takes his answers gets them, as soon as there is room
+    with node.channel() as channel:  # a client that reads its responses is served once memory is available
         answer = rpc_pb2_grpc.KVStub(channel).Range(
             rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=120)
         assert answer.count == 20

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An application whose name would end its line of the audit log, and begin another one."""
+"""Tests that a client name cannot inject a line into the audit log."""
 
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from attack.position import Issuer
+from attack.tools import Issuer
 from harness.cluster import wait_for
 
 NAME = 'billing"\nts=now level=info component=audit actor="admin'

@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whoever reaches the admin port: a supervisor that gets no answer from it restarts the node."""
+"""Tests that a flood of the admin port cannot block health probes, which would make a supervisor restart the node."""
 
 import http.client
 import time
 
 import pytest
 
-from attack.position import Flood
+from attack.tools import Flood
 
 HALF_A_REQUEST = b"GET /livez HTTP/1.1\r\nHost: x\r\nX-Slow: "
 
 
 def probe(node, path="/livez"):
-    """As a supervisor does it: within 2 s, or the node counts as dead."""
+    """Probes as a supervisor does, with a 2 s timeout."""
     connection = http.client.HTTPConnection("127.0.0.1", node.admin_port, timeout=2)
     try:
         connection.request("GET", path)
@@ -23,7 +23,7 @@ def probe(node, path="/livez"):
 
 @pytest.mark.parametrize("words", [b"", HALF_A_REQUEST], ids=["silent", "half-a-request"])
 def test_probes_get_through(shared, words):
-    """More slow connections than there are places, from where the probes come from."""
+    """Opens more slow connections than the limit, from the same address as the probes."""
     node = shared.nodes[0]
     with Flood(node, "admin", 200, words, source="127.0.0.1", rate=300) as flood:
         while flood.opened < 200:
@@ -34,7 +34,7 @@ def test_probes_get_through(shared, words):
 
 
 def test_who_asks_slowly_is_not_waited_for(shared):
-    """A byte a second is a sign of life, but no request."""
+    """Sending one byte per second does not extend the request timeout."""
     node = shared.nodes[0]
     with Flood(node, "admin", 1, HALF_A_REQUEST) as flood:
         began = time.monotonic()

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whoever has the disk and the master key of a member that was removed has the keys that archives were
-sealed for and signed with. They do not open what is shipped afterwards, and what they sign is passed
-over."""
+"""Tests that the disk and master key of a removed member cannot decrypt later backups, and that a restore skips
+backups forged with its signing key."""
 
 import json
 import subprocess
@@ -12,7 +11,7 @@ from harness.backup.local import BackupCluster
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import BUILD, wait_for
 
-HEADER = 116  # SR_ARCHIVE_HEADER_BYTES; then a byte for whom, and the id of the cluster's key
+HEADER = 116  # SR_ARCHIVE_HEADER_BYTES; followed by the recipient type (1 byte) and the key ID
 
 
 @pytest.fixture
@@ -25,8 +24,8 @@ def backup_cluster(tmp_path):
         backup_cluster.cluster.close()
 
 
-def sealed_for(backup_cluster):
-    """The ids of the keys, of the snapshots in their order."""
+def encrypted_for(backup_cluster):
+    """Returns the key ID of each full backup, oldest first."""
     paths = sorted(backup_cluster.target.glob("*/full/*.sra"), key=lambda path: path.name)
     return [path.read_bytes()[HEADER + 1:HEADER + 9] for path in paths]
 
@@ -47,7 +46,7 @@ def test_a_removed_member_cannot_open_later_backups(backup_cluster):
     cluster.strongroom("backup", "create", nodes=left)
     listed = wait_for(lambda: len(found := backup_cluster.list()) >= 2 and found[-1]["test_passed"] and found,
                       "another snapshot, and its drill", timeout=120)
-    keys = sealed_for(backup_cluster)
+    keys = encrypted_for(backup_cluster)
     assert len(keys) >= 2 and keys[0] != keys[-1], listed
 
 
@@ -64,7 +63,7 @@ def signer(backed_up):
 
 
 def sign_again(node, manifest, sequence, revision):
-    """What the disk and the master key of a node that was removed are good for."""
+    """Forges a manifest with the disk and master key of a removed member."""
     return subprocess.run([BUILD / "tests" / "attack" / "sign_again", node.config_path, manifest,
                            str(sequence), str(revision)], check=True, capture_output=True, text=True)
 

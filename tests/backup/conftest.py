@@ -45,7 +45,7 @@ def locked(ceph, tmp_path):
 
 @pytest.fixture(scope="session")
 def role(ceph):
-    """A role that everybody may take and that may do everything."""
+    """Creates a role that the test user may assume and that allows all S3 actions."""
     client = ceph.client()
     trust = ('{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":'
              '{"AWS":["arn:aws:iam:::user/strongroom"]},"Action":["sts:AssumeRole"]}]}')
@@ -61,7 +61,7 @@ def role(ceph):
 
 
 def pytest_terminal_summary(terminalreporter):
-    """Figures are worth a line of a run that passes, too."""
+    """Prints the measurements that passing tests recorded."""
     for report in terminalreporter.stats.get("passed", []):
         for name, value in report.user_properties:
             if name == "figures":

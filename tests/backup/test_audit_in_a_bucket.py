@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""After chaos, a bucket gives the audit log back. tests/cluster/audit/test_audit_retention.py does it with a directory."""
+"""Tests restoring the audit log from a bucket after fault injection. tests/cluster/audit/test_audit_retention.py
+covers a directory target."""
 import os
 
 import pytest

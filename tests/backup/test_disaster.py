@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three zones are lost at once, while clients write: what was shipped to a bucket and a recovery key
-make a cluster again, by the runbook."""
+"""Tests the disaster runbook: all three zones are lost under load, and the cluster is restored from a bucket and a
+recovery key."""
 import datetime
 import re
 import subprocess
@@ -18,8 +18,8 @@ from harness.runbook import Runbook
 BUMP = 1_000_000_000
 
 
-class Ruins:
-    """What is left: the fleet's bucket, its recovery key, and what its clients were promised."""
+class Disaster:
+    """What survives the disaster: the bucket, the recovery key, and the journal of acknowledged writes."""
 
     def __init__(self, fleet):
         self.fleet = fleet
@@ -54,11 +54,11 @@ class Ruins:
 
 
 @pytest.fixture(scope="module")
-def ruins(new_s3, tmp_path_factory):
-    path = tmp_path_factory.mktemp("ruins")
+def disaster(new_s3, tmp_path_factory):
+    path = tmp_path_factory.mktemp("disaster")
     fleet = Fleet(new_s3(path), path)
     try:
-        yield Ruins(fleet)
+        yield Disaster(fleet)
     finally:
         fleet.cluster.close()
 
@@ -68,7 +68,7 @@ def number_in(pattern, text):
 
 
 def read_as_of(node, revision):
-    """What a client is told that remembers this revision."""
+    """Returns the error for a read at this revision."""
     with node.channel() as channel, pytest.raises(grpc.RpcError) as refused:
         rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k/0/1", revision=revision),
                                            timeout=20)
@@ -76,7 +76,7 @@ def read_as_of(node, revision):
 
 
 def join(cluster, node, first):
-    """The lost one's machine: empty, with a configuration that says whom to ask."""
+    """Adds an empty replacement node that joins through @first."""
     token = node.dir / "token"
     node.join = {"peers": [first.peer_address], "token_file": token}
     node.write_config()
@@ -86,21 +86,21 @@ def join(cluster, node, first):
     cluster.nodes.append(node)
 
 
-def by_hand(ruins, command, *options):
-    """Beside everything else, by somebody with the key, credentials and no old configuration."""
-    ceph = ruins.fleet.s3.ceph
+def run_backup_command(disaster, command, *options):
+    """Runs a backup subcommand with only the recovery key and credentials, without the old configuration."""
+    ceph = disaster.fleet.s3.ceph
     done = subprocess.run(
-        [STRONGROOM, command, "--from", ruins.fleet.s3.url, "--endpoint", ceph.endpoint,
+        [STRONGROOM, "backup", command, "--from", disaster.fleet.s3.url, "--endpoint", ceph.endpoint,
          "--region", REGION, "--ca-file", ceph.ca,
-         "--credentials-file", ruins.fleet.path / "credentials",
-         "--recovery-key", ruins.spare_key, "--cluster", ruins.cluster_id, *options],
+         "--credentials-file", disaster.fleet.path / "credentials",
+         "--recovery-key", disaster.spare_key, "--cluster", disaster.cluster_id, *options],
         capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
 
-def restore_at(ruins, node, place, at):
-    said = by_hand(ruins, "backup", "restore", "--config", node.config_path, "--to", place, "--at", str(at))
+def restore_at(disaster, node, place, at):
+    said = run_backup_command(disaster, "restore", "--config", node.config_path, "--to", place, "--at", str(at))
     node.data_dir = place
     node.write_config()
     node.start()
@@ -108,8 +108,8 @@ def restore_at(ruins, node, place, at):
     return number_in(r"revision (\d+), written at", said)
 
 
-def test_the_runbook(ruins, record_property):
-    fleet, journal, cluster = ruins.fleet, ruins.journal, ruins.fleet.cluster
+def test_the_runbook(disaster, record_property):
+    fleet, journal, cluster = disaster.fleet, disaster.journal, disaster.fleet.cluster
     first, *others = cluster.nodes
     cluster.nodes = [first]
 
@@ -129,56 +129,56 @@ def test_the_runbook(ruins, record_property):
     book.run(look)
     assert not fleet.recovery_key.exists()
 
-    # What had been told to be shipped is there, and the state is the one that was signed.
+    # Everything reported as backed up is restored, and the state hash matches a signed manifest.
     restored = number_in(r"revision (\d+), written at", book.output)
     assert number_in(r"up to +revision (\d+)", book.output) == restored
-    assert ruins.stated_revision <= restored
+    assert disaster.stated_revision <= restored
     state_hash = re.search(r"state hash +([0-9a-f]{64}), matches the manifest", book.output)
-    assert any(bytes.fromhex(state_hash.group(1)) in manifest for manifest in ruins.manifests)
+    assert any(bytes.fromhex(state_hash.group(1)) in manifest for manifest in disaster.manifests)
     lost = [entry for entry in journal.promised if entry[0] > restored]
-    age = ruins.end - min((journal.heard[entry[0]] for entry in lost), default=ruins.end)
+    age = disaster.end - min((journal.heard[entry[0]] for entry in lost), default=disaster.end)
     record_property("figures", f"{len(journal.promised)} writes promised, the last {len(lost)} lost, "
                                f"the first of these {age:.1f} s before the end")
 
-    # Nobody takes a revision of before for one of now.
-    for revision in (1, restored, restored + 1, max(restored + 1, ruins.last_revision)):
+    # Revisions from before the restore cannot be mistaken for new ones.
+    for revision in (1, restored, restored + 1, max(restored + 1, disaster.last_revision)):
         assert "has been compacted" in read_as_of(first, revision)
     cluster.put("after", "1")
     assert records_of(first)[0] > restored + BUMP
 
-    # It is a cluster as any; what was shipped before is as it was.
+    # The restored cluster tolerates a failure, and the earlier backups are unchanged.
     for node in cluster.nodes:
         journal.compare(restored, records_of(node)[1])
     first.kill()
     cluster.put("without-the-first", "1", nodes=others)
     assert cluster.get("after", nodes=others) == "1"
     now = fleet.objects()
-    assert {name: now.get(name) for name in ruins.objects} == ruins.objects
-    assert any(ruins.part(name, 0) != ruins.cluster_id and ruins.part(name, 1) == "full"
+    assert {name: now.get(name) for name in disaster.objects} == disaster.objects
+    assert any(disaster.part(name, 0) != disaster.cluster_id and disaster.part(name, 1) == "full"
                for name in now)
 
 
-def test_to_stop_earlier(ruins, tmp_path):
-    """At a revision that the newest snapshot is beyond; at a time when nobody wrote."""
+def test_point_in_time_restore(disaster, tmp_path):
+    """Restores to a revision before the newest full backup, and to a time without writes."""
     apart = Cluster(tmp_path, 1)
     node = apart.nodes[0]
     try:
-        when = ruins.quiet_time.strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"
-        for at, revision in ((ruins.middle_revision, ruins.middle_revision),
-                             (when, ruins.quiet_revision)):
-            assert restore_at(ruins, node, tmp_path / f"data-{revision}", at) == revision
+        when = disaster.quiet_time.strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"
+        for at, revision in ((disaster.middle_revision, disaster.middle_revision),
+                             (when, disaster.quiet_revision)):
+            assert restore_at(disaster, node, tmp_path / f"data-{revision}", at) == revision
             found_at, records = records_of(node)
             assert found_at == revision + BUMP
-            ruins.journal.compare(revision, records)
+            disaster.journal.compare(revision, records)
             node.kill()
     finally:
         apart.close()
 
 
-def test_all_of_it_is_as_it_was_signed(ruins):
-    """Also by somebody else's tool: there are as many objects as are said to be good."""
-    said = by_hand(ruins, "backup", "verify")
-    kinds = [ruins.part(name, 1) for name in ruins.objects if name.endswith(".sra")]
+def test_all_of_it_is_as_it_was_signed(disaster):
+    """The counts that `backup verify` reports match an independent listing of the bucket."""
+    said = run_backup_command(disaster, "verify")
+    kinds = [disaster.part(name, 1) for name in disaster.objects if name.endswith(".sra")]
     assert number_in(r"good +(\d+) full", said) == kinds.count("full") > 0
     assert number_in(r"and (\d+) incremental backups: ", said) == kinds.count("incremental") > 0
 
@@ -191,10 +191,10 @@ def test_the_journal_sees_what_is_wrong():
     journal.compare(5, {b"a": (4, b"3")})
     journal.compare(5, {b"a": (6, b"9")})
     for revision, records in ((4, {b"a": (4, b"3")}),  # lost
-                              (4, {b"a": (2, b"1"), b"b": (3, b"2")}),  # of before
-                              (4, {b"a": (4, b"1"), b"b": (3, b"2")}),  # another one
+                              (4, {b"a": (2, b"1"), b"b": (3, b"2")}),  # stale
+                              (4, {b"a": (4, b"1"), b"b": (3, b"2")}),  # wrong value
                               (4, {b"a": (5, b"3"), b"b": (3, b"2")}),  # at another revision
                               (5, {b"a": (4, b"3"), b"b": (3, b"2")}),  # deleted
-                              (5, {b"a": (4, b"3"), b"c": (6, b"1")})):  # nobody wrote it
+                              (5, {b"a": (4, b"3"), b"c": (6, b"1")})):  # never written
         with pytest.raises(AssertionError, match="promised"):
             journal.compare(revision, records)

@@ -142,7 +142,7 @@ def test_a_backup_is_enough(kube):
                  {UPGRADE} -f {HERE}/backups.yaml
                  kubectl delete pods {MEMBERS}""")
     assert_serve(kube, "n1", "n2", "n4")
-    kube.run(f"{COMMAND} snapshot now")
+    kube.run(f"{COMMAND} backup create")
     kube.run(f"{STATE}\nstate maintenance n1 n2 n4; rm -r /var/lib/?-?/data")
     kube.run(RESTORE, NAME="n2", OTHERS="n1 n4", FROM="file:///backups")
     kube.run(REBUILD, NAME="n1")

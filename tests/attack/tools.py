@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an attacker has at hand: certificates of every wrong kind, and streams to any port."""
+"""Attacker's tools: invalid certificates, raw connections to any port, and connection floods."""
 
 import socket
 import ssl
@@ -29,7 +29,7 @@ ALPN = {"client": ("h2",), "peer": ("strongroom-peer",), "admin": ()}
 
 
 class Issuer:
-    """Makes what `strongroom cert` would not, with the key of a CA of its."""
+    """Uses a CA's key to issue certificates that `strongroom cert` would reject."""
 
     def __init__(self, pki, directory):
         self.pki, self.dir = pki, directory
@@ -62,12 +62,12 @@ def port_of(node, port):
 
 
 def dial(node, port, source="127.0.0.1"):
-    """A plain connection; other sources of 127.0.0.0/8 are other machines to a node."""
+    """Opens a TCP connection. A node treats each source address in 127.0.0.0/8 as a separate machine."""
     return socket.create_connection((node.address, port_of(node, port)), timeout=20,
                                     source_address=(source, 0))
 
 
-def shake_hands(cluster, port, certificate=None, node=None, source="127.0.0.1"):
+def tls_connect(cluster, port, certificate=None, node=None, source="127.0.0.1"):
     """A TLS stream to a port of a node, with a pair of files as the certificate."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.load_verify_locations(cluster.pki.path("ca.crt"))
@@ -80,7 +80,7 @@ def shake_hands(cluster, port, certificate=None, node=None, source="127.0.0.1"):
 
 
 def listen(stream):
-    """All that it says until it ends; b"" when it refuses us."""
+    """Reads until the connection closes. Returns b"" if the node rejected it."""
     received = b""
     try:
         while more := stream.recv(65536):
@@ -90,8 +90,8 @@ def listen(stream):
     return received
 
 
-def say_slowly(context, connection, words, pause_s):
-    """Shake hands and say words, with a pause before each flight; what is answered first."""
+def send_slowly(context, connection, words, pause_s):
+    """Performs the TLS handshake and sends @words, pausing between flights. Returns the first response."""
     incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
     stream = context.wrap_bio(incoming, outgoing, server_hostname="localhost")
 
@@ -117,8 +117,8 @@ FAR = "127.0.0.66"  # a machine of the attacker's own
 
 
 class Flood:
-    """While it is entered: held connections to a port, silent or with some first words, and for each
-    that the node closes another one, up to rate a second."""
+    """Context manager that keeps @held connections open, each silent or after sending @words. It replaces those that
+    the node closes, at up to @rate per second."""
 
     def __init__(self, node, port, held, words=b"", source=FAR, rate=1000):
         self.node, self.port, self.held, self.rate = node, port, held, rate

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A member that was taken over tells the others what is not true of them. The two must go on."""
+"""Tests that two healthy members keep running when a compromised member sends false claims about them."""
 
 import subprocess
 import zlib
@@ -13,45 +13,45 @@ REMOVED = 1  # of Hello.Refusal
 
 
 @pytest.fixture
-def liar(cluster):
-    """A follower whose place somebody else takes."""
+def compromised(cluster):
+    """The stopped follower that the attacker impersonates."""
     cluster.wait_ready()
     cluster.put("k", "v")
-    liar = cluster.followers()[0]
-    liar.kill()
-    yield liar
+    compromised = cluster.followers()[0]
+    compromised.kill()
+    yield compromised
 
 
-def others(cluster, liar):
-    return [node for node in cluster.nodes if node is not liar]
+def others(cluster, compromised):
+    return [node for node in cluster.nodes if node is not compromised]
 
 
-def test_you_were_removed_is_not_believed_of_one(cluster, liar):
-    rest = others(cluster, liar)
+def test_you_were_removed_is_not_believed_of_one(cluster, compromised):
+    rest = others(cluster, compromised)
 
     def refuse(_):
         return {6: b"you were removed", 9: REMOVED}
 
-    with Impostor(cluster, liar, refuse):
+    with Impostor(cluster, compromised, refuse):
         for node in rest:
             wait_for(lambda node=node: "reports that this member was removed" in node.log(),
                      "it to hear the lie")
         assert cluster.get("k") == "v"
-        for node in rest:  # nor did they note it down
+        for node in rest:  # the claim was not persisted either
             assert node.stop() == 0
             node.start()
         wait_for(lambda: cluster.leader(), "a leader")
         assert all(node.is_running() for node in rest)
-    liar.start()
+    compromised.start()
     cluster.wait_ready()
     cluster.still_serves()
 
 
-def test_the_data_of_a_removed_node_can_be_recovered(cluster, liar, tmp_path):
-    node = others(cluster, liar)[0]
-    for one in others(cluster, liar):
+def test_the_data_of_a_removed_node_can_be_recovered(cluster, compromised, tmp_path):
+    node = others(cluster, compromised)[0]
+    for one in others(cluster, compromised):
         one.kill()
-    mark_removed(node.data_dir / "format", 1)  # as its own log says it; what it holds can be read
+    mark_removed(node.data_dir / "format", 1)  # removed according to its own log; the data is still readable
     old, node.data_dir = node.data_dir, tmp_path / "new"
     node.write_config()
     report = subprocess.run([STRONGROOM, "cluster", "recover", "--config", node.config_path, "--from-dir",
@@ -71,7 +71,7 @@ def test_the_data_of_a_removed_node_can_be_recovered(cluster, liar, tmp_path):
 
 
 def mark_removed(path, how):
-    """In DIR/format, whose last line is a checksum."""
+    """Sets removed= in DIR/format and updates the checksum on its last line."""
     lines = path.read_text().splitlines(keepends=True)
     text = "".join(f"removed={how}\n" if line.startswith("removed=") else line
                    for line in lines[:-1])
@@ -79,21 +79,21 @@ def mark_removed(path, how):
     path.write_text(f"{text}{name}={zlib.crc32(text.encode()):08x}\n")
 
 
-def test_who_is_called_by_another_name_keeps_its_own(cluster, liar):
-    """n2 says that n3 is called n2, and lives where nobody is."""
+def test_who_is_called_by_another_name_keeps_its_own(cluster, compromised):
+    """n2 claims that n3 is named n2 and has an unreachable address."""
     leader = cluster.wait_leader()
-    other = next(node for node in others(cluster, liar) if node is not leader)
+    other = next(node for node in others(cluster, compromised) if node is not leader)
     ids = {member["name"]: member["ID"]
            for member in cluster.etcdctl_json("member", "list")["members"]}
-    record = {1: 1 << 40, 2: [message({1: ids[other.name], 2: liar.name, 3: "z",
+    record = {1: 1 << 40, 2: [message({1: ids[other.name], 2: compromised.name, 3: "z",
                                        4: "127.0.0.1:1", 6: 1, 7: 3})]}
     before = refused(leader)
     lie = frame(MEMBERS, {1: message(record)})
-    with speak_as(cluster, liar.name, leader, lie, forward(leader.status().raftTerm, b"garbage")):
+    with speak_as(cluster, compromised.name, leader, lie, forward(leader.status().raftTerm, b"garbage")):
         wait_for(lambda: refused(leader) > before, "it to hear all")
         cluster.put("after", "the lie")
     assert f'"peer removed" member={other.name}' not in leader.log()
     assert "the member's address has changed" not in leader.log()
-    liar.start()
+    compromised.start()
     cluster.wait_ready()
     cluster.still_serves()

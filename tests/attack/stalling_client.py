@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""As much of HTTP/2 as it takes to be a bad client of it: frames by hand, on a TLS stream."""
+"""A minimal HTTP/2 client that makes a node buffer data: it leaves requests unfinished and responses unread."""
 
 import struct
 
@@ -13,8 +13,8 @@ def frame(kind, flags, stream, payload=b""):
     return struct.pack("!I", len(payload))[1:] + struct.pack("!BBI", kind, flags, stream) + payload
 
 
-class Hoarder:
-    """One connection. Windows are respected, and of the answers nothing is ever acknowledged."""
+class StallingClient:
+    """One connection that respects the node's flow-control windows but never sends WINDOW_UPDATE."""
 
     def __init__(self, stream):
         self.stream = stream
@@ -23,8 +23,8 @@ class Hoarder:
         stream.sendall(PREFACE + frame(SETTINGS, 0, 0))
 
     def request(self, path, size, sent):
-        """Begin a call with the first bytes sent (of zeros, or given) of a message of size bytes;
-        returns its stream."""
+        """Starts a call with a message of @size bytes and returns its stream ID. Sends only @sent: bytes, or a count
+        of zeros."""
         body = sent if isinstance(sent, bytes) else b"\0" * sent
         number, self.next_id = self.next_id, self.next_id + 2
         headers = (b"\x83\x87" + b"\x04" + bytes([len(path)]) + path.encode() +
