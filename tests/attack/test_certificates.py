@@ -7,7 +7,7 @@ import pytest
 
 from attack.tools import Issuer, listen, tls_connect
 from harness.cluster import Pki
-from harness.peer.wire import hello, ids, say
+from harness.peer.wire import hello, ids, exchange
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\0\0\0\4\0\0\0\0\0"
 HALF_A_FRAME = b"\0\0"  # an incomplete hello; silence would also close the connection, but later
@@ -59,5 +59,5 @@ def test_the_right_one_is_let_in(shared):
 def test_nobody_is_a_member_by_anothers_certificate(shared, certificate):
     """Sends a hello that claims to be n2 with the certificate of a client or of another member."""
     cluster, members = ids(shared)
-    answer = say(shared, certificate, hello(cluster, members["n2"], members["n1"]))
+    answer = exchange(shared, certificate, hello(cluster, members["n2"], members["n1"]))
     assert b"the certificate is not valid for that name" in answer

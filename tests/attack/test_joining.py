@@ -7,7 +7,7 @@ import pytest
 
 from harness.cluster import wait_for
 from harness.members import wait_settled
-from harness.peer.join import REFUSAL, JoinClient, ask, is_taken, make_place
+from harness.peer.join import REJECTION, JoinClient, request_join, has_joined, add_member_slot
 
 
 @pytest.fixture
@@ -29,7 +29,7 @@ def trickle(joiners, ended):
 
 
 def test_who_asks_slowly_keeps_nobody_from_joining(settled):
-    node, _ = make_place(settled, "token")
+    node, _ = add_member_slot(settled, "token")
     joiners = [JoinClient(member, "app", settled.pki)
               for member in settled.nodes if member is not node for _ in range(4)]
     ended = threading.Event()
@@ -37,7 +37,7 @@ def test_who_asks_slowly_keeps_nobody_from_joining(settled):
     thread.start()
     try:
         node.start()
-        wait_for(lambda: is_taken(settled, node), "the new member", timeout=30)
+        wait_for(lambda: has_joined(settled, node), "the new member", timeout=30)
     finally:
         ended.set()
         thread.join()
@@ -46,17 +46,17 @@ def test_who_asks_slowly_keeps_nobody_from_joining(settled):
 
 
 def test_tokens_cannot_be_guessed(settled):
-    node, token = make_place(settled, "token")
+    node, token = add_member_slot(settled, "token")
     member = settled.nodes[0]
     guesses = [b"", token[:-1], token + b"0", token[::-1], token.swapcase(), b"\0" * 32,
                b"0" * 4000, *(b"%032x" % guess for guess in range(20))]
     for guess in guesses:
-        assert ask(member, node, guess)[REFUSAL]
+        assert request_join(member, node, guess)[REJECTION]
     intruder = JoinClient(member, "app", settled.pki)  # the right token, and another's certificate
-    intruder.ask(node, token)
-    assert intruder.answer()[REFUSAL]
+    intruder.send(node, token)
+    assert intruder.reply()[REJECTION]
     intruder.close()
-    assert not is_taken(settled, node)
+    assert not has_joined(settled, node)
     assert member.log().count('component=join msg="join request rejected"') < len(guesses) / 2  # rate-limited
     node.start()
-    wait_for(lambda: is_taken(settled, node), "the one with the token")
+    wait_for(lambda: has_joined(settled, node), "the one with the token")

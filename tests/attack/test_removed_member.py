@@ -71,7 +71,7 @@ def sign_again(node, manifest, sequence, revision):
 def test_a_removed_member_cannot_sign_later_backups(backed_up, tmp_path):
     cluster = backed_up.cluster
     cluster.put("before", "1")
-    before = backed_up.wait_shipped()
+    before = backed_up.wait_backed_up()
     old = signer(backed_up)["fingerprint"]
     cluster.wait_caught_up()
     gone = cluster.followers()[0]
@@ -84,7 +84,7 @@ def test_a_removed_member_cannot_sign_later_backups(backed_up, tmp_path):
     present = wait_for(lambda: (now := signer(backed_up)["fingerprint"]) != old and now, "a new key")
     assert signer(backed_up)["retired_fingerprints"] == [old]
     cluster.put("after", "2")
-    after = backed_up.wait_shipped()
+    after = backed_up.wait_backed_up()
 
     def manifests():
         return sorted(backed_up.target.glob("*/full/*.srm"))

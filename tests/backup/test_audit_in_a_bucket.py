@@ -22,7 +22,7 @@ def test_the_audit_log_is_restored_from_a_bucket(new_s3, tmp_path):
         chaos = Chaos(cluster, 8)
         head = status(cluster)["log"]["head"]
         cluster.put("the", "end")
-        fleet.wait_shipped(cluster.revision())
+        fleet.wait_backed_up(cluster.revision())
         fleet.destroy()
         del cluster.nodes[1:]
         cluster.strongroom("backup", "restore", "--from", s3.url, "--endpoint", s3.ceph.endpoint, "--region", REGION,

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from harness.backup import servers
-from harness.backup.ceph import end_with_parent, free_port
+from harness.backup.ceph import exit_with_parent, free_port
 from harness.backup.fake_bucket import Bucket, serving
 from harness.backup.target import outcome_of, start_tool
 from harness.cluster import wait_for
@@ -29,7 +29,7 @@ def put_with(tmp_path, environment, expired=()):
         seen.append((headers["Authorization"].split("Credential=")[1].split("/")[0], headers["x-amz-security-token"]))
         if seen[-1][0] in expired:
             return 400, {}, b"<Error><Code>ExpiredToken</Code></Error>"
-        return bucket.answer(method, path, query, body)
+        return bucket.respond(method, path, query, body)
 
     (tmp_path / "object").write_bytes(b"content")
     with serving(answer) as endpoint:
@@ -72,7 +72,7 @@ def test_container_credentials(tmp_path, token, status):
 
 def test_a_token_is_not_sent_to_another_host_without_tls(tmp_path):
     outcome, _ = put_with(tmp_path, {"AWS_CONTAINER_CREDENTIALS_FULL_URI": "http://credentials.invalid/"})
-    assert outcome.status == "INVALID" and "HTTPS" in outcome.sentence
+    assert outcome.status == "INVALID" and "HTTPS" in outcome.message
 
 
 def test_web_identity(tmp_path):
@@ -80,7 +80,7 @@ def test_web_identity(tmp_path):
     (tmp_path / "token").write_text("header.claims.signature\n")
     with open(log, "wb") as output, subprocess.Popen(
             [servers.install("moto=5.1.22", "moto_server"), "-H", "127.0.0.1", "-p", str(port)],
-            stdout=output, stderr=output, preexec_fn=end_with_parent) as moto:
+            stdout=output, stderr=output, preexec_fn=exit_with_parent) as moto:
         try:
             wait_for(lambda: "Running on" in log.read_text(), "moto to start")
             outcome, seen = put_with(tmp_path, {

@@ -28,20 +28,20 @@ class Disaster:
         nodes = fleet.cluster.nodes
         with Journal(nodes) as early:
             early.wait_more(150)
-        self.quiet_revision = max(early.promised)[0]
-        fleet.wait_shipped(self.quiet_revision)
+        self.quiet_revision = max(early.acknowledged)[0]
+        fleet.wait_backed_up(self.quiet_revision)
         self.quiet_time = datetime.datetime.now(datetime.timezone.utc)
         self.journal = Journal(nodes)
-        self.journal.promised = early.promised
+        self.journal.acknowledged = early.acknowledged
         with self.journal as journal:
             self.middle_revision = journal.wait_more(100)
             fleet.cluster.strongroom("backup", "create")
-            self.stated_revision = fleet.wait_shipped(journal.wait_more(100))
+            self.stated_revision = fleet.wait_backed_up(journal.wait_more(100))
             journal.wait_more(20)
             fleet.destroy()
             self.end = time.monotonic()
             journal.join()
-        self.last_revision = max(journal.promised)[0]
+        self.last_revision = max(journal.acknowledged)[0]
         self.objects = fleet.objects()
         self.cluster_id, = {self.part(name, 0) for name in self.objects}
         self.manifests = [content for name, content in sorted(
@@ -135,9 +135,9 @@ def test_the_runbook(disaster, record_property):
     assert disaster.stated_revision <= restored
     state_hash = re.search(r"state hash +([0-9a-f]{64}), matches the manifest", book.output)
     assert any(bytes.fromhex(state_hash.group(1)) in manifest for manifest in disaster.manifests)
-    lost = [entry for entry in journal.promised if entry[0] > restored]
-    age = disaster.end - min((journal.heard[entry[0]] for entry in lost), default=disaster.end)
-    record_property("figures", f"{len(journal.promised)} writes promised, the last {len(lost)} lost, "
+    lost = [entry for entry in journal.acknowledged if entry[0] > restored]
+    age = disaster.end - min((journal.acknowledged_at[entry[0]] for entry in lost), default=disaster.end)
+    record_property("figures", f"{len(journal.acknowledged)} writes promised, the last {len(lost)} lost, "
                                f"the first of these {age:.1f} s before the end")
 
     # Revisions from before the restore cannot be mistaken for new ones.
@@ -185,8 +185,8 @@ def test_all_of_it_is_as_it_was_signed(disaster):
 
 def test_the_journal_sees_what_is_wrong():
     journal = Journal([])
-    journal.promised = [(2, b"a", b"1"), (3, b"b", b"2"), (4, b"a", b"3"), (5, b"b", None)]
-    journal.in_doubt = [(b"a", b"9")]
+    journal.acknowledged = [(2, b"a", b"1"), (3, b"b", b"2"), (4, b"a", b"3"), (5, b"b", None)]
+    journal.indeterminate = [(b"a", b"9")]
     journal.compare(4, {b"a": (4, b"3"), b"b": (3, b"2")})
     journal.compare(5, {b"a": (4, b"3")})
     journal.compare(5, {b"a": (6, b"9")})

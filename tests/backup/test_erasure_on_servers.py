@@ -89,7 +89,7 @@ def readable(fleet, known=()):
 def start_with_people(fleet):
     """Returns the revision of the last of their records, which is backed up."""
     start_with_subjects(fleet.cluster)
-    return fleet.wait_shipped(max(put(fleet.cluster.nodes[0], b"person/%d/a" % i, b"%d" % i) for i in range(1, 5)))
+    return fleet.wait_backed_up(max(put(fleet.cluster.nodes[0], b"person/%d/a" % i, b"%d" % i) for i in range(1, 5)))
 
 
 def restore(fleet, revision):
@@ -136,7 +136,7 @@ def test_an_erasure_stays_open_until_the_server_shows_that_no_version_is_left(fl
         start_with_people(fleet)
         for key in key_objects(fleet.s3):
             fleet.s3.client.call("DELETE", f"/{fleet.s3.bucket}/{key}")
-        faulty.update({"versions=": error(403, "AccessDenied"), "versionId=": Fault(answer=(204, {}, b""))})
+        faulty.update({"versions=": error(403, "AccessDenied"), "versionId=": Fault(response=(204, {}, b""))})
         erase(fleet.cluster, "person/1/", "--wait", "0")
         wait_for(lambda: "failed to verify" in status(node).holders[-1].error, "the denied listing to be reported")
         del faulty["versions="]  # now deletions are acknowledged, and have no effect

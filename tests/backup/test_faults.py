@@ -87,7 +87,7 @@ def test_errors_that_stay(s3, faults):
     faults.plan = lambda request: error(503, "SlowDown") if is_part(2)(request) else None
     outcome = put_in_parts(s3)
     assert outcome.status == "AGAIN" and outcome.retries == 3
-    assert "503 SlowDown, 4 attempts" in outcome.sentence and "part 2" in outcome.sentence
+    assert "503 SlowDown, 4 attempts" in outcome.message and "part 2" in outcome.message
     assert s3.client.uploads(s3.bucket) == []
 
 
@@ -111,10 +111,10 @@ def test_errors_for_a_person(s3, faults, answer, status):
 
 
 def test_an_answer_that_is_not_of_s3(s3, faults):
-    faults.plan = lambda request: Fault(answer=(200, {}, b"<html><p>Log in to the hotel</html>"))
+    faults.plan = lambda request: Fault(response=(200, {}, b"<html><p>Log in to the hotel</html>"))
     assert s3.run("list").status == "FORMAT"
     faults.plan = lambda request: Fault(
-        answer=(200, {}, b'<!DOCTYPE x [<!ENTITY a "b">]><ListBucketResult>&a;</ListBucketResult>'))
+        response=(200, {}, b'<!DOCTYPE x [<!ENTITY a "b">]><ListBucketResult>&a;</ListBucketResult>'))
     assert s3.run("list").status == "FORMAT"
 
 
@@ -131,11 +131,11 @@ def test_a_request_that_is_cut(s3, faults):
 def test_an_answer_that_is_lost(s3, faults):
     """The server has done it, and nobody knows: parts, single objects, the end of an upload."""
     for matches in (is_part(2), lambda request: request.query.startswith("uploadId=")):
-        faults.plan = once(matches, Fault(lose_answer=True))
+        faults.plan = once(matches, Fault(drop_response=True))
         outcome = put_in_parts(s3)
         assert outcome.status == "OK" and outcome.retries == 1
         assert s3.run("remove", "a").status == "OK"
-    faults.plan = once(is_put, Fault(lose_answer=True))
+    faults.plan = once(is_put, Fault(drop_response=True))
     assert s3.put("b", b"x").status == "OK" and s3.stored("b") == b"x"
 
 
@@ -146,7 +146,7 @@ def test_a_download_goes_on_where_it_broke(s3, faults):
 
     def plan(request):
         at = next(cuts, None) if request.method == "GET" else None
-        return Fault(cut_answer_at=at) if at else None
+        return Fault(cut_response_at=at) if at else None
     faults.plan = plan
     outcome, data = s3.get("a")
     assert outcome.status == "OK" and outcome.retries == 6
@@ -162,7 +162,7 @@ def test_a_download_that_is_replaced(s3, faults):
         if request.method == "GET" and "range" not in request.headers:
             s3.client.call("PUT", f"/{s3.bucket}/{s3.key('a')}", body=b"z" * 2 * MIB)
             s3.client.call("PUT", f"/{s3.bucket}/{s3.key('a')}", body=noise(2 * MIB))
-            return Fault(cut_answer_at=100_000)
+            return Fault(cut_response_at=100_000)
         if request.method == "GET":
             s3.client.call("PUT", f"/{s3.bucket}/{s3.key('a')}", body=b"z" * 2 * MIB)
         return None
@@ -190,7 +190,7 @@ def test_a_server_that_says_nothing(s3, faults):
     s3.run("remove", "a")
     faults.plan = lambda request: Fault(stall=True)
     outcome = put_in_parts(s3, stall_timeout_ms=1000, max_attempts=2)
-    assert outcome.status == "TIMEOUT" and "2 attempts" in outcome.sentence
+    assert outcome.status == "TIMEOUT" and "2 attempts" in outcome.message
 
 
 def test_a_slow_server_is_waited_for(s3, faults):
@@ -203,9 +203,9 @@ def test_a_slow_server_is_waited_for(s3, faults):
 def test_a_server_that_is_gone(s3, faults):
     faults.close()
     outcome = s3.put("a", b"x", max_attempts=3)
-    assert outcome.status == "NETWORK" and "3 attempts" in outcome.sentence
+    assert outcome.status == "NETWORK" and "3 attempts" in outcome.message
     outcome = s3.run("list", endpoint="https://no-such-host.invalid", max_attempts=2)
-    assert outcome.status == "NETWORK" and "no-such-host.invalid" in outcome.sentence
+    assert outcome.status == "NETWORK" and "no-such-host.invalid" in outcome.message
 
 
 def wait_for(condition, seconds=60):

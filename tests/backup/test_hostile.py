@@ -42,13 +42,13 @@ def test_what_a_server_calls_its_region_is_not_repeated():
     def document(method, path, query, body):
         return 200, {}, f"<LocationConstraint>{EVIL}</LocationConstraint>".encode()
     outcome = run(header, "probe")
-    assert outcome.status == "REJECTED" and "lost" not in outcome.sentence
+    assert outcome.status == "REJECTED" and "lost" not in outcome.message
     outcome = run(document, "probe", region="eu-west-3", allowed_regions="eu-west-3")
-    assert "lost" not in outcome.sentence
+    assert "lost" not in outcome.message
 
     def plain(*_):
         return 403, {"x-amz-bucket-region": "eu-west-1"}, b""
-    assert "its region is eu-west-1" in run(plain, "probe").sentence
+    assert "its region is eu-west-1" in run(plain, "probe").message
 
 
 @pytest.mark.parametrize("code, number, reason", [
@@ -64,8 +64,8 @@ def test_a_refusal_says_why(code, number, reason):
     for arguments in (["probe"], ["head", "a"]):
         outcome = run(answer, *arguments)
         assert outcome.status == "REJECTED"
-        assert code in outcome.sentence and reason in outcome.sentence
-        assert "clock is" not in outcome.sentence
+        assert code in outcome.message and reason in outcome.message
+        assert "clock is" not in outcome.message
 
 
 def test_a_refusal_tells_how_far_clocks_differ():
@@ -73,19 +73,19 @@ def test_a_refusal_tells_how_far_clocks_differ():
         then = time.time() + 1200
         return 403, {"Date": email.utils.formatdate(then, usegmt=True)}, b""
     outcome = run(answer, "probe")
-    assert "this machine's clock is 19 min behind the server's" in outcome.sentence or \
-        "this machine's clock is 20 min behind the server's" in outcome.sentence
+    assert "this machine's clock is 19 min behind the server's" in outcome.message or \
+        "this machine's clock is 20 min behind the server's" in outcome.message
 
 
 def test_a_bucket_that_does_not_say_where_it_is():
     bucket = Bucket(lambda method, query: 403 if query == "location=" else None)
-    outcome = run(bucket.answer, "probe", region="eu-west-3", allowed_regions="eu-west-3")
+    outcome = run(bucket.respond, "probe", region="eu-west-3", allowed_regions="eu-west-3")
     assert outcome.status == "REJECTED"
-    assert "failed to determine the bucket's region" in outcome.sentence
-    assert run(bucket.answer, "probe", region="eu-west-3").status == "OK"
+    assert "failed to determine the bucket's region" in outcome.message
+    assert run(bucket.respond, "probe", region="eu-west-3").status == "OK"
 
     def header(method, path, query, body):
-        status, headers, content = bucket.answer(method, path, query, body)
+        status, headers, content = bucket.respond(method, path, query, body)
         return status, headers | {"x-amz-bucket-region": "eu-west-3"}, content
     assert run(header, "probe", region="eu-west-3", allowed_regions="eu-west-3").status == "OK"
 
@@ -97,7 +97,7 @@ def test_a_page_without_end():
         return lambda *_: (200, {}, b"<ListBucketResult>" + entry * count + b"</ListBucketResult>")
     assert run(page(1000), "list", "").names == ["a"] * 1000
     outcome = run(page(100000), "list", "")
-    assert outcome.status == "FORMAT" and "more than 10000" in outcome.sentence
+    assert outcome.status == "FORMAT" and "more than 10000" in outcome.message
 
 
 def test_a_server_that_does_not_know_of_prefixes():
@@ -113,9 +113,9 @@ def test_a_server_that_does_not_know_locks_does_not_keep_the_request_for_one(con
     bucket = Bucket()
 
     def answer(method, path, query, body):
-        return bucket.answer(method, path, "", body)
+        return bucket.respond(method, path, "", body)
     outcome = run(answer, "put", "a", content, object_lock_mode=1, retain_until_ms=4000000000000)
-    assert outcome.status == "REJECTED" and "the server does not support object lock" in outcome.sentence
+    assert outcome.status == "REJECTED" and "the server does not support object lock" in outcome.message
     assert bucket.objects == {}
 
 
@@ -123,7 +123,7 @@ def test_a_server_that_does_not_know_the_question_where_it_is():
     def answer(method, path, query, body):
         return 200, {}, b"<ListBucketResult><Name>bucket</Name></ListBucketResult>"
     outcome = run(answer, "probe", region="eu-west-3", allowed_regions="eu-west-3")
-    assert outcome.status == "REJECTED" and "failed to determine the bucket's region" in outcome.sentence
+    assert outcome.status == "REJECTED" and "failed to determine the bucket's region" in outcome.message
 
 
 def test_an_upload_that_takes_its_time_to_be_put_together(tmp_path):
@@ -148,7 +148,7 @@ def test_an_upload_that_takes_its_time_to_be_put_together(tmp_path):
             return 200, {"ETag": '"1"'}, b""
         if method == "POST":
             return (200, {}, complete()) if not begun else (404, {}, b"")
-        return bucket.answer(method, path, query, body)
+        return bucket.respond(method, path, query, body)
     outcome = run(answer, "put", "a", path, part_bytes=5 << 20, stall_timeout_ms=500)
     assert outcome.status == "OK", outcome.text
     assert len(begun) == 1
@@ -167,15 +167,15 @@ def test_a_server_that_trickles_is_not_waited_for_without_an_end(tmp_path):
             "Content-Range": f"bytes {begin}-999999/1000000"}, trickle()
     begun = time.monotonic()
     outcome = run(answer, "get", "a", tmp_path / "got", stall_timeout_ms=200)
-    assert outcome.status == "TIMEOUT" and "the transfer is too slow" in outcome.sentence
+    assert outcome.status == "TIMEOUT" and "the transfer is too slow" in outcome.message
     assert time.monotonic() - begun < 30
 
 
 def test_what_cannot_be_locked_does_not_stay(content):
     """The retry of a shipment has another name: what stayed would fill the target."""
     bucket = Bucket(lambda method, query: 403 if "retention" in query else None)
-    outcome = run(bucket.answer, "put", "a", content, object_lock_mode=1, retain_until_ms=4000000000000)
-    assert outcome.status == "REJECTED" and "not locked" in outcome.sentence
+    outcome = run(bucket.respond, "put", "a", content, object_lock_mode=1, retain_until_ms=4000000000000)
+    assert outcome.status == "REJECTED" and "not locked" in outcome.message
     assert ("PUT", "") in bucket.seen and bucket.objects == {}
 
 
@@ -187,7 +187,7 @@ def test_who_may_set_no_acl_may_ship(content, status, code):
     def answer(method, path, query, body, headers):
         if "x-amz-acl" in headers:
             return status, {}, f"<Error><Code>{code}</Code></Error>".encode()
-        return bucket.answer(method, path, query, body)
+        return bucket.respond(method, path, query, body)
     outcome = run(answer, "put", "a", content,
                   logs="uploaded without the default ACL")
     assert outcome.status == "OK" and bucket.objects["/bucket/a"] == b"sealed"
@@ -196,10 +196,10 @@ def test_who_may_set_no_acl_may_ship(content, status, code):
 
 def test_who_may_not_remove_may_ship():
     bucket = Bucket(lambda method, query: 403 if method == "DELETE" else None)
-    assert run(bucket.answer, "probe-writing").status == "OK"
+    assert run(bucket.respond, "probe-writing").status == "OK"
     assert len(bucket.objects) == 1
     bucket = Bucket(lambda method, query: 403 if method == "PUT" else None)
-    assert run(bucket.answer, "probe-writing").status == "REJECTED"
+    assert run(bucket.respond, "probe-writing").status == "REJECTED"
 
 
 def test_other_credentials_are_tried_when_one_attempt_is_all(tmp_path):
@@ -222,7 +222,7 @@ def test_short_lived_credentials_are_not_asked_for_with_each_request(content, tm
     answer.write_text('{"Version": 1, "AccessKeyId": "someone", "SecretAccessKey": "something", '
                       '"Expiration": "2020-01-01T00:00:00Z"}')
     bucket = Bucket()
-    outcome = run(bucket.answer, "put", "a", content, environment={},
+    outcome = run(bucket.respond, "put", "a", content, environment={},
                   credentials_command=f"echo >>{calls}; cat {answer}")
     assert outcome.status == "OK" and outcome.requests >= 3
     assert calls.read_text() == "\n"

@@ -143,7 +143,7 @@ def test_lock(locked, mode):
         assert answer.headers["x-amz-object-lock-mode"] == (None, "GOVERNANCE", "COMPLIANCE")[mode]
         assert locked.run("head", name).objects[0].retain_until_ms == until_ms
         outcome = locked.run("remove", name)
-        assert outcome.status == "REJECTED" and "the object is locked" in outcome.sentence
+        assert outcome.status == "REJECTED" and "the object is locked" in outcome.message
         assert locked.stored(name) == noise(size)
 
 
@@ -158,7 +158,7 @@ def test_all_versions_are_removed(locked):
 
 def test_lock_without_a_bucket_for_it(s3, locked):
     outcome = s3.run("probe", object_lock_mode=2)
-    assert outcome.status == "REJECTED" and "without object lock" in outcome.sentence
+    assert outcome.status == "REJECTED" and "without object lock" in outcome.message
     assert locked.run("probe", object_lock_mode=2).status == "OK"
     outcome = s3.put("a", b"x", retain_until_ms=1)
     assert outcome.status == "INVALID" and s3.client.keys(s3.bucket) == []
@@ -183,7 +183,7 @@ aws_secret_access_key = {SECRET_KEY}
                   profile="other").status == "NOT_FOUND"
     path.chmod(0o644)
     outcome = s3.run("probe", environment={}, credentials_file=path, profile="backup")
-    assert outcome.status == "REJECTED" and "chmod 0600" in outcome.sentence
+    assert outcome.status == "REJECTED" and "chmod 0600" in outcome.message
 
 
 def test_credentials_of_a_command(s3):
@@ -193,12 +193,12 @@ def test_credentials_of_a_command(s3):
     assert s3.run("probe", environment={},
                   credentials_command=f"cat {path}").status == "OK"
     outcome = s3.run("probe", environment={}, credentials_command=f"cat {path}; exit 3")
-    assert outcome.status == "REJECTED" and "exit code 3" in outcome.sentence
+    assert outcome.status == "REJECTED" and "exit code 3" in outcome.message
 
 
 def test_credentials_nowhere(s3):
     outcome = s3.run("probe", environment={})
-    assert outcome.status == "NOT_FOUND" and "AWS_ACCESS_KEY_ID" in outcome.sentence
+    assert outcome.status == "NOT_FOUND" and "AWS_ACCESS_KEY_ID" in outcome.message
 
 
 @pytest.mark.parametrize("changed", [
@@ -206,7 +206,7 @@ def test_credentials_nowhere(s3):
 def test_wrong_credentials(s3, changed):
     outcome = s3.put("a", b"x", environment={**s3.environment, **changed}, replace=1)
     assert outcome.status == "REJECTED"
-    assert "the secret key is wrong" in outcome.sentence or "AccessDenied" in outcome.sentence
+    assert "the secret key is wrong" in outcome.message or "AccessDenied" in outcome.message
     assert outcome.requests <= 2  # once more without the ACL, if it does not say why
 
 
@@ -230,7 +230,7 @@ def test_a_session_that_has_expired(s3, role):
     """Alone it is refused; a command that has a new one by then is asked again."""
     expired = session_environment(s3.ceph.expired_session(role))
     outcome = s3.put("a", b"x", environment=expired)
-    assert outcome.status == "REJECTED" and "AccessDenied" in outcome.sentence
+    assert outcome.status == "REJECTED" and "AccessDenied" in outcome.message
     assert outcome.requests == 2  # a HEAD does not say why
     assert expired["AWS_SESSION_TOKEN"] not in outcome.text
     good = session_environment(s3.client.assume_role(role))
@@ -250,7 +250,7 @@ def test_residency(s3):
     outcome = s3.run("probe", allowed_regions="eu-west-9")
     assert outcome.status == "REJECTED" and outcome.requests == 0
     outcome = s3.run("probe", allowed_regions=allowed, region="eu-west-9")
-    assert outcome.status == "REJECTED" and "region" in outcome.sentence and REGION in outcome.sentence
+    assert outcome.status == "REJECTED" and "region" in outcome.message and REGION in outcome.message
 
 
 # ---- What is wrong from the beginning ----
@@ -259,12 +259,12 @@ def test_probe(s3):
     assert s3.run("probe-writing").status == "OK"
     assert s3.client.keys(s3.bucket) == []
     outcome = s3.run("probe", url="s3://no-such-bucket/x")
-    assert outcome.status == "NOT_FOUND" and "bucket not found" in outcome.sentence
+    assert outcome.status == "NOT_FOUND" and "bucket not found" in outcome.message
 
 
 def test_a_certificate_of_somebody_else(s3):
     outcome = s3.run("probe", ca_file="/etc/ssl/certs/ca-certificates.crt")
-    assert outcome.status == "REJECTED" and "ca_file" in outcome.sentence
+    assert outcome.status == "REJECTED" and "ca_file" in outcome.message
     assert outcome.requests == 1
 
 

@@ -98,7 +98,7 @@ class Planted:
         fleet.start()
         cluster = fleet.cluster
         revision, self.value_bytes = fill(cluster.nodes[0])
-        fleet.wait_shipped(revision)
+        fleet.wait_backed_up(revision)
         cluster.strongroom("backup", "create")
         self.said = "".join(cluster.strongroom("backup", word, *form).stdout
                             for word in ("list", "status") for form in ((), ("--json",)))

@@ -34,7 +34,7 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     cluster, [node] = fleet.cluster, fleet.nodes
     target = node.backup["targets"][0]
     start_with_subjects(cluster)
-    revision = fleet.wait_shipped(max(put(node, b"person/%d/a" % i, b"%d" % i) for i in (1, 2, 3)))
+    revision = fleet.wait_backed_up(max(put(node, b"person/%d/a" % i, b"%d" % i) for i in (1, 2, 3)))
     assert list(investigate(fleet).opens(b"person/1/")) == [b"1"]
     client, bucket = fleet.s3.ceph.client(), fleet.s3.bucket
     [name] = [name for name in client.keys(bucket) if name.endswith(".srk")]
@@ -60,6 +60,6 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     start_with_subjects(cluster)
     assert records(node) == {b"person/3/a": b"3"}
     wait_for(lambda: "default retention" in status(node).holders[-1].error, "the problem")
-    fleet.wait_shipped(erase(cluster, "person/3/", "--wait", "0")["revision"])
+    fleet.wait_backed_up(erase(cluster, "person/3/", "--wait", "0")["revision"])
     holder = status(node).holders[-1]
     assert holder.destroyed == 2 and "subject_keys_url" in holder.error

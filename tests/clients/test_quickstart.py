@@ -9,13 +9,13 @@ import urllib.request
 
 from harness.cluster import ROOT, wait_for
 from harness.dev_node import run
-from harness.quickstart import place  # noqa: F401
+from harness.quickstart import location  # noqa: F401
 from harness.quickstart import QUICKSTART, is_free
 from harness.runbook import blocks_of
 
 
-def test_up_runs_the_whole_product(place):
-    directory, base, options = place
+def test_up_runs_the_whole_product(location):
+    directory, base, options = location
     printed = run(QUICKSTART, *options).stdout
     page = re.search(r"status page +(\S+)", printed)[1]
     assert pathlib.Path(re.search(r"recovery key +(.*?) \(", printed)[1]).stat().st_mode & 0o077 == 0
@@ -38,14 +38,14 @@ def test_up_runs_the_whole_product(place):
     assert not directory.exists() and is_free(base)
 
 
-def test_plain_is_only_the_store(place):
-    directory, _, options = place
+def test_plain_is_only_the_store(location):
+    directory, _, options = location
     assert "recovery key" not in run(QUICKSTART, "--plain", "--nodes", "1", *options).stdout
     assert not re.search("login|audit|offsite|erasure", (directory / "n1/strongroom.yaml").read_text().replace(str(directory), ""))
 
 
-def test_the_tour_passes_its_checks_and_leaves_nothing(place):
-    directory, base, options = place
+def test_the_tour_passes_its_checks_and_leaves_nothing(location):
+    directory, base, options = location
     printed = run(QUICKSTART, "tour", *options).stdout
     assert re.findall(r"^(\d)\. ", printed, re.M) == list("123456")
     assert "lost: 0." in printed and "All checks passed" in printed

@@ -10,15 +10,15 @@ import pytest
 
 from harness.cluster import BUILD, ROOT, STRONGROOM
 from harness.dev_node import run
-from harness.quickstart import place  # noqa: F401
+from harness.quickstart import location  # noqa: F401
 from harness.runbook import blocks_of
 
 README = ROOT / "README.md"
 START, USE, TOUR, TESTS, BENCHMARK = blocks_of(README, "sh")
 
 
-def test_the_quickstart(place):  # noqa: F811
-    directory, _, options = place
+def test_the_quickstart(location):  # noqa: F811
+    directory, _, options = location
     script = (START + " " + shlex.join(map(str, options)) + "\n"
               + re.sub(r"deploy/quickstart \w+", lambda found: f"{found[0]} --dir {shlex.quote(str(directory))}", USE))
     printed = run("bash", "-ec", script, cwd=ROOT).stdout

@@ -307,7 +307,7 @@ class Cluster:
         self.nodes.append(node)
         return node
 
-    def forget(self, node):
+    def untrack(self, node):
         """It is no part of the cluster any more."""
         self.nodes.remove(node)
 

@@ -107,7 +107,7 @@ def findings(result):
     return {line["type"]: line for line in map(json.loads, result.stdout.splitlines())}
 
 
-def told(cluster, *words, **options):
+def cli_json(cluster, *words, **options):
     """The lines that a command prints with -o json."""
     return list(map(json.loads, cluster.strongroom(*words, "-o", "json", **options).stdout.splitlines()))
 

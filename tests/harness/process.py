@@ -21,7 +21,7 @@ def peak_mib(node):
     return (int(sizes["VmHWM"]) - int(sizes["RssFile"]) - int(sizes["RssShmem"])) // 1024
 
 
-def hear(manager, word):
+def wait_notification(manager, word):
     end = time.monotonic() + WAIT_TIMEOUT_S
     manager.settimeout(WAIT_TIMEOUT_S)
     while word not in manager.recv(999).decode():

@@ -28,7 +28,7 @@ def reserve_ports(reservation):
 
 
 @pytest.fixture
-def place(tmp_path):
+def location(tmp_path):
     """The directory, the first port, and the options for both."""
     directory = tmp_path / "it's here"
     with socket.socket(socket.AF_UNIX) as reservation:

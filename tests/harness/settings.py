@@ -7,7 +7,7 @@ import os
 import pytest
 
 from harness.cluster import nested, to_yaml
-from harness.command import told
+from harness.command import cli_json
 
 SOAK = bool(os.environ.get("STRONGROOM_SOAK"))
 soak_only = pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK runs it")
@@ -22,5 +22,5 @@ def configure(node, settings):
 def reload(node, settings, **options):
     """What `strongroom cluster reload` says of this node, with these settings."""
     configure(node, settings)
-    [result] = told(node.cluster, "cluster", "reload", "--endpoints-only", nodes=[node], **options)
+    [result] = cli_json(node.cluster, "cluster", "reload", "--endpoints-only", nodes=[node], **options)
     return result

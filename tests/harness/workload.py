@@ -36,7 +36,7 @@ class Workload:
         self.current = [None] * writers
         self.writes = 0
         self.reads = 0
-        self.in_doubt = 0
+        self.indeterminate = 0
         self.last_errors = {}  # by thread: why its last call failed
         self.lock = threading.Lock()
         self.channels = [node.channel() for node in cluster.nodes]
@@ -85,7 +85,7 @@ class Workload:
                     timeout=self.call_timeout_s)
             except grpc.RpcError as error:
                 self.last_errors[f"writer {writer}"] = (time.time(), error.code(), error.details())
-                self.in_doubt += 1
+                self.indeterminate += 1
                 register = self._fresh_register(writer)
                 time.sleep(0.02)
                 continue

@@ -4,13 +4,13 @@
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 
-from harness.audit.report_cluster import there  # noqa: F401
+from harness.audit.report_cluster import deployment  # noqa: F401
 from monitoring.browser import Browser
 
 
-def test_no_table_is_wider_than_a_laptop_screen(there, tmp_path):  # noqa: F811
+def test_no_table_is_wider_than_a_laptop_screen(deployment, tmp_path):  # noqa: F811
     report = tmp_path / "report.html"
-    report.write_text(there.cluster.strongroom("audit", "report", "--prefix", "person/", "-o", "html", check=False).stdout)
+    report.write_text(deployment.cluster.strongroom("audit", "report", "--prefix", "person/", "-o", "html", check=False).stdout)
     options = webdriver.ChromeOptions()
     for flag in ("--headless", "--no-sandbox", "--disable-gpu", "--window-size=1280,800"):
         options.add_argument(flag)

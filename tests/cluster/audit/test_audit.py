@@ -13,9 +13,9 @@ import pytest
 
 from harness import messages as m
 from harness.audit.cluster import configure, search, status, verify, wait_on
-from harness.audit.report import Page
+from harness.audit.report import Report
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
-from harness.command import Command, told
+from harness.command import Command, cli_json
 from harness.search import in_directory
 
 
@@ -153,7 +153,7 @@ def test_logins_and_refusals(audited, tmp_path):
 
 def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
     audited.pki.client("flood")
-    Page(audited).lacks("logins", "only counted")
+    Report(audited).expect_no("logins", "only counted")
     for client, count in (("flood", 400), ("app", 1), ("app", 1)):
         with audited.channel(audited.nodes[0].client_port, client) as channel:
             for _ in range(count):
@@ -175,8 +175,8 @@ def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
         return sum(int(entry["detail"].split()[0].split("=")[1]) for entry in counts)
     wait_for(lambda: recorded + left_out() == 400, "the count of the others")
     assert len(search(audited, "--user", "app", "--operation", "delete_range", "--denied")) == 2
-    page = Page(audited)
-    page.says("logins", "attention", "Some denials were only counted.")
+    page = Report(audited)
+    page.expect("logins", "attention", "Some denials were only counted.")
     assert page["Denials that were only counted"] == search(audited, "--operation", "audit.left_out")
 
 
@@ -227,8 +227,8 @@ def test_files_that_disagree_and_pruning(cluster, tmp_path):
     assert status(cluster)["policy"] == {"enabled": True, "read_prefixes": ["a/", "b/"], "retention_ms": 2192 * 86400000}
     assert len(search(cluster, "--operation", "audit.extend")) == 2
 
-    head = told(cluster, "audit", "export", early)[0]
-    assert told(cluster, "audit", "apply-policy", nodes=[third])[0]["policy"]["read_prefixes"] == ["b/"]
+    head = cli_json(cluster, "audit", "export", early)[0]
+    assert cli_json(cluster, "audit", "apply-policy", nodes=[third])[0]["policy"]["read_prefixes"] == ["b/"]
     wait_for(lambda: status(cluster)["log"]["first"] > head["last"], "pruning")
     restart(third)
     cluster.strongroom("audit", "apply-policy")

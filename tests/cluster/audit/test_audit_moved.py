@@ -106,7 +106,7 @@ def test_moved_entries_are_searched_verified_and_restored(there):
     oldest.write_bytes(intact)
 
     cluster.put("later", "x")
-    there.wait_shipped()
+    there.wait_backed_up()
     there.end()
     restored = there.restore()
     assert restored.returncode == 0, restored.stderr
@@ -129,7 +129,7 @@ def test_a_move_waits_for_every_target_and_segments_expire(there):
 
     leader.kill()
     obstacle.unlink()
-    cluster.forget(leader)
+    cluster.untrack(leader)
     cluster.wait_ready()
     wait_shrunk(cluster)
     signer = status(cluster)["log"]["signed_by"]
@@ -139,7 +139,7 @@ def test_a_move_waits_for_every_target_and_segments_expire(there):
 
     cluster.nodes.append(leader)  # the files must still name all founders
     configure(cluster.nodes, budget_bytes=1 << 30, retention="1s")
-    cluster.forget(leader)
+    cluster.untrack(leader)
     cluster.strongroom("cluster", "reload", "--endpoints-only")
     cluster.strongroom("audit", "apply-policy")
     wait_for(lambda: not segments(there.target) and not segments(there.second), "the segments to expire")

@@ -34,7 +34,7 @@ def export_and_wait_anchored(there, name):
     path = there.path / name
     there.cluster.strongroom("audit", "export", path)
     last = verify(there.cluster, path)[0]["last"]
-    there.wait_shipped()
+    there.wait_backed_up()
 
     def anchored():
         time.sleep(0.5)
@@ -50,7 +50,7 @@ def test_through_chaos_and_a_restore(there, record_property):
         figures = chaos.check(cluster, node)
     record_property("figures", figures)
     assert len(verify(cluster)) == 3
-    there.wait_shipped()
+    there.wait_backed_up()
     cluster.get("person/after-the-last-revision")
     export = export_and_wait_anchored(there, "export")
     signer = status(cluster)["log"]["signed_by"]

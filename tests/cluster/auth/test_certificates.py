@@ -11,7 +11,7 @@ import time
 import pytest
 
 from harness.admin import admin
-from harness.audit.report import Page
+from harness.audit.report import Report
 from harness.auth.tls import can_call
 from harness.cluster import STRONGROOM, Cluster, wait_for
 from harness.faults import inject as faults
@@ -68,7 +68,7 @@ def test_a_new_certificate_for_a_day_needs_no_renewal(one_node):
     expires, lifetime = map(int, re.findall(r'_seconds\{port="peer",certificate="own"\} (\d+)', admin(node, "/metrics")[1]))
     assert abs(expires - time.time() - 86400) < 600 and 86400 <= lifetime <= 2 * 86400
     assert "[!]" not in admin(node, "/readyz?verbose")[1]
-    assert Page(one_node).answers["tls"]["result"] == "ok"
+    assert Report(one_node).sections["tls"]["result"] == "ok"
 
 
 def test_certificates_that_end_soon_are_told(dated):
@@ -83,12 +83,12 @@ def test_certificates_that_end_soon_are_told(dated):
     assert "the certificate of the client port expires in 19 days" in dated.strongroom("status").stdout
     assert any("peer port" in warning for warning in dated.members()["warnings"])
     dated.go_to(GOOD_FOR - 14.1)
-    assert Page(dated, env=node.environment).answers["tls"]["result"] == "ok"  # by the node's clock
+    assert Report(dated, env=node.environment).sections["tls"]["result"] == "ok"  # by the node's clock
     dated.go_to(GOOD_FOR - 13.9)
-    evidence = Page(dated, env=node.environment)
-    assert evidence.verdicts("tls", "has less than 14 days left") == ["attention"] * 3  # not the CA
+    evidence = Report(dated, env=node.environment)
+    assert evidence.results("tls", "has less than 14 days left") == ["attention"] * 3  # not the CA
     for one in dated.nodes:
-        evidence.says("tls", "attention", f"CN={one.name}")
+        evidence.expect("tls", "attention", f"CN={one.name}")
 
 
 def test_new_certificates_are_taken_without_a_restart(dated):

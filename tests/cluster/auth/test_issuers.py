@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from harness.admin import metric
 from harness.auth.tls import connect, is_served
-from harness.backup.local import offsite
+from harness.backup.local import backup_settings
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.encryption.authority import CLIENT, SERVER, Authority, install
 from harness.settings import configure, reload
@@ -91,7 +91,7 @@ def test_an_intermediate_is_an_anchor_for_a_backup_target(node):
     login.write_text("[default]\naws_access_key_id = a\naws_secret_access_key = b\n")
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(WAIT_TIMEOUT_S)
-        configure(node, {**offsite(node), "backup.targets": [{
+        configure(node, {**backup_settings(node), "backup.targets": [{
             "name": "s3", "url": "s3://bucket", "endpoint": f"https://127.0.0.1:{server.getsockname()[1]}",
             "region": "far", "ca_file": node.cluster.pki.path("ca.crt"), "credentials_file": login}]})
         node.start()

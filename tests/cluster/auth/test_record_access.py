@@ -22,7 +22,7 @@ from harness.command import Command
 from harness.erasure.cluster import erase  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
 from harness.erasure.cluster import start_with_subjects  # noqa: F401
-from harness.erasure.cluster import there  # noqa: F401
+from harness.erasure.cluster import deployment  # noqa: F401
 
 LEASE, MISSING_LEASE = 7, 8
 # reads: it returns something of the record that only a reader may know.
@@ -183,27 +183,27 @@ NEW_CLUSTERS = {
 
 
 @pytest.mark.parametrize("name", NEW_CLUSTERS)
-def test_a_new_cluster_records_the_account_and_what_was_deleted(there, name):  # noqa: F811
-    cluster = there.cluster
+def test_a_new_cluster_records_the_account_and_what_was_deleted(deployment, name):  # noqa: F811
+    cluster = deployment.cluster
     del cluster.nodes[1:]
     [node] = cluster.nodes
     configure([node])
     start_with_subjects(cluster)
     wait_on(cluster)
     cluster.put("person/1/a", "x")
-    revision = there.wait_shipped()
+    revision = deployment.wait_backed_up()
     if name == "import":
-        cluster.etcdctl("snapshot", "save", there.path / "snapshot")
+        cluster.etcdctl("snapshot", "save", deployment.path / "snapshot")
     if "erasure" in name:
         assert erase(cluster, "person/1/")["complete"]
-    there.end()
+    deployment.end()
     if "without the keys" in name:
-        shutil.rmtree(there.target / "subjects")
+        shutil.rmtree(deployment.target / "subjects")
     words, expected = NEW_CLUSTERS[name]
-    source = [] if name == "import" else ["--from", there.url, "--recovery-key", there.key]
-    cluster.strongroom(*(word.format(path=there.path, revision=revision) for word in words), *source,
+    source = [] if name == "import" else ["--from", deployment.url, "--recovery-key", deployment.key]
+    cluster.strongroom(*(word.format(path=deployment.path, revision=revision) for word in words), *source,
                        "--config", node.config_path)
-    there.start()
+    deployment.start()
     wait_for(lambda: status(cluster)["policy"]["enabled"] and status(cluster)["log"], "the audit to begin")
 
     entries = [entry for entry in search(cluster, "--key", "person/1/a") if entry["operation"] in expected]

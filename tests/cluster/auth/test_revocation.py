@@ -12,10 +12,10 @@ from cryptography.hazmat.primitives.hashes import SHA256
 
 from harness import messages
 from harness.audit import cluster as audited
-from harness.audit.report import Page
+from harness.audit.report import Report
 from harness.auth.tls import connect, is_served
 from harness.cluster import WAIT_TIMEOUT_S, Pki, wait_for
-from harness.command import told
+from harness.command import cli_json
 from harness.faults import inject as faults
 from harness.runbook import Runbook
 from harness.settings import configure, reload, soak_only
@@ -69,7 +69,7 @@ def test_a_list_that_has_expired(node, expired):
     revoke(node, "lost")
     lost, good = (cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
     faults.set_clock(node, 365 * 86400 - 200)
-    assert Page(cluster, env=node.environment).answers["tls"]["result"] == "ok"  # by the node's clock
+    assert Report(cluster, env=node.environment).sections["tls"]["result"] == "ok"  # by the node's clock
     before = connect(good, node.client_port)
     faults.set_clock(node, 365 * 86400 + 1)  # its ticket is still good
     assert bool(connect(good, node.client_port, before.session)) == (expired == "warn")
@@ -78,9 +78,9 @@ def test_a_list_that_has_expired(node, expired):
     assert is_served(before)
     if expired == "warn":
         assert "revocation list of the peer port has expired" in cluster.strongroom("status").stdout
-        page = Page(cluster, env=node.environment)
+        page = Report(cluster, env=node.environment)
         for port in ("client", "peer", "admin"):
-            page.says("tls", "attention", f"A revocation list of n1 {port} has expired.")
+            page.expect("tls", "attention", f"A revocation list of n1 {port} has expired.")
 
 
 def test_a_revoked_member_has_no_link_in_either_direction(cluster):
@@ -109,7 +109,7 @@ def test_a_snapshot_to_a_revoked_member_is_cut_off(lagging):  # noqa: F811
     for node in others:
         reload(node, {})
     wait_for(lambda: cluster.can_read(follower), "the snapshot")
-    [result] = told(cluster, "cluster", "reload", "--endpoints-only", nodes=[follower])  # it has started anew meanwhile
+    [result] = cli_json(cluster, "cluster", "reload", "--endpoints-only", nodes=[follower])  # it has started anew meanwhile
     assert (result["changed"], result["needs_restart"]) == ([], ["client.threads"])
 
 

@@ -41,9 +41,9 @@ def read_at(node, revision):
 def test_a_cluster_comes_back_from_what_it_shipped(backed_up):
     cluster = backed_up.cluster
     write(cluster, 0, 200)
-    backed_up.wait_shipped()
+    backed_up.wait_backed_up()
     write(cluster, 200, 50)
-    revision = backed_up.wait_shipped()
+    revision = backed_up.wait_backed_up()
     wait_equal(cluster.nodes)
     before = everything(cluster.nodes[0])
     backed_up.end()
@@ -103,7 +103,7 @@ def test_a_cluster_comes_back_from_what_it_shipped(backed_up):
 def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicate(backed_up):
     first, *others = backed_up.nodes
     write(backed_up.cluster, 0, 2)
-    backed_up.wait_shipped()
+    backed_up.wait_backed_up()
     cluster_ids = {first.stored_cluster_id()}
     backed_up.end()
     for _ in range(2):
@@ -122,12 +122,12 @@ def test_a_restore_stops_where_it_is_told_to(backed_up):
     cluster = backed_up.cluster
     node = cluster.nodes[0]
     write(cluster, 0, 30)
-    first = backed_up.wait_shipped()
+    first = backed_up.wait_backed_up()
     time.sleep(2.5)  # marks are made once a second
     moment = time.time()
     time.sleep(2.5)
     write(cluster, 30, 30)
-    last = backed_up.wait_shipped()
+    last = backed_up.wait_backed_up()
     wait_equal(cluster.nodes)
     backed_up.end()
     when = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
@@ -168,7 +168,7 @@ def test_it_goes_on_after_an_interruption(backed_up):
         for i in range(40):
             stub.Put(rpc_pb2.PutRequest(key=f"large/{i}".encode(), value=os.urandom(1000000)),
                      timeout=60)
-    revision = backed_up.wait_shipped()
+    revision = backed_up.wait_backed_up()
     cluster.strongroom("backup", "create")
     wait_for(lambda: len(list(backed_up.target.glob("*/full/*.srm"))) >= 2, "a large snapshot",
              timeout=120)
@@ -203,9 +203,9 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(backed_up):
     cluster = backed_up.cluster
     node = cluster.nodes[0]
     write(cluster, 0, 20)
-    backed_up.wait_shipped()
+    backed_up.wait_backed_up()
     cluster.put("k/last", "1")
-    revision = backed_up.wait_shipped()
+    revision = backed_up.wait_backed_up()
     backed_up.end()
     work = node.data_dir.with_name(node.data_dir.name + ".restoring")
 
@@ -262,9 +262,9 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(backed_up):
 def test_all_that_is_there_is_verified(backed_up):
     """Where it lies, beside the nodes that go on shipping."""
     write(backed_up.cluster, 0, 20)
-    backed_up.wait_shipped()
+    backed_up.wait_backed_up()
     backed_up.cluster.put("k/last", "1")
-    backed_up.wait_shipped()
+    backed_up.wait_backed_up()
 
     def verify(*options, key=backed_up.key, url=backed_up.url):
         keys = ["--recovery-key", key] if key else []

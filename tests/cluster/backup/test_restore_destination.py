@@ -80,7 +80,7 @@ def made_by(result):
 def test_a_restore_by_root_is_for_the_services_own_user(backed_up, mounts, path):
     cluster = backed_up.cluster
     write(cluster, 0, 20)
-    backed_up.wait_shipped()
+    backed_up.wait_backed_up()
     before = everything(cluster.nodes[0])
     backed_up.end()
     node = cluster.nodes[0]

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from harness.audit.report import Page, wait_page
+from harness.audit.report import Report, wait_report
 from harness.backup.local import DAY_MS, BackupCluster
 from harness.cluster import ROOT, STRONGROOM, wait_for
 from harness.command import findings
@@ -135,14 +135,14 @@ def test_a_flipped_bit_is_found_and_published(drilling):
     wait_for(lambda: 'strongroom_restore_test_last_successful{target="far"} 0\n'
              in there.page(node, "metrics"), "the metric that wakes somebody up")
     assert not there.told(node)["restore_test"]["success"]
-    page = Page(cluster, nodes=[node])
-    page.says("restores", "attention", f"The last restore test at far failed: {bad['test_failure']}")
-    page.says("restores", "attention", "No restore test at far has passed")
+    page = Report(cluster, nodes=[node])
+    page.expect("restores", "attention", f"The last restore test at far failed: {bad['test_failure']}")
+    page.expect("restores", "attention", "No restore test at far has passed")
     cluster.strongroom("backup", "create")
     good = wait_for(lambda: (found := there.list()[-1])["test_passed"] and found, "a good one",
                     timeout=120)
     assert good["sequence"] > bad["sequence"]
-    wait_for(lambda: Page(cluster).answers["restores"]["result"] == "ok", "the page to forget the failure")
+    wait_for(lambda: Report(cluster).sections["restores"]["result"] == "ok", "the page to forget the failure")
 
 
 def test_the_evidence_tells_of_a_failure_after_a_proof_and_of_its_loss(drilling):
@@ -152,28 +152,28 @@ def test_the_evidence_tells_of_a_failure_after_a_proof_and_of_its_loss(drilling)
     there.configure()
     cluster.start()
     there.wait_snapshots(1)
-    Page(cluster).says("restores", "attention", "No restore test at far has passed")
+    Report(cluster).expect("restores", "attention", "No restore test at far has passed")
 
     def look_again():  # it looks at its target when it starts, and later only now and then
         assert cluster.nodes[0].stop() == 0
         cluster.start()
     there.drill()
     look_again()
-    assert there.wait_drilled()["test_passed"] and Page(cluster).answers["restores"]["result"] == "ok"
+    assert there.wait_drilled()["test_passed"] and Report(cluster).sections["restores"]["result"] == "ok"
     [proven] = there.target.glob("*/full/*.sra")
 
     cluster.strongroom("backup", "create")
     there.flip()
     there.drill(code=1)
     look_again()
-    page = wait_page(cluster, "restores", "failed")
-    page.says("restores", "attention", "The last restore test at far failed")
-    page.lacks("restores", "No restore")
-    page.lacks("restores", "missing")
+    page = wait_report(cluster, "restores", "failed")
+    page.expect("restores", "attention", "The last restore test at far failed")
+    page.expect_no("restores", "No restore")
+    page.expect_no("restores", "missing")
 
     proven.unlink()
     look_again()
-    wait_page(cluster, "restores", "missing").says("restores", "attention", "The tested backup is missing at far.")
+    wait_report(cluster, "restores", "missing").expect("restores", "attention", "The tested backup is missing at far.")
 
 
 def test_a_machine_with_nothing_but_the_recovery_key(drilling):

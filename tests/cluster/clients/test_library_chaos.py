@@ -13,7 +13,7 @@ import time
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
-from harness.faults.chaos import make_place  # noqa: F401
+from harness.faults.chaos import make_chaos_cluster  # noqa: F401
 from harness.faults.chaos import needs_network  # noqa: F401
 from harness.faults.chaos import one_fault  # noqa: F401
 from harness.faults.chaos import seed_of_run  # noqa: F401
@@ -100,8 +100,8 @@ def lost_and_doubled(cluster, load):
 
 
 @needs_network
-def test_library_writes_once_in_chaos(make_place, record_property):
-    cluster = make_place("abc")
+def test_library_writes_once_in_chaos(make_chaos_cluster, record_property):
+    cluster = make_chaos_cluster("abc")
     load = run(cluster, SECONDS)
     lost, doubled = lost_and_doubled(cluster, load)
     late = [float(ms) for ms, in load.said["late"]]
@@ -125,8 +125,8 @@ def test_library_writes_once_in_chaos(make_place, record_property):
 
 @soak_only
 @needs_network
-def test_without_request_ids_writes_are_doubled(make_place, record_property):
-    cluster = make_place("abc")
+def test_without_request_ids_writes_are_doubled(make_chaos_cluster, record_property):
+    cluster = make_chaos_cluster("abc")
     lost, doubled = lost_and_doubled(cluster, run(cluster, 10, REPEATABLE, unknown_min=100))
     record_property("figures", f"lost {lost}, doubled {doubled}")
     assert doubled > 0

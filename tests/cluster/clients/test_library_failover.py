@@ -9,7 +9,7 @@ import pytest
 from harness.auth.users import setup_users
 from harness.cluster import Cluster, wait_for
 from harness.faults import inject as faults
-from harness.faults.chaos import make_place  # noqa: F401
+from harness.faults.chaos import make_chaos_cluster  # noqa: F401
 from harness.faults.chaos import needs_network  # noqa: F401
 from harness.faults.network import Network
 from harness.library.client import PREFIX, SOAK, Repeating, connect, is_from, soak_only
@@ -63,8 +63,8 @@ def test_calls_and_watches_leave_a_node_and_come_back(zoned, fault, leads):
 
 @soak_only
 @needs_network
-def test_a_watch_leaves_a_node_whose_disk_hangs(make_place):
-    cluster = make_place("abc")
+def test_a_watch_leaves_a_node_whose_disk_hangs(make_chaos_cluster):
+    cluster = make_chaos_cluster("abc")
     if faults.freeze_follower not in cluster.faults:
         pytest.skip("no disk can be frozen here")
     node = faults.follower_of(cluster, random.Random(1))
@@ -111,7 +111,7 @@ def test_members_come_and_go_and_are_drained(cluster):
         cluster.strongroom("member", "wait", node.name)
         cluster.strongroom("member", "remove", first.name, "--force", nodes=others)
         first.wait_exit()
-        cluster.forget(first)
+        cluster.untrack(first)
         client.wait_reads_at(node)
         client.watch("k")
         with Repeating(lambda: client.get("k")):

@@ -154,7 +154,7 @@ def test_kill_rounds_lose_nothing_and_read_nothing_stale(cluster):
         for number in range(KILL_ROUNDS):
             kill_round(cluster, workload, chooser, number)
             assert workload.violations == []
-    print(f"{workload.writes} writes, {workload.in_doubt} in doubt, {workload.reads} reads")
+    print(f"{workload.writes} writes, {workload.indeterminate} in doubt, {workload.reads} reads")
     assert workload.writes > 0 and workload.reads > 0
     cluster.wait_ready()
     for node in cluster.nodes:

@@ -8,7 +8,7 @@ import pytest
 
 from harness.admin import metric
 from harness.cluster import wait_for
-from harness.command import told
+from harness.command import cli_json
 from harness.faults.inject import pause
 
 
@@ -65,7 +65,7 @@ def test_a_member_without_its_data_elects_nobody(cluster, holder_restarts):
 
     # The way back.
     assert lost.stop() == 0
-    steps = told(cluster, "node", "rebuild", "--config", lost.config_path, nodes=rest)
+    steps = cli_json(cluster, "node", "rebuild", "--config", lost.config_path, nodes=rest)
     assert [step["done"] for step in steps] == ["removed", "added", "moved"]
     lost.start()
     cluster.strongroom("member", "wait", lost.name, nodes=rest)

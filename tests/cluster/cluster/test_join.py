@@ -8,7 +8,7 @@ import pytest
 
 from harness.cluster import Cluster, Pki, wait_for
 from harness.members import etcdctl_add, wait_settled
-from harness.peer.join import HELLO, LATER, MEMBER_ID, REFUSAL, JoinClient, ask, frame, is_taken, make_place, number
+from harness.peer.join import HELLO, RETRYABLE, MEMBER_ID, REJECTION, JoinClient, request_join, frame, has_joined, add_member_slot, number
 from harness.peer.wire import FORMAT
 
 
@@ -22,11 +22,11 @@ def settled(cluster):
 def test_an_answer_that_was_lost_costs_nothing(settled, tmp_path, how):
     cluster = settled
     first, second, _ = cluster.nodes
-    node, token = make_place(cluster, how)
+    node, token = add_member_slot(cluster, how)
     lost = JoinClient(first, node.name, cluster.pki)
-    lost.ask(node, token)
+    lost.send(node, token)
     lost.close()
-    wait_for(lambda: is_taken(cluster, node), "the place to be taken")
+    wait_for(lambda: has_joined(cluster, node), "the place to be taken")
 
     # Another node with the same name does not get it, whatever it knows.
     (tmp_path / "twin").mkdir()
@@ -37,10 +37,10 @@ def test_an_answer_that_was_lost_costs_nothing(settled, tmp_path, how):
         (twin.dir / name).chmod(0o600)
     twin.node(node.name, node.address)
     wait_for(lambda: is_taken_at(second, cluster, node), "the second to know it")
-    refusal = ask(second, node, token, twin)
-    assert REFUSAL in refusal and not refusal.get(LATER), refusal
+    refusal = request_join(second, node, token, twin)
+    assert REJECTION in refusal and not refusal.get(RETRYABLE), refusal
     # It does itself, from any member, as often as it likes, and always as the same member.
-    ids = {ask(member, node, token).get(MEMBER_ID) for member in (second, first, second)}
+    ids = {request_join(member, node, token).get(MEMBER_ID) for member in (second, first, second)}
     assert len(ids) == 1 and ids != {None}, ids
 
     node.start()
@@ -48,8 +48,8 @@ def test_an_answer_that_was_lost_costs_nothing(settled, tmp_path, how):
     cluster.wait_ready()
     assert cluster.members()["members"][node.name]["role"] == "voter"
     # Now that it is there, nobody gets its identity any more.
-    refusal = ask(first, node, token)
-    assert REFUSAL in refusal and not refusal.get(LATER), refusal
+    refusal = request_join(first, node, token)
+    assert REJECTION in refusal and not refusal.get(RETRYABLE), refusal
     cluster.still_serves()
 
 
@@ -91,17 +91,17 @@ def test_one_claim_does_not_wait_for_another(patient):
     cluster = patient
     leader = cluster.wait_leader()
     others = [node for node in cluster.nodes if node is not leader]
-    node, token = make_place(cluster, "token")
+    node, token = add_member_slot(cluster, "token")
     wait_for(lambda: node.name in cluster.members([leader])["members"], "the leader to know it")
     waiting = JoinClient(leader, node.name, cluster.pki)
     freeze(others)
-    waiting.ask(node, token)
-    refusal = ask(leader, node, b"0" * 64)
-    assert b"no member slot matches this token" in refusal[REFUSAL], refusal
-    assert not waiting.has_answer()
+    waiting.send(node, token)
+    refusal = request_join(leader, node, b"0" * 64)
+    assert b"no member slot matches this token" in refusal[REJECTION], refusal
+    assert not waiting.has_reply()
     # It is told to come again.
-    answer = waiting.answer()
-    assert answer.get(LATER) == 1, answer
+    answer = waiting.reply()
+    assert answer.get(RETRYABLE) == 1, answer
     waiting.close()
     for other in others:
         other.process.send_signal(signal.SIGCONT)
@@ -115,7 +115,7 @@ def test_one_claim_does_not_wait_for_another(patient):
 def test_what_is_no_request_is_refused(settled):
     cluster = settled
     first = cluster.nodes[0]
-    node, token = make_place(cluster, "token")
+    node, token = add_member_slot(cluster, "token")
     asker = JoinClient(first, node.name, cluster.pki)
     asker.stream.sendall(frame(HELLO, number(4, FORMAT)))
     with pytest.raises((AssertionError, OSError)):
@@ -125,8 +125,8 @@ def test_what_is_no_request_is_refused(settled):
              "the reason in the log")
     node.name = "n4\" forged=\"yes"
     asker = JoinClient(first, "n4", cluster.pki)
-    asker.ask(node, token)
-    assert b"invalid" in asker.answer()[REFUSAL]
+    asker.send(node, token)
+    assert b"invalid" in asker.reply()[REJECTION]
     asker.close()
     assert "forged" not in first.log()
     cluster.still_serves()

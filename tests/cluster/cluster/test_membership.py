@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 from harness.cluster import Cluster, Pki, to_yaml, wait_for
-from harness.command import told
+from harness.command import cli_json
 from harness.members import settled  # noqa: F401
 from harness.members import add, etcdctl_add, wait_settled
 
@@ -34,8 +34,8 @@ def test_etcdctl(settled):
     node.start()
     wait_for(lambda: etcd_members(cluster, nodes=founders)[member_id].get("name") == "n4",
              "the place to be taken")
-    assert told(cluster, "member", "wait", "n4") == [{"done": "ready", "name": "n4"}]
-    assert told(cluster, "member", "update", "n4", "--peer-address", f"localhost:{node.peer_port}",
+    assert cli_json(cluster, "member", "wait", "n4") == [{"done": "ready", "name": "n4"}]
+    assert cli_json(cluster, "member", "update", "n4", "--peer-address", f"localhost:{node.peer_port}",
                 nodes=founders) == [{"done": "updated", "name": "n4", "id": member_id}]
     cluster.wait_caught_up()
     local = cluster.etcdctl("get", "key/49", "--consistency=s", "--print-value-only", nodes=[node])
@@ -55,7 +55,7 @@ def test_etcdctl(settled):
     assert result.returncode != 0 and "not found" in result.stderr
     again = node.run_once()
     assert again.returncode != 0 and "removed" in again.stderr
-    cluster.forget(node)
+    cluster.untrack(node)
     cluster.still_serves()
 
 
@@ -115,9 +115,9 @@ def test_a_new_voter_learns_first(settled):
 def test_the_leader_can_be_removed(settled):
     cluster = settled
     leader = cluster.wait_leader()
-    assert told(cluster, "member", "remove", leader.name, "--force")[0]["done"] == "removed"
+    assert cli_json(cluster, "member", "remove", leader.name, "--force")[0]["done"] == "removed"
     assert leader.wait_exit() != 0
-    cluster.forget(leader)
+    cluster.untrack(leader)
     assert leader.name not in cluster.members()["members"]
     cluster.still_serves()
 
@@ -130,7 +130,7 @@ def replace(cluster, founder):
     cluster.strongroom("member", "wait", "n4")
     cluster.strongroom("member", "remove", founder.name, "--force")
     founder.wait_exit()
-    cluster.forget(founder)
+    cluster.untrack(founder)
     wait_settled(cluster)
     return node
 
@@ -179,7 +179,7 @@ def test_who_restarts_finds_who_is_leaving(settled):
     assert leaving.is_running()
     second.start()
     assert leaving.wait_exit() != 0
-    cluster.forget(leaving)
+    cluster.untrack(leaving)
     cluster.still_serves()
 
 
@@ -201,7 +201,7 @@ def test_what_would_cost_a_zone_is_refused(settled):
         assert result.returncode == 1 and "FAILED_PRECONDITION" in result.stderr, result.stderr
     cluster.check_alive()
     # It can be forced, which is noted with who did it.
-    assert told(cluster, "member", "drain", second.name, "--force", nodes=[third])[0]["done"] == "draining"
+    assert cli_json(cluster, "member", "drain", second.name, "--force", nodes=[third])[0]["done"] == "draining"
     assert second.wait_exit() == 0
     assert 'actor="app"' in second.log() and "rule overridden" in second.log()
     first.start()
@@ -234,7 +234,7 @@ def test_names_and_addresses_are_unique(settled):
     result = cluster.strongroom("member", "add", "N4", "--zone", "a", "--peer-address",
                                 node.peer_address, check=False)
     assert result.returncode == 1 and "INVALID_ARGUMENT" in result.stderr
-    cluster.forget(node)
+    cluster.untrack(node)
 
 
 def test_only_whom_it_was_made_for_takes_a_place(settled, tmp_path):
@@ -275,7 +275,7 @@ def test_only_whom_it_was_made_for_takes_a_place(settled, tmp_path):
     thief = cluster.new_node("n5", "a", token_file)
     result = thief.run_once()
     assert result.returncode != 0
-    cluster.forget(thief)
+    cluster.untrack(thief)
     cluster.still_serves()
 
 

@@ -36,7 +36,7 @@ def test_with_etcdctl_under_load(cluster):
             assert wait_for(cluster.leader, "all nodes to agree") is target
             assert target is not leader
             workload.wait_writes(10)
-        assert workload.in_doubt == 0, workload.last_errors
+        assert workload.indeterminate == 0, workload.last_errors
     workload.check_end(cluster.nodes[0])
 
 

@@ -4,7 +4,7 @@
 
 import pytest
 
-from harness.peer.wire import hello, ids, say
+from harness.peer.wire import hello, ids, exchange
 
 
 @pytest.fixture(autouse=True)
@@ -21,23 +21,23 @@ def goes_on(shared):
 ])
 def test_claims_that_the_certificate_does_not_bear(shared, certificate, claim, text):
     cluster, members = ids(shared)
-    answer = say(shared, certificate, hello(cluster, members.get(claim, 4711), members["n1"]))
+    answer = exchange(shared, certificate, hello(cluster, members.get(claim, 4711), members["n1"]))
     assert text in answer.decode(errors="replace"), answer
 
 
 def test_another_cluster(shared):
     cluster, members = ids(shared)
-    answer = say(shared, "n2", hello(cluster ^ 1, members["n2"], members["n1"]))
+    answer = exchange(shared, "n2", hello(cluster ^ 1, members["n2"], members["n1"]))
     assert "cluster" in answer.decode(errors="replace"), answer
 
 
 def test_meant_for_another_member(shared):
     cluster, members = ids(shared)
-    answer = say(shared, "n2", hello(cluster, members["n2"], members["n3"]))
+    answer = exchange(shared, "n2", hello(cluster, members["n2"], members["n3"]))
     assert "member" in answer.decode(errors="replace"), answer
 
 
 def test_another_format(shared):
     cluster, members = ids(shared)
-    answer = say(shared, "n2", hello(cluster, members["n2"], members["n1"], form=99))
+    answer = exchange(shared, "n2", hello(cluster, members["n2"], members["n1"], form=99))
     assert "format" in answer.decode(errors="replace"), answer

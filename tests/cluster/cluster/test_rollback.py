@@ -5,7 +5,7 @@ import shutil
 
 from harness.admin import metric
 from harness.cluster import wait_for
-from harness.faults.inject import set_back
+from harness.faults.inject import roll_back
 
 DETECTED = "data directory rollback detected"
 TIMED_OUT = "rollback check timed out"
@@ -37,7 +37,7 @@ def test_a_member_that_is_set_back_is_told_and_catches_up(cluster):
     cluster.wait_ready()
     write(cluster, None)
     node.kill()
-    set_back(node, copy)
+    roll_back(node, copy)
     node.start()
     wait_for(lambda: DETECTED in node.log(), "it to be told")
     wait_for(lambda: "recovered from the data directory rollback" in node.log(), "it to catch up")
@@ -66,7 +66,7 @@ def roll_back_while_one_is_away(cluster):
     away.kill()
     write(cluster, [holder, node])
     node.kill()
-    set_back(node, copy)
+    roll_back(node, copy)
     return holder, node, away
 
 

@@ -17,7 +17,7 @@ def replace_all_but(cluster, away):
     for node in old:
         cluster.strongroom("member", "remove", node.name, "--force")
         node.wait_exit()
-        cluster.forget(node)
+        cluster.untrack(node)
 
 
 def test_a_stranded_node_is_rebuilt(cluster):

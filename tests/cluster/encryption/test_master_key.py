@@ -15,7 +15,7 @@ from cryptography.exceptions import InvalidTag
 
 from harness import search
 from harness.admin import metric
-from harness.audit.report import Page
+from harness.audit.report import Report
 from harness.cluster import WAIT_TIMEOUT_S, ROOT, free_port, wait_for
 from harness.encryption.rotation import change_master_key, keys
 
@@ -71,7 +71,7 @@ def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
     stays = one_node.strongroom("key", "rewrap", check=False)
     assert stays.returncode == 1 and "master key unchanged" in stays.stderr and "restart" in stays.stderr
     assert keys(one_node, "master")[0]["source"] == "encryption.master_key.credential"
-    Page(one_node).says("encryption", "attention", "The master key of n1 is on its machine.")
+    Report(one_node).expect("encryption", "attention", "The master key of n1 is on its machine.")
     assert "systemd-run" in node.run_once("--check").stderr
     monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(node.dir))
     assert node.run_once("--check").returncode == 0
@@ -79,13 +79,13 @@ def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
 
 def test_the_evidence_does_not_vouch_for_a_command(one_node):
     start_with(one_node, command=f"env TOKEN=hunter2 cat {one_node.nodes[0].master_key_path}")
-    page = Page(one_node)
-    page.says("encryption", "unknown", "The master key of n1 comes from a command, whose source this report cannot determine")
-    page.lacks("encryption", "is on its machine")
+    page = Report(one_node)
+    page.expect("encryption", "unknown", "The master key of n1 comes from a command, whose source this report cannot determine")
+    page.expect_no("encryption", "is on its machine")
     assert [row["source"] for row in page["Decryption keys"]] == ["encryption.master_key.command"]
     assert "hunter2" not in str(page.report)
-    page = Page(one_node, "--key-service", "Vault in London")
-    page.says("encryption", "ok", "The operator states that it uses the following service, which this report has not verified: Vault in London")
+    page = Report(one_node, "--key-service", "Vault in London")
+    page.expect("encryption", "ok", "The operator states that it uses the following service, which this report has not verified: Vault in London")
 
 
 def test_a_command_that_misbehaves_changes_nothing(one_node):
@@ -121,7 +121,7 @@ def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
     node = start_with(one_node)
     wait_for(lambda: "overdue" in keys(one_node, "master")[0]["blocked_reason"], "the key to be overdue")
     obstacle = keys(one_node, "master")[0]["blocked_reason"]
-    Page(one_node).says("keys", "attention", f"The rotation of the master key of n1 is blocked: {obstacle}")
+    Report(one_node).expect("keys", "attention", f"The rotation of the master key of n1 is blocked: {obstacle}")
     write_keys(node.master_key_path, new := os.urandom(32), search.master_key(node))
     wait_for(lambda: "keyring rewrapped" in node.log(), "the new key")
     assert search.data_keys(node, new)

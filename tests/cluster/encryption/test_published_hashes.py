@@ -7,35 +7,35 @@ import re
 from harness.audit.cluster import configure, wait_on
 from harness.cluster import wait_for
 from harness.erasure.cluster import put  # noqa: F401
-from harness.erasure.cluster import there  # noqa: F401
+from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.investigator import Investigator, u32
 
 STATE_HASH_AT = {"full": 69, "incremental": 70}  # in the first chunk (docs/formats/archive.md)
 
 
-def start_alone(there):  # noqa: F811
-    del there.cluster.nodes[1:]
-    configure(there.nodes)
-    there.cluster.start()
-    wait_on(there.cluster)
-    return there.nodes[0]
+def start_alone(deployment):  # noqa: F811
+    del deployment.cluster.nodes[1:]
+    configure(deployment.nodes)
+    deployment.cluster.start()
+    wait_on(deployment.cluster)
+    return deployment.nodes[0]
 
 
-def test_only_keyed_hashes_are_published(there):  # noqa: F811
-    node = start_alone(there)
+def test_only_keyed_hashes_are_published(deployment):  # noqa: F811
+    node = start_alone(deployment)
     put(node, b"person/1/hiv", b"positive")
-    there.wait_shipped()
-    wait_for(lambda: list(there.target.rglob("*.srp")), "a restore test result")
-    shown = there.cluster.strongroom("backup", "list", "--json").stdout
-    there.end()
-    restored = there.restore()
+    deployment.wait_backed_up()
+    wait_for(lambda: list(deployment.target.rglob("*.srp")), "a restore test result")
+    shown = deployment.cluster.strongroom("backup", "list", "--json").stdout
+    deployment.end()
+    restored = deployment.restore()
     assert re.search("state hash +[0-9a-f]{64}", restored.stdout), restored.stderr
     shown += restored.stdout
-    files = b"".join(path.read_bytes() for path in there.target.rglob("*.sr[mp]"))
-    archives = list(there.target.rglob("*.sra"))
+    files = b"".join(path.read_bytes() for path in deployment.target.rglob("*.sr[mp]"))
+    archives = list(deployment.target.rglob("*.sra"))
     assert archives
     for archive in archives:
-        found = Investigator(there.key)
+        found = Investigator(deployment.key)
         found.read_archive(archive.read_bytes())
         [stream] = found.texts
         for plain in stream[-32:], stream[4 + STATE_HASH_AT[archive.parent.name]:][:32]:
@@ -43,10 +43,10 @@ def test_only_keyed_hashes_are_published(there):  # noqa: F811
             assert not any(plain) or (plain not in files and plain.hex() not in shown)
 
 
-def test_audit_blocks_have_secret_salts(there):  # noqa: F811
-    put(start_alone(there), b"person/1/hiv", b"positive")
-    there.cluster.strongroom("audit", "export", there.path / "export")
-    rest, pieces = (there.path / "export").read_bytes(), []
+def test_audit_blocks_have_secret_salts(deployment):  # noqa: F811
+    put(start_alone(deployment), b"person/1/hiv", b"positive")
+    deployment.cluster.strongroom("audit", "export", deployment.path / "export")
+    rest, pieces = (deployment.path / "export").read_bytes(), []
     while rest:
         pieces.append(rest[4:4 + u32(rest)])
         rest = rest[4 + u32(rest):]

@@ -19,10 +19,10 @@ from harness import messages, search
 from harness.admin import admin
 from harness.audit import cluster as audited
 from harness.cluster import STRONGROOMD, Cluster, wait_for
-from harness.command import Command, told
+from harness.command import Command, cli_json
 from harness.encryption.seal import is_sealed, unseal, wait_sealed
 from harness.faults import disk
-from harness.process import hear, start_managed
+from harness.process import wait_notification, start_managed
 from harness.runbook import Runbook, blocks
 from harness.settings import SOAK, configure, reload
 from harness.workload import Workload
@@ -172,7 +172,7 @@ def test_it_is_a_permission_of_its_own(one_node):
     one_node.start()
 
     def seals(client):
-        [result] = told(one_node, "cluster", "seal", client=client, check=False)
+        [result] = cli_json(one_node, "cluster", "seal", client=client, check=False)
         assert result["sealed"] or "cluster.sealers" in result["error"]
         return result["sealed"]
 
@@ -222,7 +222,7 @@ def test_it_stays_sealed_until_an_unseal_works(one_node):
     wait_for(lambda: 'msg="sealed"' in node.log().partition("in use")[2], "a new seal")
     assert not search.in_memory(node.process.pid, secrets)
     for was_sealed in (True, False):
-        assert told(one_node, "node", "unseal", "--config", node.config_path)[0]["was_sealed"] == was_sealed
+        assert cli_json(one_node, "node", "unseal", "--config", node.config_path)[0]["was_sealed"] == was_sealed
     assert node.stop() == 0
     one_node.start()
     assert one_node.get("record") == RECORD
@@ -237,11 +237,11 @@ def test_under_systemd_after_an_upgrade_with_a_target_that_hangs(one_node, monke
         {"name": "far", "url": "s3://bucket/x", "region": "far", "credentials_command": "sleep 600"}]}
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         start_managed(node, manager)
-        wait_for(lambda: hear(manager, "") or children(node), "the command for credentials")
+        wait_for(lambda: wait_notification(manager, "") or children(node), "the command for credentials")
         os.unlink(binary)
         node.process.send_signal(signal.SIGUSR2)
-        hear(manager, "STATUS=sealed")
-        hear(manager, "WATCHDOG=1")
+        wait_notification(manager, "STATUS=sealed")
+        wait_notification(manager, "WATCHDOG=1")
         wait_for(lambda: not children(node), "the command to be killed")
         assert Path(f"/proc/{node.process.pid}/comm").read_text() == "strongroomd\n"
 

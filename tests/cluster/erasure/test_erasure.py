@@ -15,13 +15,13 @@ from harness.audit import cluster as audited
 from harness.backup.restore import listing
 from harness.cluster import wait_for
 from harness.encryption.seal import unseal, wait_sealed
-from harness.erasure.cluster import ask  # noqa: F401
+from harness.erasure.cluster import send  # noqa: F401
 from harness.erasure.cluster import erase  # noqa: F401
 from harness.erasure.cluster import put  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
 from harness.erasure.cluster import start_with_subjects  # noqa: F401
 from harness.erasure.cluster import status  # noqa: F401
-from harness.erasure.cluster import there  # noqa: F401
+from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import wait_complete  # noqa: F401
 from harness.erasure.cluster import restore_new_cluster
 from harness.erasure.investigator import Investigator, derive
@@ -37,13 +37,13 @@ def others(state):
     return {key: value for key, value in state.items() if not key.startswith(HER)}
 
 
-def live_a_year(there, count):
+def live_a_year(deployment, count):
     """{revision: records} of as many full backups."""
     states = {}
     for turn in range(count):
-        for node in there.nodes:
+        for node in deployment.nodes:
             set_clock(node, turn * 366 * 86400 / (count - 1))
-        node = there.nodes[turn % 3]
+        node = deployment.nodes[turn % 3]
         put(node, b"person/%d/notes" % turn, b"notes of %d" % turn)
         put(node, b"person/47110/notes", b"her neighbour in %d" % turn)
         put(node, b"ward/1", b"nobody's in %d" % turn)
@@ -51,32 +51,32 @@ def live_a_year(there, count):
         # Her value is in a compare, in a branch that is not taken, and in a remembered answer.
         write = {"request_put": {"key": HER + b"notes", "value": SECRET + b" %d" % turn, "prev_kv": True}}
         expected = {"key": HER + b"notes", "target": "VALUE", "value": SECRET + b" before %d" % turn}
-        answer = ask(node, messages.TxnRequest(compare=[expected], success=[write], failure=[write]),
+        answer = send(node, messages.TxnRequest(compare=[expected], success=[write], failure=[write]),
                      metadata=[("strongroom-request-id", f"{turn:032x}")])
         assert answer.succeeded
         revision = answer.header.revision
         states[revision] = records(node)
-        there.cluster.strongroom("backup", "create")
-        wait_for(lambda: list(there.target.glob(f"*/full/*-{revision}.srm")), "its backup")
+        deployment.cluster.strongroom("backup", "create")
+        wait_for(lambda: list(deployment.target.glob(f"*/full/*-{revision}.srm")), "its backup")
     return states
 
 
-def test_a_year_of_backups_is_noise_for_her_alone(there, record_property):
-    cluster = there.cluster
+def test_a_year_of_backups_is_noise_for_her_alone(deployment, record_property):
+    cluster = deployment.cluster
     give_clocks(cluster)
-    there.nodes[0].backup.update(retention={"last": 200, "incremental_days": 400}, restore_test={"enabled": SOAK})
+    deployment.nodes[0].backup.update(retention={"last": 200, "incremental_days": 400}, restore_test={"enabled": SOAK})
     audited.configure(cluster.nodes)
     start_with_subjects(cluster)
     audited.wait_on(cluster)
-    there.wait_shipped()
-    states = live_a_year(there, 53 if SOAK else 3)
-    last = there.wait_shipped()
+    deployment.wait_backed_up()
+    states = live_a_year(deployment, 53 if SOAK else 3)
+    last = deployment.wait_backed_up()
 
     # The control: before the erasure, the same search gets everything.
     away = cluster.followers()[0]
     here = [node for node in cluster.nodes if node is not away]
     assert away.stop() == 0
-    before = Investigator(there.key).read_target(there.target).read_node(away)
+    before = Investigator(deployment.key).read_target(deployment.target).read_node(away)
     hers = before.opens(HER)
     assert len(hers) == 2 * len(states) and all(SECRET in value for value in hers)
     keys = {"her key": hers[SECRET + b" 0"], "epoch key": derive(bytes(32), b"E", before.seed())}
@@ -84,7 +84,7 @@ def test_a_year_of_backups_is_noise_for_her_alone(there, record_property):
     assert before.finds(needles) == set(needles) - {"her value"}
     traces = os.geteuid() == 0
     assert not traces or set(search.in_memory(here[0].process.pid, keys)) == set(keys)
-    backups = {name: digest for name, digest in listing(there.target).items()
+    backups = {name: digest for name, digest in listing(deployment.target).items()
                if name.endswith((".sra", ".srm"))}
 
     told = erase(cluster, HER.decode(), "--wait", "1", code=5)
@@ -113,19 +113,19 @@ def test_a_year_of_backups_is_noise_for_her_alone(there, record_property):
     assert asked["operation"] == "erasure.erase" and "article 17" in asked["detail"]
     assert completed["operation"] == "erasure.complete" and completed["outcome"] == "ok"
 
-    after = Investigator(there.key)
+    after = Investigator(deployment.key)
     cluster.close()
     for node in cluster.nodes:
         after.read_node(node)
-    after.read_target(there.target)
-    assert backups.items() <= listing(there.target).items(), "no backup has changed"
-    cluster.strongroom("backup", "verify", "--from", there.url, "--recovery-key", there.key)
+    after.read_target(deployment.target)
+    assert backups.items() <= listing(deployment.target).items(), "no backup has changed"
+    cluster.strongroom("backup", "verify", "--from", deployment.url, "--recovery-key", deployment.key)
     for revision, state in states.items():
-        done = restore_new_cluster(there, "--at", str(revision), "--bump", "0")
+        done = restore_new_cluster(deployment, "--at", str(revision), "--bump", "0")
         assert "1 records of erased subjects, and 0" in done.stdout, done.stderr
         assert "matches the manifest" in done.stdout
-        after.read_node(there.nodes[0])
-        node = there.start()
+        after.read_node(deployment.nodes[0])
+        node = deployment.start()
         assert records(node) == records(node, revision=revision) == others(state)
     audited.verify(cluster)
     assert after.sealed >= before.sealed
@@ -139,24 +139,24 @@ def fingerprint(cluster):
     return json.loads(cluster.strongroom("backup", "status", "--json").stdout)["fingerprint"]
 
 
-def test_the_keys_at_the_target_and_a_restored_cluster(there):
-    cluster = there.cluster
-    node, section = there.nodes[0], there.nodes[0].backup
+def test_the_keys_at_the_target_and_a_restored_cluster(deployment):
+    cluster = deployment.cluster
+    node, section = deployment.nodes[0], deployment.nodes[0].backup
     cluster.nodes = [node]
     node.write_config()
     cluster.start()
     put(node, HER + b"old", b"from before the pattern")
-    there.wait_shipped()
+    deployment.wait_backed_up()
     # The only full backup knows no pattern.
     reload(node, {"erasure.subjects": ["person/*/"], "erasure.grace_period": "0"})
     wait_for(lambda: status(node).state.patterns, "the pattern")
     put(node, HER + b"notes", SECRET)
     put(node, b"person/1/notes", b"one")
     put(node, b"ward/1", b"nobody's")
-    early = there.wait_shipped()
-    [first] = there.target.glob("subjects/*/*")
+    early = deployment.wait_backed_up()
+    [first] = deployment.target.glob("subjects/*/*")
     old_keys = first.read_bytes()
-    unfinished = there.target / ".incoming-keys-0"  # of a writer that was killed
+    unfinished = deployment.target / ".incoming-keys-0"  # of a writer that was killed
     unfinished.write_bytes(old_keys)
     output = Runbook(cluster, "erasure", node, SUBJECT=HER.decode(), REASON="article 17").run()
     assert "2 records deleted" in output and "1 erasures, 1 complete" in output
@@ -165,35 +165,35 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     first.write_bytes(old_keys)  # a late writer
     put(node, HER + b"notes", b"she is back")
     put(node, b"person/2/notes", b"newer than the keys at the target")
-    there.wait_shipped()
-    [second] = there.target.glob("subjects/*/*")
+    deployment.wait_backed_up()
+    [second] = deployment.target.glob("subjects/*/*")
     second.unlink()  # somebody's mistake
     put(node, b"ward/1", b"nobody's")
-    there.wait_shipped()
+    deployment.wait_backed_up()
     put(node, b"person/3/notes", b"newer again")
-    there.wait_shipped()
+    deployment.wait_backed_up()
     state, old_cluster = records(node), f"{node.status().header.cluster_id:016x}"
     node.kill()
 
-    [second] = there.target.glob("subjects/*/*")
+    [second] = deployment.target.glob("subjects/*/*")
     new_keys = second.read_bytes()
     for content, word in ((old_keys, "swapped"), (b"\0\0\0\0" + new_keys[4:], "edited"), (b"", "truncated")):
         second.write_bytes(content)
-        assert word in restore_new_cluster(there).stderr and not node.data_dir.exists()
+        assert word in restore_new_cluster(deployment).stderr and not node.data_dir.exists()
     second.unlink()
     first.write_bytes(old_keys)  # they would bring her back
-    assert "nor a newer one" in restore_new_cluster(there, "--at", str(early)).stderr
-    assert "subject keys" in cluster.strongroom("backup", "verify", "--from", there.url, check=False).stdout
-    assert "4 whose keys are lost" in restore_new_cluster(there, "--drop-keyless").stdout
-    assert "3 whose keys are lost" in restore_new_cluster(there, "--stale-keys", "--drop-keyless").stdout
-    assert "do not decrypt 3 records" in restore_new_cluster(there, "--stale-keys").stderr
+    assert "nor a newer one" in restore_new_cluster(deployment, "--at", str(early)).stderr
+    assert "subject keys" in cluster.strongroom("backup", "verify", "--from", deployment.url, check=False).stdout
+    assert "4 whose keys are lost" in restore_new_cluster(deployment, "--drop-keyless").stdout
+    assert "3 whose keys are lost" in restore_new_cluster(deployment, "--stale-keys", "--drop-keyless").stdout
+    assert "do not decrypt 3 records" in restore_new_cluster(deployment, "--stale-keys").stderr
     first.unlink()
     second.write_bytes(new_keys)
 
-    assert restore_new_cluster(there).returncode == 0
+    assert restore_new_cluster(deployment).returncode == 0
     node.subjects = "[]"  # no pattern, but the grace period of 0
-    assert records(there.start(section)) == state  # the patterns come with it
-    there.wait_shipped()
+    assert records(deployment.start(section)) == state  # the patterns come with it
+    deployment.wait_backed_up()
     erase(cluster, "person/1/", "--wait", "0")
     wait_for(lambda: status(node).holders[0].destroyed == 2, "the member")
     assert old_cluster in status(node).holders[-1].error and status(node).state.completed == 1
@@ -201,56 +201,56 @@ def test_the_keys_at_the_target_and_a_restored_cluster(there):
     second.unlink()
     wait_complete(node, 2)
     options = ["--cluster", old_cluster, "--keys-signed-by", fingerprint(cluster)]
-    assert restore_new_cluster(there, *options, "--at", str(early)).returncode == 0
-    assert records(there.start()) == {b"ward/1": b"nobody's"}
-    assert restore_new_cluster(there, *options).returncode == 0
+    assert restore_new_cluster(deployment, *options, "--at", str(early)).returncode == 0
+    assert records(deployment.start()) == {b"ward/1": b"nobody's"}
+    assert restore_new_cluster(deployment, *options).returncode == 0
     del state[b"person/1/notes"]
-    assert records(there.start()) == state
+    assert records(deployment.start()) == state
 
 
 @pytest.mark.skipif(not SOAK, reason="takes long: STRONGROOM_SOAK")
-def test_the_keys_follow_a_new_recovery_key(there):
-    cluster, node, newer = there.cluster, there.nodes[0], there.path / "newer.key"
+def test_the_keys_follow_a_new_recovery_key(deployment):
+    cluster, node, newer = deployment.cluster, deployment.nodes[0], deployment.path / "newer.key"
     start_with_subjects(cluster)
     put(node, b"person/1/notes", b"one")
-    early = there.wait_shipped()
+    early = deployment.wait_backed_up()
     put(node, b"person/2/notes", b"two")
     cluster.close()
-    made = cluster.strongroom("key", "generate", "recovery", "--out", there.path / "newer.pub")
+    made = cluster.strongroom("key", "generate", "recovery", "--out", deployment.path / "newer.pub")
     newer.touch(0o600)
     newer.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout)[0])
     for other in cluster.nodes[1:]:
-        other.backup = {**node.backup, "recovery_keys": [there.path / "newer.pub"]}
+        other.backup = {**node.backup, "recovery_keys": [deployment.path / "newer.pub"]}
     start_with_subjects(cluster)
     erase(cluster, "person/3/")
-    wait_for(lambda: len({path.stem[-16:] for path in there.target.glob("subjects/*/*")}) == 2,
+    wait_for(lambda: len({path.stem[-16:] for path in deployment.target.glob("subjects/*/*")}) == 2,
              "keys for both, since members disagree")
-    assert there.restore("--at", str(early), "--to", there.path / "aside").returncode == 0
+    assert deployment.restore("--at", str(early), "--to", deployment.path / "aside").returncode == 0
     cluster.close()
-    node.backup["recovery_keys"] = [there.path / "newer.pub"]
+    node.backup["recovery_keys"] = [deployment.path / "newer.pub"]
     start_with_subjects(cluster)
     erase(cluster, "person/3/")
     cluster.strongroom("backup", "create")
     cluster.close()
-    assert "--keys-recovery-key" in restore_new_cluster(there, "--at", str(early)).stderr
-    assert restore_new_cluster(there, "--at", str(early), "--keys-recovery-key", newer).returncode == 0
-    assert records(there.start()) == {b"person/1/notes": b"one"}
-    assert restore_new_cluster(there, "--recovery-key", newer).returncode == 0
-    assert len(records(there.start())) == 2
+    assert "--keys-recovery-key" in restore_new_cluster(deployment, "--at", str(early)).stderr
+    assert restore_new_cluster(deployment, "--at", str(early), "--keys-recovery-key", newer).returncode == 0
+    assert records(deployment.start()) == {b"person/1/notes": b"one"}
+    assert restore_new_cluster(deployment, "--recovery-key", newer).returncode == 0
+    assert len(records(deployment.start())) == 2
 
 
-def test_a_cluster_that_was_set_back_takes_nobodys_key(there):
-    cluster, node = there.cluster, there.nodes[0]
+def test_a_cluster_that_was_set_back_takes_nobodys_key(deployment):
+    cluster, node = deployment.cluster, deployment.nodes[0]
     cluster.nodes = [node]
     start_with_subjects(cluster)
     put(node, HER + b"notes", SECRET)
-    there.wait_shipped()
+    deployment.wait_backed_up()
     assert node.stop() == 0
     shutil.copytree(node.data_dir, node.dir / "monday")
     cluster.start()
     for _ in range(5):
         put(node, b"person/tuesday/notes", b"only in backups")
-    there.wait_shipped()
+    deployment.wait_backed_up()
     node.kill()
     shutil.rmtree(node.data_dir)
     (node.dir / "monday").rename(node.data_dir)
@@ -262,17 +262,17 @@ def test_a_cluster_that_was_set_back_takes_nobodys_key(there):
     assert node.stop() == 0
     cluster.start()
     cluster.strongroom("backup", "create")
-    assert Investigator(there.key).read_target(there.target).opens(b"person/tuesday/")
+    assert Investigator(deployment.key).read_target(deployment.target).opens(b"person/tuesday/")
     assert status(node).state.completed == 0
 
 
 @pytest.mark.skipif(not SOAK, reason="takes long: STRONGROOM_SOAK")
-def test_erasures_while_keys_change(there):
-    cluster, node = there.cluster, there.nodes[0]
+def test_erasures_while_keys_change(deployment):
+    cluster, node = deployment.cluster, deployment.nodes[0]
     start_with_subjects(cluster)
     for number in range(20):
         put(node, b"person/%d/notes" % number, b"notes")
-    there.wait_shipped()
+    deployment.wait_backed_up()
     old = set(search.data_keys(node))
     with concurrent.futures.ThreadPoolExecutor() as pool:
         changes = pool.submit(lambda: [cluster.strongroom("key", "rotate", kind)
@@ -287,6 +287,6 @@ def test_erasures_while_keys_change(there):
     erase(cluster, "person/8/")
     assert all(len(records(one)) == 11 for one in cluster.nodes)
     cluster.close()
-    left = Investigator(there.key).read_target(there.target).read_node(node)
+    left = Investigator(deployment.key).read_target(deployment.target).read_node(node)
     assert [number for number in range(20) if not left.opens(b"person/%d/" % number)] == [*range(9)]
-    assert restore_new_cluster(there).returncode == 0 and len(records(there.start())) == 11
+    assert restore_new_cluster(deployment).returncode == 0 and len(records(deployment.start())) == 11

@@ -11,14 +11,14 @@ from harness import messages
 from harness.admin import metric
 from harness.audit import cluster as audited
 from harness.cluster import wait_for
-from harness.erasure.cluster import ask  # noqa: F401
+from harness.erasure.cluster import send  # noqa: F401
 from harness.erasure.cluster import erase  # noqa: F401
 from harness.erasure.cluster import put  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
-from harness.erasure.cluster import refusal  # noqa: F401
+from harness.erasure.cluster import rejection  # noqa: F401
 from harness.erasure.cluster import start_with_subjects  # noqa: F401
 from harness.erasure.cluster import status  # noqa: F401
-from harness.erasure.cluster import there  # noqa: F401
+from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import wait_complete  # noqa: F401
 from harness.erasure.cluster import history, restore_new_cluster
 from harness.erasure.investigator import Investigator
@@ -32,20 +32,20 @@ OTHERS = {b"person/2/notes": b"flu"}
 
 
 @pytest.fixture
-def node(there):
+def node(deployment):
     """One node with backups and the default grace period. The default client, app, is an administrator."""
-    node = there.nodes[0]
-    there.cluster.nodes = [node]
+    node = deployment.nodes[0]
+    deployment.cluster.nodes = [node]
     node.grace_period_ms, node.administrators = None, ["root", "app"]
     node.cluster_config = lambda plain=node.cluster_config: {**plain(), "consistency_check_interval": "1s"}
     audited.configure([node])
-    there.cluster.pki.client("root")
-    give_clocks(there.cluster)
-    start_with_subjects(there.cluster)
-    audited.wait_on(there.cluster)
+    deployment.cluster.pki.client("root")
+    give_clocks(deployment.cluster)
+    start_with_subjects(deployment.cluster)
+    audited.wait_on(deployment.cluster)
     for key, value in EVERYONE.items():
         put(node, key, value)
-    there.wait_shipped()
+    deployment.wait_backed_up()
     return node
 
 
@@ -58,11 +58,11 @@ def steps(cluster):
             if entry["operation"].startswith("erasure")]
 
 
-def test_a_subject_is_hidden_until_the_erasure_is_canceled(there, node, tmp_path):
-    cluster = there.cluster
+def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp_path):
+    cluster = deployment.cluster
     repeat = {"request": messages.PutRequest(key=b"person/1/notes", value=b"gout", prev_kv=True),
               "metadata": [("strongroom-request-id", "1" * 32)]}
-    before = ask(node, **repeat).header.revision
+    before = send(node, **repeat).header.revision
     told = erase(cluster, HER)
     assert told["hidden"] and told["uploaded"] and told["records"] == 1
     assert told["due_ms"] - told["time_ms"] == pytest.approx(7 * DAY_S * 1000, abs=5000)
@@ -73,7 +73,7 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(there, node, tmp_path
     assert records(node) == records(node, revision=before) == OTHERS
     assert [(event.type, event.kv.key, event.kv.value, event.prev_kv.value) for event in history(node, 2)] == [
         (0, b"person/2/notes", b"flu", b""), (1, b"person/1/notes", b"", b"")]
-    assert "response" in refusal(node, **repeat)
+    assert "response" in rejection(node, **repeat)
     assert "being erased" in cluster.strongroom("put", HER + "new", "v", check=False).stderr
     cluster.etcdctl("snapshot", "save", tmp_path / "etcd.db")
     exported = (tmp_path / "etcd.db").read_bytes()
@@ -83,15 +83,15 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(there, node, tmp_path
 
     assert not erase(cluster, HER, "--cancel")["hidden"]
     assert records(node) == records(node, revision=before) == EVERYONE
-    assert ask(node, **repeat).prev_kv.value == b"gout"
+    assert send(node, **repeat).prev_kv.value == b"gout"
     assert "no erasure in its grace period" in as_client(cluster, "root", "--cancel").stderr
     assert steps(cluster) == [("erasure.erase", "ok"), ("erasure.cancel", "ok"),
                               ("erasure.cancel", "SUBJECT_NOT_HIDDEN")]
-    assert restore_new_cluster(there).returncode == 0 and records(there.start()) == EVERYONE
+    assert restore_new_cluster(deployment).returncode == 0 and records(deployment.start()) == EVERYONE
 
 
-def test_only_a_second_listed_administrator_confirms(there, node):
-    cluster = there.cluster
+def test_only_a_second_listed_administrator_confirms(deployment, node):
+    cluster = deployment.cluster
     assert as_client(cluster, "root").returncode == 0
     assert as_client(cluster, "app").returncode == 0  # does not change the requester
     assert "other than its requester" in as_client(cluster, "root", "--confirm").stderr
@@ -103,37 +103,37 @@ def test_only_a_second_listed_administrator_confirms(there, node):
         cluster.strongroom("user", "grant-role", user, "root")
     cluster.strongroom("auth", "enable")
     assert "other than its requester" in as_client(cluster, "app", "--confirm").stderr
-    assert status(node).state.erasures == 0 and Investigator(there.key).read_target(there.target).opens(HER.encode())
+    assert status(node).state.erasures == 0 and Investigator(deployment.key).read_target(deployment.target).opens(HER.encode())
 
     reload(node, {"cluster.administrators": ["root", "app"]})
     assert "complete." in as_client(cluster, "app", "--confirm").stdout
-    assert records(node) == OTHERS and not Investigator(there.key).read_target(there.target).opens(HER.encode())
+    assert records(node) == OTHERS and not Investigator(deployment.key).read_target(deployment.target).opens(HER.encode())
     assert steps(cluster)[-2:] == [("erasure.confirm", "ok"), ("erasure.complete", "ok")]
     put(node, b"person/1/notes", b"a new record")
 
 
-def test_a_full_disk_rejects_a_request_but_not_a_cancellation(there, node):
-    cluster = there.cluster
+def test_a_full_disk_rejects_a_request_but_not_a_cancellation(deployment, node):
+    cluster = deployment.cluster
     erase(cluster, HER)
     assert node.stop() == 0
     cluster.storage["disk_reserve_bytes"] = 1 << 40
     node.write_config()
     node.start()
     wait_for(lambda: "NOSPACE" in cluster.etcdctl("alarm", "list", check=False).stdout, "the alarm")
-    assert "space exceeded" in refusal(node, messages.EraseRequest(subject=b"person/2/", reason="article 17"))
+    assert "space exceeded" in rejection(node, messages.EraseRequest(subject=b"person/2/", reason="article 17"))
     assert [hidden.subject for hidden in status(node).state.hidden] == [HER.encode()]
     assert "visible again" in as_client(cluster, "app", "--cancel", "--wait", "0").stdout
     assert not status(node).state.hidden
 
 
-def test_a_new_leader_ends_the_grace_period(there):
-    cluster = there.cluster
+def test_a_new_leader_ends_the_grace_period(deployment):
+    cluster = deployment.cluster
     for node in cluster.nodes:
         node.grace_period_ms = 2000
     start_with_subjects(cluster)
     leader = cluster.wait_leader()
     put(leader, b"person/1/notes", b"gout")
-    assert ask(leader, messages.EraseRequest(subject=HER.encode(), reason="x")).hidden.records == 1
+    assert send(leader, messages.EraseRequest(subject=HER.encode(), reason="x")).hidden.records == 1
     leader.kill()
     successor = cluster.wait_leader()
     wait_for(lambda: status(successor).state.erasures == 1, "the grace period to expire")
@@ -143,24 +143,24 @@ def test_a_new_leader_ends_the_grace_period(there):
     assert all(records(node) == {} for node in cluster.nodes)
 
 
-def test_a_clock_jump_does_not_end_the_grace_period(there, node):
-    erase(there.cluster, HER)
+def test_a_clock_jump_does_not_end_the_grace_period(deployment, node):
+    erase(deployment.cluster, HER)
     set_clock(node, 8 * DAY_S)
     wait_rounds(node)
     assert status(node).state.erasures == 0
     confirm(node, 8 * DAY_S)
     wait_complete(node, 1)
     assert records(node) == OTHERS and not status(node).state.hidden
-    assert steps(there.cluster) == [(f"erasure.{step}", "ok") for step in ("erase", "destroy", "complete")]
+    assert steps(deployment.cluster) == [(f"erasure.{step}", "ok") for step in ("erase", "destroy", "complete")]
 
 
-def test_a_restored_cluster_hides_the_subject_and_restarts_the_grace_period(there, node):
-    cluster, early = there.cluster, there.revision()
+def test_a_restored_cluster_hides_the_subject_and_restarts_the_grace_period(deployment, node):
+    cluster, early = deployment.cluster, deployment.revision()
     erase(cluster, HER)
     erase(cluster, "person/2/")
-    assert restore_new_cluster(there, "--at", str(early)).returncode == 0
+    assert restore_new_cluster(deployment, "--at", str(early)).returncode == 0
     set_clock(node, 30 * DAY_S)  # long after the due date, and a new data directory trusts its clock
-    there.start()
+    deployment.start()
     wait_for(lambda: all(one.due_ms for one in status(node).state.hidden), "new due dates")
     assert [one.due_ms > (time.time() + 36 * DAY_S) * 1000 for one in status(node).state.hidden] == [True, True]
     assert records(node) == {}
@@ -170,8 +170,8 @@ def test_a_restored_cluster_hides_the_subject_and_restarts_the_grace_period(ther
     assert records(node) == OTHERS
 
 
-def test_values_older_than_their_pattern_are_removed_and_their_backups_named(there):
-    cluster, node = there.cluster, there.nodes[0]
+def test_values_older_than_their_pattern_are_removed_and_their_backups_named(deployment):
+    cluster, node = deployment.cluster, deployment.nodes[0]
     cluster.nodes = [node]
     node.backup["retention"] = {"last": 1, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0}
     node.subjects = ["staff/*/"]  # the first erasure of a cluster truncates the log for another reason
@@ -185,14 +185,14 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
     cluster.strongroom("backup", "create")
     assert node.stop() == 0
     needles = {"value": b"legacy value"}
-    assert Investigator(there.key).read_node(node).finds(needles)
+    assert Investigator(deployment.key).read_node(node).finds(needles)
     start_with_subjects(cluster)
     wait_for(lambda: len(status(node).state.patterns) == 2, "the second pattern")
     assert not status(node).readable_backups and records(node, revision=old)
 
     told = erase(cluster, HER)
     assert told["complete"] and told["compacted"]
-    assert "compacted" in refusal(node, messages.RangeRequest(key=b"person/1/old", revision=old))
+    assert "compacted" in rejection(node, messages.RangeRequest(key=b"person/1/old", revision=old))
     full = [one for one in told["readable_backups"] if one["type"] == "full"]
     assert full and all(one["target"] == "far" and one["expires_ms"] > time.time() * 1000 for one in full)
 
@@ -202,16 +202,16 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
     assert "The last backup with such values expires by 2" in verdict()
     assert "MAY HOLD READABLE VALUES" in cluster.strongroom("erase", "--status").stdout
     assert node.stop() == 0
-    assert not Investigator(there.key).read_node(node).finds(needles)
+    assert not Investigator(deployment.key).read_node(node).finds(needles)
 
     node.data_dir.rename(node.dir / "original")
     section = node.backup
-    assert there.restore("--at", str(old), "--bump", "0").returncode == 0
-    assert "compacted" in refusal(there.start(), messages.RangeRequest(key=b"person/1/old", revision=old))
+    assert deployment.restore("--at", str(old), "--bump", "0").returncode == 0
+    assert "compacted" in rejection(deployment.start(), messages.RangeRequest(key=b"person/1/old", revision=old))
     node.kill()
     shutil.rmtree(node.data_dir)
     (node.dir / "original").rename(node.data_dir)
-    there.start(section)
+    deployment.start(section)
 
     def have_expired():
         put(node, b"ward/1", b"v")
@@ -219,12 +219,12 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(the
         return not status(node).readable_backups
     wait_for(have_expired, "the old backups to expire")
     assert "recovery key" not in verdict()
-    wait_for(lambda: not list(there.target.glob(f"*/full/*-{old}.sra")), "their removal")
-    assert not Investigator(there.key).read_target(there.target).finds(needles)
+    wait_for(lambda: not list(deployment.target.glob(f"*/full/*-{old}.sra")), "their removal")
+    assert not Investigator(deployment.key).read_target(deployment.target).finds(needles)
 
 
-def test_values_that_were_put_again_and_compacted_leave_the_log_too(there):
-    cluster, node = there.cluster, there.nodes[0]
+def test_values_that_were_put_again_and_compacted_leave_the_log_too(deployment):
+    cluster, node = deployment.cluster, deployment.nodes[0]
     cluster.nodes = [node]
     node.subjects = ["staff/*/"]  # the first erasure of a cluster truncates the log for another reason
     node.write_config()
@@ -242,11 +242,11 @@ def test_values_that_were_put_again_and_compacted_leave_the_log_too(there):
     told = erase(cluster, HER)
     assert told["complete"] and not told["compacted"]
     assert node.stop() == 0
-    assert not Investigator(there.key).read_node(node).finds({"value": b"legacy value"})
+    assert not Investigator(deployment.key).read_node(node).finds({"value": b"legacy value"})
 
 
-def test_a_restore_to_before_the_pattern_keeps_track_of_older_values(there):
-    cluster, node = there.cluster, there.nodes[0]
+def test_a_restore_to_before_the_pattern_keeps_track_of_older_values(deployment):
+    cluster, node = deployment.cluster, deployment.nodes[0]
     cluster.nodes = [node]
     node.write_config()
     cluster.start()
@@ -257,9 +257,9 @@ def test_a_restore_to_before_the_pattern_keeps_track_of_older_values(there):
     assert node.stop() == 0
     start_with_subjects(cluster)
     cluster.strongroom("backup", "create")
-    wait_for(lambda: list(there.target.glob("subjects/*/*.srk")), "the upload of the keys")
+    wait_for(lambda: list(deployment.target.glob("subjects/*/*.srk")), "the upload of the keys")
 
-    assert restore_new_cluster(there, "--at", str(old), "--bump", "0").returncode == 0
-    assert put(there.start(), b"person/1/old", b"encrypted by subject") < old + 3
+    assert restore_new_cluster(deployment, "--at", str(old), "--bump", "0").returncode == 0
+    assert put(deployment.start(), b"person/1/old", b"encrypted by subject") < old + 3
     cluster.strongroom("erase", HER, "--reason", "article 17", "--yes", "--wait", "0")
-    assert "compacted" in refusal(node, messages.RangeRequest(key=b"person/1/old", revision=old))
+    assert "compacted" in rejection(node, messages.RangeRequest(key=b"person/1/old", revision=old))

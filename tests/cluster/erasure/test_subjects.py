@@ -14,7 +14,7 @@ from harness import messages
 from harness.audit import cluster as audited
 from harness.cluster import Cluster, wait_for
 from harness.command import Command
-from harness.erasure.cluster import (PATTERN, ask, call, erase, history, put, records, refusal, start_with_subjects,
+from harness.erasure.cluster import (PATTERN, send, call, erase, history, put, records, rejection, start_with_subjects,
                                      status, wait_complete)
 from harness.erasure.investigator import Investigator
 
@@ -86,11 +86,11 @@ def test_the_command_and_what_is_left_afterwards(one_node, tmp_path):
         put(node, b"person/%d/a" % number, b"first of %d" % number)
         request = messages.PutRequest(key=b"person/%d/a" % number, value=b"second", prev_kv=True)
         repeats[number] = {"request": request, "metadata": [("strongroom-request-id", f"{number:032x}")]}
-        ask(node, **repeats[number])
+        send(node, **repeats[number])
     for subject in ("person/", "person/1", "person/1/a", "ward/1/"):
         assert "no pattern" in command.fails(2, "erase", subject, "--reason", "x", "--yes")
-        assert "subject:" in refusal(node, messages.EraseRequest(subject=subject.encode(), reason="x"))
-    assert "reason:" in refusal(node, messages.EraseRequest(subject=b"person/1/"))
+        assert "subject:" in rejection(node, messages.EraseRequest(subject=subject.encode(), reason="x"))
+    assert "reason:" in rejection(node, messages.EraseRequest(subject=b"person/1/"))
     assert "--yes" in command.fails(2, "erase", "person/1/", "--reason", "x")
     for typed, code in (("yes", 2), ("person/1/", 0)):
         assert len(records(node)) == 2
@@ -99,9 +99,9 @@ def test_the_command_and_what_is_left_afterwards(one_node, tmp_path):
             terminal.type(typed + "\n")
             terminal.finish(code)
 
-    assert ask(node, **repeats[2]).prev_kv.value == b"first of 2"
-    assert "response" in refusal(node, **repeats[1])
-    assert "already used" in refusal(node, **{**repeats[2], "request": messages.PutRequest(
+    assert send(node, **repeats[2]).prev_kv.value == b"first of 2"
+    assert "response" in rejection(node, **repeats[1])
+    assert "already used" in rejection(node, **{**repeats[2], "request": messages.PutRequest(
         key=b"person/2/a", value=b"third", prev_kv=True)})
     assert records(node) == {b"person/2/a": b"second"}
     assert [(event.kv.key, event.kv.value, event.prev_kv.value) for event in history(node, 3)] == [
@@ -118,8 +118,8 @@ def test_the_command_and_what_is_left_afterwards(one_node, tmp_path):
     node.subjects, node.administrators = ["'*/1/'"], ["somebody"]
     node.write_config()
     one_node.start()
-    assert "has not applied its pattern" in refusal(node, messages.PutRequest(key=b"ward/1/a"))
-    assert "administrators" in refusal(node, messages.EraseRequest(subject=b"person/2/", reason="x"))
+    assert "has not applied its pattern" in rejection(node, messages.PutRequest(key=b"ward/1/a"))
+    assert "administrators" in rejection(node, messages.EraseRequest(subject=b"person/2/", reason="x"))
     assert records(node) == {b"person/2/a": b"second"}
 
 
@@ -186,7 +186,7 @@ def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
     erase(cluster, "person/nobody/")
     assert len(gone) > 10 and all(map(is_whole, cluster.nodes))
     put(first, b"ward/1", b"last")
-    there.wait_shipped()
+    there.wait_backed_up()
     assert not any("restore test failed" in node.log() for node in cluster.nodes)
     cluster.close()
     left = Investigator(there.key).read_target(there.target).read_node(third)

@@ -20,7 +20,7 @@ from harness.audit import cluster as audited
 from harness.audit import expected as owed
 from harness.consistency import wait_equal
 from harness.faults import inject as faults
-from harness.faults.chaos import make_place  # noqa: F401
+from harness.faults.chaos import make_chaos_cluster  # noqa: F401
 from harness.faults.chaos import (ALL_FAULTS, MINUTES, check_run, keep, needs_network, one_fault, seed_of_run,
                                   shuffled_forever)
 from harness.linearizability.check import check
@@ -94,13 +94,13 @@ def run_chaos(cluster, name, seconds, record_property):
 
 
 @needs_network
-def test_what_is_not_linearizable_is_found(make_place):
+def test_what_is_not_linearizable_is_found(make_chaos_cluster):
     """The same workload, but its reads ask for less than they are judged by."""
-    cluster = make_place("abc")
+    cluster = make_chaos_cluster("abc")
     with RecordedLoad(cluster, "lie", lie=True) as load:
         load.wait_writes(50)
         follower = faults.follower_of(cluster, random.Random(1))
-        cluster.network.part(follower.zone, [zone for zone in "abc" if zone != follower.zone])
+        cluster.network.partition(follower.zone, [zone for zone in "abc" if zone != follower.zone])
         load.wait_writes(200)
         load.read_all(follower)
         cluster.network.heal()
@@ -110,12 +110,12 @@ def test_what_is_not_linearizable_is_found(make_place):
 
 
 @needs_network
-def test_three_nodes_in_three_zones(make_place, record_property):
+def test_three_nodes_in_three_zones(make_chaos_cluster, record_property):
     """Zones of one node: to part the leader's is to part the leader alone."""
-    run_chaos(make_place("abc", audit=True), "three", MINUTES * 60 * 2 / 3, record_property)
+    run_chaos(make_chaos_cluster("abc", audit=True), "three", MINUTES * 60 * 2 / 3, record_property)
 
 
 @needs_network
-def test_five_nodes_in_three_zones(make_place, record_property):
+def test_five_nodes_in_three_zones(make_chaos_cluster, record_property):
     """Zones of two, two and one: to part the leader's is, mostly, to leave it a minority."""
-    run_chaos(make_place("aabbc"), "five", MINUTES * 60 / 3, record_property)
+    run_chaos(make_chaos_cluster("aabbc"), "five", MINUTES * 60 / 3, record_property)

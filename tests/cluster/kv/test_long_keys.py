@@ -11,7 +11,7 @@ from harness.erasure.cluster import erase  # noqa: F401
 from harness.erasure.cluster import put  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
 from harness.erasure.cluster import start_with_subjects  # noqa: F401
-from harness.erasure.cluster import there  # noqa: F401
+from harness.erasure.cluster import deployment  # noqa: F401
 
 LONGEST = 32768
 STEM = b"ward/".ljust(LONGEST, b"w")
@@ -31,12 +31,12 @@ def watched(channel, key, end, count):
     return keys
 
 
-def test_long_keys_work_from_the_first_write_to_a_restore(there):  # noqa: F811
-    cluster, node = there.cluster, there.nodes[0]
+def test_long_keys_work_from_the_first_write_to_a_restore(deployment):  # noqa: F811
+    cluster, node = deployment.cluster, deployment.nodes[0]
     audited.configure(cluster.nodes, read_prefixes=["ward/"])
     start_with_subjects(cluster)
     audited.wait_on(cluster)
-    there.wait_shipped()
+    deployment.wait_backed_up()
     state = {key: b"%d" % number for number, key in enumerate(KEYS)}
     with node.channel() as channel:
         rpc_pb2_grpc.LeaseStub(channel).LeaseGrant(rpc_pb2.LeaseGrantRequest(ID=7, TTL=3600))
@@ -55,11 +55,11 @@ def test_long_keys_work_from_the_first_write_to_a_restore(there):  # noqa: F811
         assert [entry["operation"] for entry in entries
                 if entry["keys"][0].get("key") == key.decode()] == operations
 
-    there.wait_shipped()
+    deployment.wait_backed_up()
     cluster.close()
     shutil.rmtree(node.data_dir)
-    there.restore("--bump", "0")  # writes everything to the index
-    node = there.start()
+    deployment.restore("--bump", "0")  # writes everything to the index
+    node = deployment.start()
     assert list(records(node).items()) == sorted(state.items())
     with node.channel() as channel:
         assert watched(channel, KEYS[-3], KEYS[-1], 2) == KEYS[-3:-1]

@@ -7,33 +7,33 @@ import shutil
 from harness import messages
 from harness.erasure.cluster import put  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
-from harness.erasure.cluster import refusal  # noqa: F401
+from harness.erasure.cluster import rejection  # noqa: F401
 from harness.erasure.cluster import start_with_subjects  # noqa: F401
-from harness.erasure.cluster import there  # noqa: F401
+from harness.erasure.cluster import deployment  # noqa: F401
 from harness.near_limits import LIMITS
 
 CEILING = LIMITS["REQUEST_BYTES_CEILING"]
 
 
-def test_the_largest_request_is_replicated_and_restored(there):  # noqa: F811
-    cluster, key = there.cluster, b"person/1/scan"
+def test_the_largest_request_is_replicated_and_restored(deployment):  # noqa: F811
+    cluster, key = deployment.cluster, b"person/1/scan"
     cluster.client["max_request_bytes"] = CEILING
     start_with_subjects(cluster)
     value = os.urandom(CEILING - 1000)
     follower = cluster.followers()[0]
-    assert "request is too large" in refusal(follower, messages.PutRequest(key=key, value=bytes(CEILING)))
+    assert "request is too large" in rejection(follower, messages.PutRequest(key=key, value=bytes(CEILING)))
     put(follower, key, value)
     follower.kill()
     follower.start()
     cluster.wait_ready()
     assert all(records(node) == {key: value} for node in cluster.nodes)
 
-    there.wait_shipped()
+    deployment.wait_backed_up()
     cluster.close()
-    shutil.rmtree(there.nodes[0].data_dir)
+    shutil.rmtree(deployment.nodes[0].data_dir)
     cluster.client["max_request_bytes"] = 65536  # limits new requests only
-    there.nodes[0].write_config()
-    there.restore()
-    node = there.start()
+    deployment.nodes[0].write_config()
+    deployment.restore()
+    node = deployment.start()
     assert records(node) == {key: value}
-    assert "request is too large" in refusal(node, messages.PutRequest(key=b"k", value=bytes(65536)))
+    assert "request is too large" in rejection(node, messages.PutRequest(key=b"k", value=bytes(65536)))

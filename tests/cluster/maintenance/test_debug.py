@@ -10,7 +10,7 @@ import tarfile
 import pytest
 
 from harness.cluster import Pki, free_port, to_yaml, wait_for
-from harness.command import told
+from harness.command import cli_json
 
 CAP_SYS_PTRACE = 19
 MAY_TRACE = int(re.search(r"CapEff:\s*(\w+)", pathlib.Path("/proc/self/status").read_text())[1],
@@ -19,7 +19,7 @@ MAY_TRACE = int(re.search(r"CapEff:\s*(\w+)", pathlib.Path("/proc/self/status").
 
 def collect(node, name, *options):
     """The parts by name, and the names of those that are missing."""
-    lines = told(node.cluster, "node", "debug", "--config", node.config_path, "--log", node.log_path,
+    lines = cli_json(node.cluster, "node", "debug", "--config", node.config_path, "--log", node.log_path,
                  "--out", node.dir / name, *options)
     with tarfile.open(lines[-1]["file"]) as archive:
         parts = {one.name.partition("/")[2]: archive.extractfile(one).read().decode() for one in archive}

@@ -9,11 +9,11 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import messages
 from harness.cluster import free_port, wait_for
-from harness.command import Command, told
+from harness.command import Command, cli_json
 from harness.erasure.cluster import PATTERN  # noqa: F401
 from harness.erasure.cluster import erase  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
-from harness.erasure.cluster import there  # noqa: F401
+from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.investigator import Investigator
 from harness.etcd import Etcd, etcdctl
 
@@ -79,11 +79,11 @@ def test_users_move_in_with_their_passwords(one_node, tmp_path):
         add_users(etcd.etcdctl)
         etcd.etcdctl("auth", "enable")
         etcd.etcdctl("--user", "root:of all", "snapshot", "save", tmp_path / "snapshot")
-    [made] = told(one_node, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path)
+    [made] = cli_json(one_node, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path)
     assert (made["type"], made["versions"]) == ("created", 1)
     first_id = node.stored_cluster_id()
     node.data_dir.rename(node.dir / "first")
-    told(one_node, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path)
+    cli_json(one_node, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path)
     assert node.stored_cluster_id() != first_id
     node.start()
     wait_for(lambda: one_node.etcdctl("--user", "ann:password", "get", "a/1",
@@ -94,26 +94,26 @@ def test_users_move_in_with_their_passwords(one_node, tmp_path):
         "--user", "ann:wrong", "get", "a/1", check=False).stderr
 
 
-def test_imported_values_are_encrypted_by_subject(there):  # noqa: F811
+def test_imported_values_are_encrypted_by_subject(deployment):  # noqa: F811
     """So an erasure reaches the imported history, and the backups of it."""
-    cluster = there.cluster
+    cluster = deployment.cluster
     del cluster.nodes[1:]
     [node] = cluster.nodes
-    with Etcd(there.path / "etcd") as etcd:
+    with Etcd(deployment.path / "etcd") as etcd:
         for key, value in (("person/1/a", "first-secret"), ("person/1/a", "second-secret"), ("person/2/a", "kept-secret"),
                            ("person/2/empty", ""), ("other", "plain-value")):
             etcd.etcdctl("put", key, value)
         etcd.etcdctl("del", "person/2/empty")
-        etcd.etcdctl("snapshot", "save", there.path / "snapshot")
+        etcd.etcdctl("snapshot", "save", deployment.path / "snapshot")
     node.subjects = [PATTERN]
     node.write_config()
-    told(cluster, "cluster", "import-etcd", "--from", there.path / "snapshot", "--config", node.config_path)
+    cli_json(cluster, "cluster", "import-etcd", "--from", deployment.path / "snapshot", "--config", node.config_path)
     cluster.start()
     Command(cluster)("import", "-", stdin=b'{"key": "person/1/b", "value": "third-secret"}')
     assert records(node, revision=2) == {b"person/1/a": b"first-secret"}
     assert records(node, revision=5)[b"person/2/empty"] == b""
-    there.wait_shipped()
-    before = Investigator(there.key).read_target(there.target)
+    deployment.wait_backed_up()
+    before = Investigator(deployment.key).read_target(deployment.target)
     assert before.finds({"subject": b"-secret", "other": b"plain-value"}) == {"other"}
     assert set(before.opens(b"person/1/")) == {b"first-secret", b"second-secret", b"third-secret"}
 
@@ -121,7 +121,7 @@ def test_imported_values_are_encrypted_by_subject(there):  # noqa: F811
     assert records(node, revision=3) == {}
     assert records(node) == {b"person/2/a": b"kept-secret", b"other": b"plain-value"}
     assert node.stop() == 0
-    after = Investigator(there.key).read_target(there.target).read_node(node)
+    after = Investigator(deployment.key).read_target(deployment.target).read_node(node)
     assert after.opens(b"person/1/") == {} and not after.finds({"subject": b"-secret"})
     assert b"kept-secret" in after.opens(b"person/2/")
 

@@ -11,9 +11,9 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness.admin import admin
 from harness.audit import cluster as audited
 from harness.auth.tls import can_call
-from harness.backup.local import offsite
+from harness.backup.local import backup_settings
 from harness.cluster import wait_for
-from harness.command import Command, next_line, told
+from harness.command import Command, next_line, cli_json
 from harness.encryption.ca_change import change_ca
 from harness.runbook import Runbook
 from harness.settings import SOAK, configure, reload, soak_only
@@ -36,7 +36,7 @@ def test_settings_take_effect(node):
     assert result["changed"] == ["cluster.members.zone", "cluster.administrators", "log.format"]
     assert result["needs_restart"] == ["client.threads"]
     assert "cluster.administrators" in cluster.strongroom("cluster", "reload", client="n1", check=False).stdout
-    assert told(cluster, "cluster", "reload")[0]["needs_restart"] == ["client.threads"]
+    assert cli_json(cluster, "cluster", "reload")[0]["needs_restart"] == ["client.threads"]
     wait_for(lambda: '"msg":"reloaded"' in node.log(), "a line in JSON")
     wait_for(lambda: cluster.members()["members"]["n1"]["zone"] == "moved", "the new zone")
     assert 'zone="moved"' in admin(node, "/metrics")[1]
@@ -69,8 +69,8 @@ def test_a_file_that_does_not_pass_changes_nothing(node):
                           ({"encryption.master_key.file": "/none"}, "/none"),
                           ({"cluster.name": "other"}, "data_dir"),
                           ({"data_dir": node.dir}, "data_dir"),
-                          (offsite(node, "a", recovery_keys=["/none"]), "recovery_keys"),
-                          (offsite(node, "a", allowed_regions=["near"]), "region")]:
+                          (backup_settings(node, "a", recovery_keys=["/none"]), "recovery_keys"),
+                          (backup_settings(node, "a", allowed_regions=["near"]), "region")]:
         result = reload(node, {"cluster.administrators": ["nobody"], **wrong}, check=False)
         assert not result["reloaded"] and reason in result["error"]
     assert "strongroom_reload_rejected 1" in admin(node, "/metrics")[1]
@@ -84,14 +84,14 @@ def test_targets_schedules_and_recovery_keys(node):
     def backed_up(name):
         return len(list((node.dir / name).glob("*/full/*.srm")))
 
-    assert reload(node, offsite(node, "a"))["changed"] == ["backup"]
+    assert reload(node, backup_settings(node, "a"))["changed"] == ["backup"]
     wait_for(lambda: backed_up("a"), "a first backup")
-    assert reload(node, offsite(node, "b"))["changed"] == ["backup.targets"]
+    assert reload(node, backup_settings(node, "b"))["changed"] == ["backup.targets"]
     wait_for(lambda: backed_up("b"), "a backup at the new target")
     (node.dir / "recovery").unlink()
-    assert reload(node, offsite(node, "b"))["changed"] == ["backup.recovery_keys"]
+    assert reload(node, backup_settings(node, "b"))["changed"] == ["backup.recovery_keys"]
     wait_for(lambda: backed_up("b") > 1, "a backup for the new key")
-    reload(node, offsite(node, "b", full_times=["03:17"]))
+    reload(node, backup_settings(node, "b", full_times=["03:17"]))
     assert "03:17" in cluster.strongroom("backup", "status").stdout
     assert 'target="b"' in admin(node, "/metrics")[1]
     reload(node, {})
@@ -104,7 +104,7 @@ def test_reloads_under_load(node):
     with Workload(node.cluster, call_timeout_s=60) as workload:
         for i in range(1, 50):
             node.zone = f"zone-{i}"
-            configure(node, {**offsite(node, "ab"[i % 2]), "cluster.administrators": [f"x{i}", "app"],
+            configure(node, {**backup_settings(node, "ab"[i % 2]), "cluster.administrators": [f"x{i}", "app"],
                              "cluster.preferred_zones": [node.zone], "auth.max_login_attempts": i,
                              "client.request_timeout": f"{50000 + i}ms", "client.max_connections": 100 + i,
                              "storage.history_retention_revisions": 1000 + i, "raft.snapshot_bytes_per_second": i << 20,

@@ -123,7 +123,7 @@ def test_replace_a_dead_node(cluster):
     dead.start()
     assert dead.wait_exit() != 0
     assert "removed" in dead.log()
-    cluster.forget(dead)
+    cluster.untrack(dead)
     cluster.still_serves()
 
 
@@ -140,7 +140,7 @@ def test_grow_to_five_and_shrink_to_three(cluster):
     assert load.failures == []
     for node in going:
         removed_by_itself(node)
-        cluster.forget(node)
+        cluster.untrack(node)
     zones_survivable(cluster, 1)
     cluster.still_serves()
 
@@ -154,7 +154,7 @@ def test_remove_a_node(cluster):
         if number == 2:
             removed_by_itself(node)
     Runbook(cluster, "remove-a-node", node, NAME=node.name).run(look)
-    cluster.forget(node)
+    cluster.untrack(node)
     zones_survivable(cluster, 1)
     cluster.still_serves()
 

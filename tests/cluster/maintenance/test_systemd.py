@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from harness.cluster import Cluster, wait_for
-from harness.process import hear, start_managed
+from harness.process import wait_notification, start_managed
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 
@@ -22,8 +22,8 @@ def ready(tmp_path):
         cluster.bootstrap()
         node = cluster.nodes[0]
         start_managed(node, manager)
-        hear(manager, "READY=1")
-        hear(manager, "WATCHDOG=1")
+        wait_notification(manager, "READY=1")
+        wait_notification(manager, "WATCHDOG=1")
         yield node, manager
 
 
@@ -33,20 +33,20 @@ def test_a_start_that_waits_keeps_asking_for_time(one_node):
         node.join = {"peers": [f"127.0.0.1:{silent.getsockname()[1]}"]}
         start_managed(node, manager)
         for _ in range(3):
-            hear(manager, "EXTEND_TIMEOUT_USEC=")
+            wait_notification(manager, "EXTEND_TIMEOUT_USEC=")
 
 
 def test_a_node_that_waits_for_initial_members_lets_the_next_one_be_started(tmp_path):
     with closing(Cluster(tmp_path, 3)) as cluster, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         start_managed(cluster.nodes[0], manager)
         for word in "STATUS=waiting for all initial members", "READY=1", "WATCHDOG=1":
-            hear(manager, word)
+            wait_notification(manager, word)
 
 
 def test_a_stop_is_announced(ready):
     node, manager = ready
     node.process.terminate()
-    hear(manager, "STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=70000000")
+    wait_notification(manager, "STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=70000000")
 
 
 def test_a_stuck_loop_starves_the_watchdog(ready):
@@ -69,4 +69,4 @@ def test_a_stuck_loop_starves_the_watchdog(ready):
         wait_for(is_silent, "the watchdog to starve")
     finally:
         ptrace(PTRACE_DETACH, thread, None, None)
-    hear(manager, "WATCHDOG=1")
+    wait_notification(manager, "WATCHDOG=1")

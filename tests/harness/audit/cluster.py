@@ -14,7 +14,7 @@ import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import wait_for
-from harness.command import told
+from harness.command import cli_json
 
 READS = "person/"  # reads of these keys are audited
 
@@ -26,7 +26,7 @@ def configure(nodes, **section):
 
 
 def status(cluster, **options):
-    return told(cluster, "audit", "status", **options)[0]
+    return cli_json(cluster, "audit", "status", **options)[0]
 
 
 def wait_on(cluster):
@@ -34,11 +34,11 @@ def wait_on(cluster):
 
 
 def search(cluster, *words, **options):
-    return told(cluster, "audit", "search", *words, **options)
+    return cli_json(cluster, "audit", "search", *words, **options)
 
 
 def verify(cluster, *words):
-    return told(cluster, "audit", "verify", *words)[0]["copies"]
+    return cli_json(cluster, "audit", "verify", *words)[0]["copies"]
 
 
 class Chaos:

@@ -9,7 +9,7 @@ import pytest
 from harness.audit import cluster as audited
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import wait_for
-from harness.command import told
+from harness.command import cli_json
 from harness.erasure import cluster as erasing
 from harness.settings import reload
 
@@ -37,7 +37,7 @@ def change_master_key(node):
 
 
 @pytest.fixture(scope="module")
-def there(tmp_path_factory):
+def deployment(tmp_path_factory):
     made = BackedUpCluster(tmp_path_factory.mktemp("evidence"))
     cluster = made.cluster
     cluster.election_timeout_ms = 1000
@@ -60,8 +60,8 @@ def there(tmp_path_factory):
         cluster.pki.client("lost")
         cluster.pki.make("revoke", cluster.pki.path("lost.crt"))
         reload(cluster.nodes[0], {"client.tls.crl": cluster.pki.path("ca.crl")})
-        made.wait_shipped()
-        wait_for(lambda: any(one["test_passed"] for one in told(cluster, "backup", "list")[0]), "a restore test")
+        made.wait_backed_up()
+        wait_for(lambda: any(one["test_passed"] for one in cli_json(cluster, "backup", "list")[0]), "a restore test")
         yield made
     finally:
         cluster.close()

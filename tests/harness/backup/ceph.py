@@ -86,7 +86,7 @@ def free_port():
         return probe.getsockname()[1]
 
 
-def end_with_parent():
+def exit_with_parent():
     PR_SET_PDEATHSIG = 1
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
@@ -105,7 +105,7 @@ def make_certificates(directory):
             "-CAcreateserial", "-days", "30", "-extfile", "names", "-out", "server.pem")
 
 
-def answers(client, when=None):
+def responds(client, when=None):
     try:
         return client.call("GET", "/", when=when).status == 200
     except OSError:
@@ -141,7 +141,7 @@ class Ceph:
         self._start_disk()
         self.start_gateway()
         self.add_user("strongroom", ACCESS_KEY, SECRET_KEY, "--caps=roles=*;user-policy=*")
-        self._wait(self._answers, "the gateway does not answer")
+        self._wait(self._responds, "the gateway does not answer")
 
     def close(self):
         for name in ("past", "rgw", "osd", "mon"):
@@ -163,7 +163,7 @@ class Ceph:
                     f"{self.dir}/server.pem ssl_private_key={self.dir}/server.key",
                     f"--admin-socket={self.dir}/run/past.asok", environment=clock)
         client = self.client(port=port)
-        self._wait(lambda: answers(client, when=then), "the gateway in the past does not answer")
+        self._wait(lambda: responds(client, when=then), "the gateway in the past does not answer")
         keys = client.assume_role(role, 900, when=then)
         # It says goodbye: for half a minute the other gateway would wait for one that is killed.
         self.children["past"].terminate()
@@ -174,7 +174,7 @@ class Ceph:
         self._end("rgw")
 
     def wait_gateway(self):
-        self._wait(self._answers, "the gateway does not answer")
+        self._wait(self._responds, "the gateway does not answer")
 
     def add_user(self, name, access_key, secret_key, *more):
         self._run("radosgw-admin", "user", "create", f"--uid={name}", f"--display-name={name}",
@@ -224,7 +224,7 @@ class Ceph:
         with open(self.dir / f"{name}.out", "ab") as out:
             self.children[name] = subprocess.Popen(
                 command, env={**self._environment(), **(environment or {})},
-                stdin=subprocess.DEVNULL, stdout=out, stderr=out, preexec_fn=end_with_parent)
+                stdin=subprocess.DEVNULL, stdout=out, stderr=out, preexec_fn=exit_with_parent)
 
     def _end(self, name):
         """Nothing of it is needed again: its disk is memory."""
@@ -233,8 +233,8 @@ class Ceph:
             child.kill()
             child.wait()
 
-    def _answers(self):
-        return answers(self.client())
+    def _responds(self):
+        return responds(self.client())
 
     def _wait(self, condition, sentence, seconds=60):
         deadline = time.monotonic() + seconds

@@ -11,12 +11,12 @@ import urllib.parse
 class Bucket:
     """Keeps objects, with the right answers; @refuses: (method, query) -> status or None."""
 
-    def __init__(self, refuses=lambda method, query: None):
-        self.objects, self.refuses, self.seen = {}, refuses, []
+    def __init__(self, rejects=lambda method, query: None):
+        self.objects, self.rejects, self.seen = {}, rejects, []
 
-    def answer(self, method, path, query, body):
+    def respond(self, method, path, query, body):
         self.seen.append((method, query))
-        status = self.refuses(method, query)
+        status = self.rejects(method, query)
         if status is not None:
             return status, {}, b"<Error><Code>AccessDenied</Code></Error>"
         if method == "PUT":

@@ -60,12 +60,12 @@ class Fleet:
         text = self.cluster.strongroom("backup", "status", "--json").stdout
         return json.loads(text)["targets"][0]
 
-    def shipped_revision(self):
+    def backed_up_revision(self):
         status = self.status()
         return max(status[kind].get("revision", 0) for kind in ("full", "incremental"))
 
-    def wait_shipped(self, revision):
-        return wait_for(lambda: (found := self.shipped_revision()) >= revision and found,
+    def wait_backed_up(self, revision):
+        return wait_for(lambda: (found := self.backed_up_revision()) >= revision and found,
                         f"revision {revision} to be shipped", timeout=120)
 
     def objects(self):
@@ -90,9 +90,9 @@ class Journal:
     with the first call that fails. What was promised is kept with the revision that was told."""
 
     def __init__(self, nodes):
-        self.promised = []  # (revision, name, value; None: deleted)
-        self.in_doubt = []  # (name, value): may have happened, or not
-        self.heard = {}  # by revision, when it was promised
+        self.acknowledged = []  # (revision, name, value; None: deleted)
+        self.indeterminate = []  # (name, value): may have happened, or not
+        self.acknowledged_at = {}  # by revision, when it was promised
         self.lock = threading.Lock()
         self.stopping = threading.Event()
         self.threads = [threading.Thread(target=self._run, args=(node, number))
@@ -113,9 +113,9 @@ class Journal:
 
     def wait_more(self, count):
         """Until so many more are promised; returns the revision of the last one."""
-        goal = len(self.promised) + count
-        wait_for(lambda: len(self.promised) >= goal, f"{count} more writes")
-        return max(revision for revision, _, _ in self.promised)
+        goal = len(self.acknowledged) + count
+        wait_for(lambda: len(self.acknowledged) >= goal, f"{count} more writes")
+        return max(revision for revision, _, _ in self.acknowledged)
 
     def _run(self, node, number):
         turn = 0
@@ -129,12 +129,12 @@ class Journal:
                     revision = self._write(stub, name, value)
                 except grpc.RpcError:
                     with self.lock:
-                        self.in_doubt.append((name, value))
+                        self.indeterminate.append((name, value))
                     return
                 if revision:
                     with self.lock:
-                        self.promised.append((revision, name, value))
-                        self.heard[revision] = time.monotonic()
+                        self.acknowledged.append((revision, name, value))
+                        self.acknowledged_at[revision] = time.monotonic()
 
     @staticmethod
     def _write(stub, name, value):
@@ -146,7 +146,7 @@ class Journal:
     def expected(self, revision):
         """{name: (revision, value)} of what is promised up to @revision."""
         state = {}
-        for entry in sorted(self.promised):
+        for entry in sorted(self.acknowledged):
             if entry[0] <= revision:
                 state[entry[1]] = (entry[0], entry[2])
         return state
@@ -159,7 +159,7 @@ class Journal:
             promised, value = state.get(name, (0, None))
             found_at, found = records.get(name, (promised, None))
             if (found_at, found) != (promised, value):
-                assert (name, found) in self.in_doubt and found_at >= promised, \
+                assert (name, found) in self.indeterminate and found_at >= promised, \
                     f"{name}: holds {found} of {found_at}, and {value} of {promised} was promised"
 
 

@@ -85,7 +85,7 @@ def backup_cluster(tmp_path):
         each.cluster.close()
 
 
-def offsite(node, *names, **more):
+def backup_settings(node, *names, **more):
     key = node.dir / "recovery"
     if not key.exists():
         node.cluster.strongroom("key", "generate", "recovery", "--out", key)

@@ -13,11 +13,11 @@ import time
 
 @dataclasses.dataclass
 class Fault:
-    answer: tuple = None          # (status, headers, body), and nothing is passed on
+    response: tuple = None          # (status, headers, body), and nothing is passed on
     cut_request_at: int = None    # after so many bytes of its body; nothing more is passed on
     flip_at: int = None           # alter this byte of the request's body
-    lose_answer: bool = False     # the server gets all of it, the client hears nothing
-    cut_answer_at: int = None     # after so many bytes of the answer's body
+    drop_response: bool = False     # the server gets all of it, the client hears nothing
+    cut_response_at: int = None     # after so many bytes of the answer's body
     stall: bool = False           # answer nothing until close()
     bytes_per_second: int = None  # of the request's body
 
@@ -34,7 +34,7 @@ class Request:
 
 def error(status, code, **headers):
     body = f"<Error><Code>{code}</Code><Message>planned</Message></Error>".encode()
-    return Fault(answer=(status, {name.replace("_", "-"): str(value)
+    return Fault(response=(status, {name.replace("_", "-"): str(value)
                                   for name, value in headers.items()}, body))
 
 
@@ -94,13 +94,13 @@ class Faults:
             return
         request = self._note(head)
         fault = self._decide(request)
-        if "100-continue" in request.headers.get("expect", "") and fault.answer is None:
+        if "100-continue" in request.headers.get("expect", "") and fault.response is None:
             client.sendall(b"HTTP/1.1 100 Continue\r\n\r\n")
         if fault.stall:
             self._closed.wait()
-        elif fault.answer is not None:
+        elif fault.response is not None:
             drain(client, request.size - len(rest))
-            client.sendall(make_answer(*fault.answer))
+            client.sendall(make_answer(*fault.response))
         else:
             self._pass_on(client, head, rest, request, fault)
 
@@ -128,10 +128,10 @@ class Faults:
             server.sendall(b"\r\n".join(lines) + b"\r\nConnection: close\r\n\r\n")
             if not self._pass_body(client, server, rest, request.size, fault):
                 return
-            if fault.lose_answer:
+            if fault.drop_response:
                 read_head(server)
                 return
-            pass_answer(server, client, fault.cut_answer_at)
+            pass_answer(server, client, fault.cut_response_at)
 
     def _pass_body(self, client, server, piece, size, fault):
         """False when it is cut."""

@@ -50,7 +50,7 @@ class BackedUpCluster:
     def revision(self):
         return everything(self.cluster.wait_leader())[0]
 
-    def wait_shipped(self):
+    def wait_backed_up(self):
         """All that was written so far is at the target."""
         revision = self.revision()
 
@@ -78,10 +78,10 @@ class BackedUpCluster:
         return subprocess.run(self.words(*options, **others), capture_output=True, text=True,
                               timeout=WAIT_TIMEOUT_S, check=False)
 
-    def start(self, offsite=None):
+    def start(self, backup=None):
         """Start the first node, alone, on what was restored."""
         node = self.cluster.nodes[0]
-        node.backup = offsite
+        node.backup = backup
         node.write_config()
         self.cluster.nodes = [node]
         node.start()

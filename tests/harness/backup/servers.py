@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import time
 
-from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY, answers, end_with_parent, free_port, make_certificates
+from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY, responds, exit_with_parent, free_port, make_certificates
 from harness.backup.s3 import Client
 from harness.conda import install
 
@@ -33,11 +33,11 @@ class Server:
         with open(self.dir / "log", "wb") as log:
             self.process = subprocess.Popen(
                 self.command(), cwd=self.dir, env={**os.environ, "HOME": str(self.dir), **self.environment},
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=end_with_parent)
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=exit_with_parent)
 
     def wait_ready(self):
         deadline = time.monotonic() + 120
-        while not answers(self.client()):
+        while not responds(self.client()):
             assert self.process.poll() is None and time.monotonic() < deadline, (self.dir / "log").read_text()[-3000:]
             time.sleep(0.1)
 

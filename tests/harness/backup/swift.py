@@ -7,7 +7,7 @@ import pathlib
 import subprocess
 import time
 
-from harness.backup.ceph import REGION, answers, end_with_parent, free_port, make_certificates
+from harness.backup.ceph import REGION, responds, exit_with_parent, free_port, make_certificates
 from harness.backup.s3 import Client
 
 ACCESS_KEY = "strongroom:backup"  # ACCOUNT:USER
@@ -91,7 +91,7 @@ class Swift:
                   "-u", USER)
         self._spawn("proxy", PROXY, self.port)
         deadline = time.monotonic() + 120
-        while not answers(self.client()):
+        while not responds(self.client()):
             for name, child in self.children.items():
                 assert child.poll() is None, f"{name} ended: {self.log(name)}"
             assert time.monotonic() < deadline, f"swift does not answer: {self.log('proxy')}"
@@ -124,4 +124,4 @@ class Swift:
         with open(self.dir / f"{name}.out", "ab") as out:
             self.children[name] = subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, stdout=out, stderr=out,
-                preexec_fn=end_with_parent)
+                preexec_fn=exit_with_parent)

@@ -35,7 +35,7 @@ class Outcome:
             elif kind == "stats":
                 self.requests, self.retries, self.sent, self.received = map(int, fields)
                 self.status = lines[number + 1]
-                self.sentence = "\n".join(lines[number + 2:])
+                self.message = "\n".join(lines[number + 2:])
                 break
 
     @property

@@ -28,29 +28,29 @@ def call(channel, request, **options):
     return method(channel, path, request)(request, timeout=WAIT_TIMEOUT_S, **options)
 
 
-def ask(node, request, **options):
+def send(node, request, **options):
     with node.channel() as channel:
         return call(channel, request, **options)
 
 
 def put(node, key, value):
-    return ask(node, messages.PutRequest(key=key, value=value)).header.revision
+    return send(node, messages.PutRequest(key=key, value=value)).header.revision
 
 
 def records(node, **options):
-    answer = ask(node, messages.RangeRequest(key=b"\0", range_end=b"\0", **options))
+    answer = send(node, messages.RangeRequest(key=b"\0", range_end=b"\0", **options))
     assert answer.count == len(answer.kvs)
     return {kv.key: kv.value for kv in answer.kvs}
 
 
-def refusal(node, request, **options):
+def rejection(node, request, **options):
     with pytest.raises(grpc.RpcError) as refused:
-        ask(node, request, **options)
+        send(node, request, **options)
     return refused.value.details()
 
 
 def status(node):
-    return ask(node, messages.ErasureStatusRequest())
+    return send(node, messages.ErasureStatusRequest())
 
 
 def wait_complete(node, number):
@@ -73,7 +73,7 @@ def start_with_subjects(cluster):
 
 
 @pytest.fixture
-def there(tmp_path):
+def deployment(tmp_path):
     """Three nodes that will ship to a directory; not started."""
     made = BackedUpCluster(tmp_path)
     made.cluster.storage["log_segment_bytes"] = 1 << 20
@@ -84,12 +84,12 @@ def there(tmp_path):
     made.cluster.close()
 
 
-def restore_new_cluster(there, *options):
-    node = there.nodes[0]
+def restore_new_cluster(deployment, *options):
+    node = deployment.nodes[0]
     if node.process is not None:
         node.kill()
     shutil.rmtree(node.data_dir, ignore_errors=True)
-    return there.restore(*options)
+    return deployment.restore(*options)
 
 
 def history(node, count):

@@ -69,7 +69,7 @@ class ChaosEnvironment:
 
 
 @pytest.fixture
-def make_place(tmp_path):
+def make_chaos_cluster(tmp_path):
     places = []
 
     def make(zones, audit=False):

@@ -123,7 +123,7 @@ def unread_log(cluster, chooser):
     return f"nobody reads the log of {node.name}, started anew", cure
 
 
-def set_back(node, copy=None):
+def roll_back(node, copy=None):
     """Of a node that is down: an older copy of its directory is put back, or an empty one."""
     shutil.rmtree(node.data_dir)
     if copy is not None:
@@ -149,7 +149,7 @@ def put_old_copy_back(cluster, chooser):
         return f"{node.name} copied", node.start
     node.kill()
     what, go_on = _disturb(cluster, chooser, node)
-    set_back(node, copy)
+    roll_back(node, copy)
     node.start()
     if chooser.random() < 0.5:
         shutil.rmtree(copy)
@@ -161,7 +161,7 @@ def lose_disk(cluster, chooser):
     node = cluster.nodes[-1]
     node.kill()
     what, go_on = _disturb(cluster, chooser, node)
-    set_back(node)
+    roll_back(node)
     shutil.rmtree(cluster.dir / "copy", ignore_errors=True)  # of a member that is no more
     node.start()
 
@@ -188,14 +188,14 @@ def part_leader(cluster, _):
     """The zone of the leader hears no other and the other way round; clients reach all. With one
     node in it the leader is alone, with two it keeps a minority."""
     leader = leader_of(cluster)
-    cluster.network.part(leader.zone, _other_zones(cluster, leader.zone))
+    cluster.network.partition(leader.zone, _other_zones(cluster, leader.zone))
     return f"zone {leader.zone} of the leader {leader.name} parted", cluster.network.heal
 
 
 def part_two_zones(cluster, chooser):
     """Two zones hear each other no more, all hear the third: nobody has lost the majority."""
     zone, other = chooser.sample(cluster.network.zones, 2)
-    cluster.network.part(zone, [other])
+    cluster.network.partition(zone, [other])
     return f"zones {zone} and {other} parted from each other", cluster.network.heal
 
 

@@ -111,7 +111,7 @@ class Network:
         """zone hears nothing any more of the zone to, which hears it still."""
         self._nft(zone, f"add rule inet f i ip saddr {self.address(to)} drop")
 
-    def part(self, zone, others):
+    def partition(self, zone, others):
         """zone and each of others hear nothing of each other."""
         for other in others:
             self.deafen(zone, other)

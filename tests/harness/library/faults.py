@@ -19,7 +19,7 @@ def pause(node):
 
 
 def part(node):
-    node.cluster.network.part(node.zone, set("abc") - {node.zone})
+    node.cluster.network.partition(node.zone, set("abc") - {node.zone})
     return node.cluster.network.heal
 
 

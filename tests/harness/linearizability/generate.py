@@ -30,7 +30,7 @@ FAULTS = (
 class _Store:
     def __init__(self):
         self.revision = 1
-        self.encryption = {}    # key: (value, version, mod)
+        self.keys = {}          # key: (value, version, mod)
         self.before = {}  # key: [(until when it was so, state)]
 
     def get(self, key):

@@ -14,7 +14,7 @@ LEVEL_H = pathlib.Path(__file__).resolve().parents[3] / "proto" / "level.h"
 LEVEL = int(re.search(r"SR_FEATURE_LEVEL (\d+)", LEVEL_H.read_text())[1])
 JOIN = 2  # purpose of a hello
 HELLO, REQUEST, REPLY = 1, 34, 35  # kinds of message in an envelope
-REFUSAL, LATER, MEMBER_ID = 1, 2, 4  # fields of a reply
+REJECTION, RETRYABLE, MEMBER_ID = 1, 2, 4  # fields of a reply
 
 
 def number(field, value):
@@ -78,16 +78,16 @@ class JoinClient:
         total, size = struct.unpack(">II", self.take(8))
         return fields_of(self.take(total - 4)[:size])
 
-    def ask(self, node, token):
+    def send(self, node, token):
         message = (text(1, node.name.encode()) + text(2, node.zone.encode()) +
                    text(3, node.peer_address.encode()) + text(4, node.endpoint.encode()) +
                    text(5, token) + number(6, LEVEL))
         self.stream.sendall(frame(REQUEST, message))
 
-    def answer(self):
+    def reply(self):
         return fields_of(self.receive()[REPLY])
 
-    def has_answer(self):
+    def has_reply(self):
         self.stream.setblocking(False)
         try:
             return self.stream.recv(1) is not None
@@ -100,16 +100,16 @@ class JoinClient:
         self.stream.close()
 
 
-def ask(member, node, token, pki=None):
+def request_join(member, node, token, pki=None):
     """The answer to one request."""
     asker = JoinClient(member, node.name, pki or member.cluster.pki)
-    asker.ask(node, token)
-    answer = asker.answer()
+    asker.send(node, token)
+    answer = asker.reply()
     asker.close()
     return answer
 
 
-def make_place(cluster, how):
+def add_member_slot(cluster, how):
     """A node that is to come, and its token."""
     if how == "address":
         node = cluster.new_node("n4", "a")
@@ -121,6 +121,6 @@ def make_place(cluster, how):
     return node, token_file.read_bytes().strip()
 
 
-def is_taken(cluster, node):
+def has_joined(cluster, node):
     member = cluster.members().get("members", {}).get(node.name)
     return member is not None and member["started"]

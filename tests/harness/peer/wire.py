@@ -35,7 +35,7 @@ def hello(cluster, member, target, form=FORMAT, session=1):
     return struct.pack(">II", 4 + len(envelope), len(envelope)) + envelope
 
 
-def say(shared, certificate, data):
+def exchange(shared, certificate, data):
     """Send data to n1 with a certificate; what it says until it hangs up or goes silent."""
     context = shared.tls_context(certificate, alpn=ALPN)
     connection = socket.create_connection(("127.0.0.1", shared.nodes[0].peer_port), timeout=20)
