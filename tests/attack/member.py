@@ -93,8 +93,8 @@ class Impostor:
     """Context manager that accepts peer connections in place of a stopped member. It responds to each hello with a
     valid one, plus the fields that response(hello) returns."""
 
-    def __init__(self, cluster, node, answer):
-        self.answer = answer
+    def __init__(self, cluster, node, response):
+        self.response = response
         self.greeted = 0
         self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.context.load_cert_chain(cluster.pki.path(f"{node.name}.crt"),
@@ -111,7 +111,7 @@ class Impostor:
         envelope = fields_of(read(stream, size)[4:])
         hello = fields_of(envelope[HELLO])
         stream.sendall(frame(HELLO, {1: hello[1], 2: hello[3], 3: hello[2], 4: FORMAT, 5: 1,
-                                     7: hello[7], **self.answer(hello)}))
+                                     7: hello[7], **self.response(hello)}))
         self.greeted += 1
         listen(stream)
 
@@ -148,8 +148,8 @@ def read(stream, size):
     return data
 
 
-def refused(node):
-    """How many messages of other members a node has refused."""
+def rejected_count(node):
+    """How many messages of other members a node has rejected."""
     url = f"http://127.0.0.1:{node.admin_port}/metrics"
     with urllib.request.urlopen(url, timeout=20) as page:
         return next(int(line.split()[1]) for line in page.read().decode().splitlines()

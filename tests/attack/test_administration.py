@@ -8,7 +8,7 @@ from harness.cluster import free_port, wait_for
 NOWHERE = "127.0.0.1:1"
 
 
-def test_members_cannot_be_sent_where_they_are_not(cluster):
+def test_member_update_rejects_unreachable_addresses(cluster):
     """Two such updates would cost a three-node cluster its quorum permanently."""
     cluster.wait_caught_up()
     ids = {member["name"]: f"{member['ID']:x}"
@@ -26,7 +26,7 @@ def test_members_cannot_be_sent_where_they_are_not(cluster):
     cluster.still_serves()
 
 
-def test_a_majority_that_has_moved_is_told_by_hand(cluster):
+def test_address_overrides_recover_a_cluster_whose_addresses_changed(cluster):
     """All addresses change at once, so there is no quorum to update the membership."""
     cluster.wait_ready()
     cluster.put("k", "v")

@@ -38,7 +38,7 @@ def wrong(shared, tmp_path_factory):
 @pytest.mark.parametrize("port", ["client", "peer"])
 @pytest.mark.parametrize("what", ["none", "another CA", "expired", "not yet valid",
                                   "for servers only"])
-def test_wrong_certificates_are_refused(shared, wrong, port, what):
+def test_invalid_certificates_are_rejected(shared, wrong, port, what):
     try:
         with tls_connect(shared, port, wrong[what]) as stream:
             stream.sendall(PREFACE if port == "client" else HALF_A_FRAME)
@@ -47,7 +47,7 @@ def test_wrong_certificates_are_refused(shared, wrong, port, what):
         pass
 
 
-def test_the_right_one_is_let_in(shared):
+def test_a_valid_certificate_is_accepted(shared):
     """Positive control for the test above."""
     files = shared.pki.path("app.crt"), shared.pki.path("app.key")
     with tls_connect(shared, "client", files) as stream:
@@ -56,8 +56,8 @@ def test_the_right_one_is_let_in(shared):
 
 
 @pytest.mark.parametrize("certificate", ["app", "n3"])
-def test_nobody_is_a_member_by_anothers_certificate(shared, certificate):
+def test_a_member_cannot_be_impersonated_with_another_certificate(shared, certificate):
     """Sends a hello that claims to be n2 with the certificate of a client or of another member."""
     cluster, members = ids(shared)
-    answer = exchange(shared, certificate, hello(cluster, members["n2"], members["n1"]))
-    assert b"the certificate is not valid for that name" in answer
+    response = exchange(shared, certificate, hello(cluster, members["n2"], members["n1"]))
+    assert b"the certificate is not valid for that name" in response

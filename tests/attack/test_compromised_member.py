@@ -6,10 +6,10 @@ import zlib
 
 import pytest
 
-from attack.member import MEMBERS, Impostor, forward, frame, message, refused, speak_as
+from attack.member import MEMBERS, Impostor, forward, frame, message, rejected_count, speak_as
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 
-REMOVED = 1  # of Hello.Refusal
+REMOVED = 1  # one of the rejection codes in Hello
 
 
 @pytest.fixture
@@ -26,13 +26,13 @@ def others(cluster, compromised):
     return [node for node in cluster.nodes if node is not compromised]
 
 
-def test_you_were_removed_is_not_believed_of_one(cluster, compromised):
+def test_a_removal_claim_from_one_member_is_ignored(cluster, compromised):
     rest = others(cluster, compromised)
 
-    def refuse(_):
+    def reject(_):
         return {6: b"you were removed", 9: REMOVED}
 
-    with Impostor(cluster, compromised, refuse):
+    with Impostor(cluster, compromised, reject):
         for node in rest:
             wait_for(lambda node=node: "reports that this member was removed" in node.log(),
                      "it to hear the lie")
@@ -79,7 +79,7 @@ def mark_removed(path, how):
     path.write_text(f"{text}{name}={zlib.crc32(text.encode()):08x}\n")
 
 
-def test_who_is_called_by_another_name_keeps_its_own(cluster, compromised):
+def test_forged_membership_does_not_rename_a_member(cluster, compromised):
     """n2 claims that n3 is named n2 and has an unreachable address."""
     leader = cluster.wait_leader()
     other = next(node for node in others(cluster, compromised) if node is not leader)
@@ -87,10 +87,10 @@ def test_who_is_called_by_another_name_keeps_its_own(cluster, compromised):
            for member in cluster.etcdctl_json("member", "list")["members"]}
     record = {1: 1 << 40, 2: [message({1: ids[other.name], 2: compromised.name, 3: "z",
                                        4: "127.0.0.1:1", 6: 1, 7: 3})]}
-    before = refused(leader)
+    before = rejected_count(leader)
     lie = frame(MEMBERS, {1: message(record)})
     with speak_as(cluster, compromised.name, leader, lie, forward(leader.status().raftTerm, b"garbage")):
-        wait_for(lambda: refused(leader) > before, "it to hear all")
+        wait_for(lambda: rejected_count(leader) > before, "it to hear all")
         cluster.put("after", "the lie")
     assert f'"peer removed" member={other.name}' not in leader.log()
     assert "the member's address has changed" not in leader.log()

@@ -28,7 +28,7 @@ def few(tmp_path):
 
 @pytest.mark.parametrize("words, source", [(b"", FAR), (HALF_A_HELLO, FAR), (b"", "127.0.0.1")],
                          ids=["silent", "half-a-hello", "silent-from-next-door"])
-def test_a_thousand_connections_take_nothing_from_anybody(few, words, source):
+def test_a_connection_flood_does_not_exhaust_descriptors(few, words, source):
     """The leader can still create log segments and accept clients and members."""
     leader = few.wait_leader()
     with contextlib.ExitStack() as stack:
@@ -58,5 +58,5 @@ def test_a_member_that_is_far_away_is_let_in_through_a_flood(few):
     context = few.tls_context(member, alpn=ALPN["peer"])
     with Flood(leader, "peer", 1000) as flood:
         wait_for(lambda: flood.opened >= 300, "the flood")
-        answer = send_slowly(context, dial(leader, "peer"), hello(1, 2, 3, form=99), pause_s=0.5)
-    assert b"peer format 99" in answer
+        response = send_slowly(context, dial(leader, "peer"), hello(1, 2, 3, form=99), pause_s=0.5)
+    assert b"peer format 99" in response

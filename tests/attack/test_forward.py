@@ -4,7 +4,7 @@
 
 import pytest
 
-from attack.member import forward, message, refused, speak_as
+from attack.member import forward, message, rejected_count, speak_as
 from harness.cluster import wait_for
 
 PUT = 6  # of strongroom.Command
@@ -28,13 +28,13 @@ def compromised(shared):
 
 
 @pytest.mark.parametrize("what", GARBAGE)
-def test_garbage_forwarded_as_a_command_is_refused(shared, compromised, what):
+def test_garbage_forwarded_as_a_command_is_rejected(shared, compromised, what):
     leader = shared.wait_ready()
-    before = refused(leader)
+    before = rejected_count(leader)
     good = message({4: b"compromised", PUT: message({1: b"from/a/compromised", 2: b"1"})})
     batch = forward(leader.status().raftTerm, good, GARBAGE[what])
     with speak_as(shared, compromised.name, leader, batch):
-        wait_for(lambda: refused(leader) > before, "the leader to refuse it")
+        wait_for(lambda: rejected_count(leader) > before, "the leader to reject it")
     shared.still_serves()
     assert shared.get("from/a/compromised") == ""  # all of the batch or nothing
 

@@ -74,7 +74,7 @@ def test_headers_without_an_end(stream):
     expect_end(stream)
 
 
-def test_settings_by_the_dozen(stream):
+def test_too_many_settings(stream):
     """More than 32 in one frame."""
     send(stream, settings(*[(INITIAL_WINDOW_SIZE, 65535)] * 33))
     expect_end(stream)
@@ -82,7 +82,7 @@ def test_settings_by_the_dozen(stream):
 
 @pytest.mark.parametrize("what", [frame(PING, payload=b"12345678"), settings()],
                          ids=["ping", "settings"])
-def test_questions_whose_answers_are_not_read(stream, what):
+def test_unread_acknowledgments(stream, what):
     """Each frame requires an acknowledgment; the queue of unread ones must be bounded."""
     stream.settimeout(2)
     for _ in range(200):
@@ -90,8 +90,8 @@ def test_questions_whose_answers_are_not_read(stream, what):
             break
 
 
-def test_answers_that_are_taken_byte_by_byte(shared, stream):
-    """100 answers of 1 MB each, into windows of one byte."""
+def test_responses_read_byte_by_byte(shared, stream):
+    """100 responses of 1 MB each, into windows of one byte."""
     shared.etcdctl("put", "large", stdin="v" * 1000000)
     send(stream, settings((INITIAL_WINDOW_SIZE, 1)))
     for call in range(1, 200, 2):

@@ -28,7 +28,7 @@ def trickle(joiners, ended):
                 pass
 
 
-def test_who_asks_slowly_keeps_nobody_from_joining(settled):
+def test_slow_requests_do_not_block_joining(settled):
     node, _ = add_member_slot(settled, "token")
     joiners = [JoinClient(member, "app", settled.pki)
               for member in settled.nodes if member is not node for _ in range(4)]

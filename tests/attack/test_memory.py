@@ -72,8 +72,8 @@ def test_bodies_that_never_end(node, record_property):
     assert held < 280
 
 
-def test_answers_that_nobody_takes(node, record_property):
-    """30 MiB, asked for on each of 60 connections."""
+def test_unread_responses(node, record_property):
+    """30 MiB, requested on each of 60 connections."""
     with node.channel() as channel:
         kv = rpc_pb2_grpc.KVStub(channel)
         for i in range(20):
@@ -86,9 +86,9 @@ def test_answers_that_nobody_takes(node, record_property):
     most_mib(node)  # wait until the node has buffered all the responses that it will
     check_others(node)
     with node.channel() as channel:  # a client that reads its responses is served once memory is available
-        answer = rpc_pb2_grpc.KVStub(channel).Range(
+        response = rpc_pb2_grpc.KVStub(channel).Range(
             rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=120)
-        assert answer.count == 20
+        assert response.count == 20
     held = most_mib(node) - before
-    record_property("figures", f"{held} MiB for 1800 MiB of answers")
+    record_property("figures", f"{held} MiB for 1800 MiB of responses")
     assert held < 700

@@ -33,7 +33,7 @@ def test_probes_get_through(shared, words):
             time.sleep(0.05)
 
 
-def test_who_asks_slowly_is_not_waited_for(shared):
+def test_a_slow_request_times_out(shared):
     """Sending one byte per second does not extend the request timeout."""
     node = shared.nodes[0]
     with Flood(node, "admin", 1, HALF_A_REQUEST) as flood:

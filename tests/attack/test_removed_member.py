@@ -45,7 +45,7 @@ def test_a_removed_member_cannot_open_later_backups(backup_cluster):
     cluster.put("after", "2", nodes=left)
     cluster.strongroom("backup", "create", nodes=left)
     listed = wait_for(lambda: len(found := backup_cluster.list()) >= 2 and found[-1]["test_passed"] and found,
-                      "another snapshot, and its drill", timeout=120)
+                      "another snapshot, and its restore test", timeout=120)
     keys = encrypted_for(backup_cluster)
     assert len(keys) >= 2 and keys[0] != keys[-1], listed
 

@@ -6,6 +6,8 @@ import pytest
 from harness.backup.ceph import Ceph
 from harness.backup.target import S3Target
 
+pytest.register_assert_rewrite("backup.s3_cases")
+
 bucket_numbers = itertools.count(1)
 
 
@@ -51,13 +53,13 @@ def role(ceph):
              '{"AWS":["arn:aws:iam:::user/strongroom"]},"Action":["sts:AssumeRole"]}]}')
     policy = ('{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*",'
               '"Resource":"arn:aws:s3:::*"}]}')
-    for query in ({"Action": "CreateRole", "RoleName": "shipper", "Path": "/",
+    for query in ({"Action": "CreateRole", "RoleName": "uploader", "Path": "/",
                    "AssumeRolePolicyDocument": trust},
-                  {"Action": "PutRolePolicy", "RoleName": "shipper", "PolicyName": "all",
+                  {"Action": "PutRolePolicy", "RoleName": "uploader", "PolicyName": "all",
                    "PolicyDocument": policy}):
-        answer = client.call("POST", "/", query)
-        assert answer.status == 200, answer.body
-    return "shipper"
+        response = client.call("POST", "/", query)
+        assert response.status == 200, response.body
+    return "uploader"
 
 
 def pytest_terminal_summary(terminalreporter):

@@ -25,14 +25,14 @@ def put_with(tmp_path, environment, expired=()):
     """Uploads an object. Returns the outcome, and the (access key, session token) of each request."""
     bucket, seen = Bucket(), []
 
-    def answer(method, path, query, body, headers):
+    def response(method, path, query, body, headers):
         seen.append((headers["Authorization"].split("Credential=")[1].split("/")[0], headers["x-amz-security-token"]))
         if seen[-1][0] in expired:
             return 400, {}, b"<Error><Code>ExpiredToken</Code></Error>"
         return bucket.respond(method, path, query, body)
 
     (tmp_path / "object").write_bytes(b"content")
-    with serving(answer) as endpoint:
+    with serving(response) as endpoint:
         outcome = outcome_of(start_tool("s3://bucket/prefix", "put", "name", tmp_path / "object", endpoint=endpoint,
                                         region="eu-west-2", max_attempts=2, environment=environment))
     assert "never-shown" not in outcome.text

@@ -69,10 +69,10 @@ def number_in(pattern, text):
 
 def read_as_of(node, revision):
     """Returns the error for a read at this revision."""
-    with node.channel() as channel, pytest.raises(grpc.RpcError) as refused:
+    with node.channel() as channel, pytest.raises(grpc.RpcError) as rejected:
         rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k/0/1", revision=revision),
                                            timeout=20)
-    return refused.value.details()
+    return rejected.value.details()
 
 
 def join(cluster, node, first):
@@ -100,12 +100,12 @@ def run_backup_command(disaster, command, *options):
 
 
 def restore_at(disaster, node, place, at):
-    said = run_backup_command(disaster, "restore", "--config", node.config_path, "--to", place, "--at", str(at))
+    output = run_backup_command(disaster, "restore", "--config", node.config_path, "--to", place, "--at", str(at))
     node.data_dir = place
     node.write_config()
     node.start()
     node.cluster.wait_ready()
-    return number_in(r"revision (\d+), written at", said)
+    return number_in(r"revision (\d+), written at", output)
 
 
 def test_the_runbook(disaster, record_property):
@@ -175,12 +175,12 @@ def test_point_in_time_restore(disaster, tmp_path):
         apart.close()
 
 
-def test_all_of_it_is_as_it_was_signed(disaster):
+def test_all_backups_verify(disaster):
     """The counts that `backup verify` reports match an independent listing of the bucket."""
-    said = run_backup_command(disaster, "verify")
+    output = run_backup_command(disaster, "verify")
     kinds = [disaster.part(name, 1) for name in disaster.objects if name.endswith(".sra")]
-    assert number_in(r"good +(\d+) full", said) == kinds.count("full") > 0
-    assert number_in(r"and (\d+) incremental backups: ", said) == kinds.count("incremental") > 0
+    assert number_in(r"good +(\d+) full", output) == kinds.count("full") > 0
+    assert number_in(r"and (\d+) incremental backups: ", output) == kinds.count("incremental") > 0
 
 
 def test_the_journal_sees_what_is_wrong():

@@ -62,9 +62,9 @@ def fleet_on(server_of, tmp_path):
 
 def set_versioning(s3, state):
     body = f"<VersioningConfiguration><Status>{state}</Status></VersioningConfiguration>".encode()
-    answer = s3.client.call("PUT", f"/{s3.bucket}", {"versioning": ""}, body,
+    response = s3.client.call("PUT", f"/{s3.bucket}", {"versioning": ""}, body,
                             {"content-md5": base64.b64encode(hashlib.md5(body).digest()).decode()})
-    assert answer.status == 200, answer.body
+    assert response.status == 200, response.body
 
 
 def key_objects(s3):
@@ -72,17 +72,17 @@ def key_objects(s3):
 
 
 def readable(fleet, known=()):
-    """The people whose records the recovery key reads from any version in the bucket. @known: keys of objects
-    whose version "null" is requested even if the server does not list it."""
+    """Returns the subjects whose records the recovery key can decrypt from any object version in the bucket. @known:
+    keys of objects whose version "null" is requested even if the server does not list it."""
     s3, found = fleet.s3, Investigator(fleet.recovery_key)
     listed = s3.client.call("GET", f"/{s3.bucket}", {"versions": ""}).body.decode()
     versions = [(re.search("<Key>(.*?)<", entry)[1], {"versionId": re.search("<VersionId>(.*?)<", entry)[1]})
                 for entry in re.findall("<Version>.*?</Version>", listed, re.DOTALL)]
     for key, query in [*versions, *((key, {"versionId": "null"}) for key in known),
                        *((key, {}) for key in s3.client.keys(s3.bucket))]:
-        answer = s3.client.call("GET", f"/{s3.bucket}/{key}", query)
-        if answer.status == 200:
-            found.read_object(key, answer.body)
+        response = s3.client.call("GET", f"/{s3.bucket}/{key}", query)
+        if response.status == 200:
+            found.read_object(key, response.body)
     return [number for number in range(1, 5) if found.opens(b"person/%d/" % number)]
 
 
@@ -128,7 +128,7 @@ def test_versioning_that_is_enabled_late_or_suspended_keeps_no_key(fleet_on, nam
 def test_an_erasure_stays_open_until_the_server_shows_that_no_version_is_left(fleet_on):
     fleet = fleet_on("Minio")
     [node] = fleet.cluster.nodes
-    faulty = {}  # by a word in the query
+    faulty = {}  # keyed by a substring of the query
     set_versioning(fleet.s3, "Enabled")
     with Faults(fleet.s3.ceph, lambda request: next(
             (fault for word, fault in list(faulty.items()) if word in request.query), None)) as proxy:
@@ -166,8 +166,8 @@ def test_minio_accepts_the_documented_actions(server_of):
     policy = {"Version": "2012-10-17", "Statement": [{
         "Effect": "Deny", "Principal": {"AWS": ["*"]}, "Action": actions,
         "Resource": ["arn:aws:s3:::policy", "arn:aws:s3:::policy/*"]}]}
-    answer = client.call("PUT", "/policy", {"policy": ""}, json.dumps(policy).encode())
-    assert len(actions) > 10 and answer.status == 204, answer.body
+    response = client.call("PUT", "/policy", {"policy": ""}, json.dumps(policy).encode())
+    assert len(actions) > 10 and response.status == 204, response.body
 
 
 def test_an_erasure_completes_on_rclone(fleet_on):

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an S3 target does on a bad day: nothing that is not complete appears, everything that can
-be tried again is, and what cannot gets a sentence."""
+"""Tests an S3 target under faults: incomplete objects never appear, transient errors are retried, and permanent
+errors get a clear message."""
 import random
 import signal
 import time
@@ -19,7 +19,7 @@ def noise(size, seed=2):
 
 
 def once(matches, fault):
-    """A plan: @fault for the first request that @matches."""
+    """Returns a fault plan that injects @fault into the first request that @matches."""
     left = [fault]
 
     def plan(request):
@@ -51,13 +51,13 @@ def put_in_parts(s3, size=5 * MIB * 2 + 99, **settings):
     return outcome
 
 
-# ---- Answers that are errors ----
+# ---- Error responses ----
 
-@pytest.mark.parametrize("answer", [
+@pytest.mark.parametrize("response", [
     error(500, "InternalError"), error(503, "SlowDown"), error(502, ""), error(429, ""),
     error(400, "RequestTimeout"), error(409, "OperationAborted")])
-def test_errors_that_pass(s3, faults, answer):
-    faults.plan = once(is_part(2), answer)
+def test_transient_errors(s3, faults, response):
+    faults.plan = once(is_part(2), response)
     outcome = put_in_parts(s3)
     assert outcome.status == "OK" and outcome.retries == 1
 
@@ -83,7 +83,7 @@ def test_retry_after(s3, faults):
     assert times[1] - times[0] >= 2
 
 
-def test_errors_that_stay(s3, faults):
+def test_permanent_errors(s3, faults):
     faults.plan = lambda request: error(503, "SlowDown") if is_part(2)(request) else None
     outcome = put_in_parts(s3)
     assert outcome.status == "AGAIN" and outcome.retries == 3
@@ -91,26 +91,26 @@ def test_errors_that_stay(s3, faults):
     assert s3.client.uploads(s3.bucket) == []
 
 
-def test_an_error_that_came_too_late_for_the_number(s3, faults):
-    """S3 may begin with 200 and find out afterwards."""
+def test_an_error_in_a_200_response(s3, faults):
+    """S3 can send status 200 and then report an error in the body."""
     late = error(200, "InternalError")
     faults.plan = once(lambda request: request.query.startswith("uploadId="), late)
     outcome = put_in_parts(s3)
     assert outcome.status == "OK" and outcome.retries == 1
 
 
-@pytest.mark.parametrize("answer,status", [
+@pytest.mark.parametrize("response,status", [
     (error(507, "InsufficientStorage"), "NO_SPACE"), (error(403, "QuotaExceeded"), "NO_SPACE"),
     (error(403, "RequestTimeTooSkewed"), "REJECTED"), (error(400, "ExpiredToken"), "REJECTED"),
     (error(301, "PermanentRedirect"), "REJECTED"), (error(501, "NotImplemented"), "FORMAT")])
-def test_errors_for_a_person(s3, faults, answer, status):
-    faults.plan = lambda request: answer if is_part(1)(request) else None
+def test_errors_that_need_an_operator(s3, faults, response, status):
+    faults.plan = lambda request: response if is_part(1)(request) else None
     outcome = put_in_parts(s3)
     assert outcome.status == status, outcome.text
     assert outcome.retries <= 1 and s3.client.uploads(s3.bucket) == []
 
 
-def test_an_answer_that_is_not_of_s3(s3, faults):
+def test_a_non_s3_response(s3, faults):
     faults.plan = lambda request: Fault(response=(200, {}, b"<html><p>Log in to the hotel</html>"))
     assert s3.run("list").status == "FORMAT"
     faults.plan = lambda request: Fault(
@@ -128,8 +128,8 @@ def test_a_request_that_is_cut(s3, faults):
             assert outcome.status == "OK" and outcome.retries == 1, f"cut at {at}: {outcome.text}"
 
 
-def test_an_answer_that_is_lost(s3, faults):
-    """The server has done it, and nobody knows: parts, single objects, the end of an upload."""
+def test_a_lost_response(s3, faults):
+    """The request succeeds but its response is lost: for a part, a single object, and the completion of an upload."""
     for matches in (is_part(2), lambda request: request.query.startswith("uploadId=")):
         faults.plan = once(matches, Fault(drop_response=True))
         outcome = put_in_parts(s3)
@@ -171,7 +171,7 @@ def test_a_download_that_is_replaced(s3, faults):
 
 
 def test_bytes_that_are_altered(s3, faults):
-    """The server refuses what is not what was signed; once is bad luck, always is not."""
+    """The server rejects a body that does not match its signature. One mismatch is retried; persistent ones fail."""
     faults.plan = once(is_part(2), Fault(flip_at=1_000_000))
     outcome = put_in_parts(s3)
     assert outcome.status == "OK" and outcome.retries == 1
@@ -183,7 +183,7 @@ def test_bytes_that_are_altered(s3, faults):
 
 # ---- Servers that are slow, or gone ----
 
-def test_a_server_that_says_nothing(s3, faults):
+def test_a_silent_server(s3, faults):
     faults.plan = once(is_part(1), Fault(stall=True))
     outcome = put_in_parts(s3, stall_timeout_ms=1000)
     assert outcome.status == "OK" and outcome.retries == 1
@@ -194,7 +194,7 @@ def test_a_server_that_says_nothing(s3, faults):
 
 
 def test_a_slow_server_is_waited_for(s3, faults):
-    """It takes longer than the patience for one that does nothing."""
+    """The transfer takes longer than the stall timeout, but keeps making progress."""
     faults.plan = lambda request: Fault(bytes_per_second=MIB // 2) if is_put(request) else None
     outcome = s3.put("a", noise(2 * MIB), stall_timeout_ms=3000)
     assert outcome.status == "OK" and s3.stored("a") == noise(2 * MIB)
@@ -215,12 +215,12 @@ def wait_for(condition, seconds=60):
         time.sleep(0.01)
 
 
-# ---- Being told to stop ----
+# ---- Cancellation ----
 
 @pytest.mark.parametrize("fault", [
     Fault(stall=True), Fault(bytes_per_second=1 * MIB), error(503, "SlowDown", Retry_After=60)])
 def test_cancel(s3, faults, fault):
-    """In whatever it waits, a node that stops is not kept; and nothing is left behind."""
+    """Cancellation interrupts every kind of wait and leaves no partial upload."""
     faults.plan = lambda request: fault if is_put(request) else None
     process = s3.start("put", "a", s3.file("put", noise(12 * MIB)), part_bytes=5 * MIB)
     wait_for(lambda: any(map(is_put, list(faults.seen))))
@@ -247,11 +247,11 @@ def test_a_proxy_in_between(s3, tmp_path):
     assert outcome.status == "INVALID" and SECRET_KEY not in outcome.text
 
 
-# ---- Last ----
+# ---- Server restart (must run last) ----
 
 def test_a_server_that_goes_and_comes_back(s3):
-    """The gateway is killed in the middle of an upload, and started again. Last, because Ceph waits
-    for the dead one whenever a bucket is made."""
+    """The gateway is killed and restarted during an upload. This runs last because Ceph then waits for the killed
+    gateway whenever a bucket is created."""
     with Faults(s3.ceph, lambda request: Fault(bytes_per_second=8 * MIB)) as slow:
         process = s3.start("put", "a", s3.file("put", noise(12 * MIB)), part_bytes=5 * MIB,
                            endpoint=slow.endpoint, max_attempts=20)

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a server says that means no good, or that has permissions of its own kind: a server of the
-test's, which answers whatever the test wants."""
+"""Tests an S3 target against a scripted server that is malicious, nonconforming, or has unusual permissions."""
 import email.utils
 import socket
 import threading
@@ -14,8 +13,8 @@ from harness.backup.target import Outcome, start_tool
 KEYS = {"AWS_ACCESS_KEY_ID": "someone", "AWS_SECRET_ACCESS_KEY": "something"}
 
 
-def run(answer, *arguments, environment=None, logs="", **settings):
-    with serving(answer) as endpoint:
+def run(response, *arguments, environment=None, logs="", **settings):
+    with serving(response) as endpoint:
         process = start_tool("s3://bucket", *arguments, endpoint=endpoint,
                              environment=KEYS if environment is None else environment,
                              **{"max_attempts": 2, **settings})
@@ -57,27 +56,27 @@ def test_what_a_server_calls_its_region_is_not_repeated():
     ("InvalidAccessKeyId", 403, "the access key is unknown to the server"),
     ("AuthorizationHeaderMalformed", 400, "check that region matches the bucket's region; its region is eu-west-1"),
     ("AccessDenied", 403, "AccessDenied")])
-def test_a_refusal_says_why(code, number, reason):
-    """The answer to a HEAD has no body, and most that is asked first is a HEAD."""
-    def answer(method, path, query, body):
+def test_a_rejection_includes_the_reason(code, number, reason):
+    """The first request is usually a HEAD, whose response has no body to explain the error."""
+    def response(method, path, query, body):
         return number, {}, f"<Error><Code>{code}</Code><Region>eu-west-1</Region></Error>".encode()
     for arguments in (["probe"], ["head", "a"]):
-        outcome = run(answer, *arguments)
+        outcome = run(response, *arguments)
         assert outcome.status == "REJECTED"
         assert code in outcome.message and reason in outcome.message
         assert "clock is" not in outcome.message
 
 
-def test_a_refusal_tells_how_far_clocks_differ():
-    def answer(*_):
+def test_a_rejection_reports_clock_skew():
+    def response(*_):
         then = time.time() + 1200
         return 403, {"Date": email.utils.formatdate(then, usegmt=True)}, b""
-    outcome = run(answer, "probe")
+    outcome = run(response, "probe")
     assert "this machine's clock is 19 min behind the server's" in outcome.message or \
         "this machine's clock is 20 min behind the server's" in outcome.message
 
 
-def test_a_bucket_that_does_not_say_where_it_is():
+def test_a_bucket_that_does_not_report_its_region():
     bucket = Bucket(lambda method, query: 403 if query == "location=" else None)
     outcome = run(bucket.respond, "probe", region="eu-west-3", allowed_regions="eu-west-3")
     assert outcome.status == "REJECTED"
@@ -101,7 +100,7 @@ def test_a_page_without_end():
 
 
 def test_a_server_that_does_not_know_of_prefixes():
-    """What it lists beside what was asked for is somebody else's, and not to be pruned."""
+    """Objects listed outside the requested prefix belong to others and must not be pruned."""
     names = b"".join(b"<Contents><Key>%s</Key></Contents>" % name for name in (b"a/1", b"b/1"))
     outcome = run(lambda *_: (200, {}, b"<ListBucketResult>" + names + b"</ListBucketResult>"),
                   "list", "b/")
@@ -109,25 +108,25 @@ def test_a_server_that_does_not_know_of_prefixes():
 
 
 def test_a_server_that_does_not_know_locks_does_not_keep_the_request_for_one(content):
-    """It takes "?retention" for an upload, and puts the request in the place of what was shipped."""
+    """The server treats "?retention" as an upload and overwrites the backup with the request body."""
     bucket = Bucket()
 
-    def answer(method, path, query, body):
+    def response(method, path, query, body):
         return bucket.respond(method, path, "", body)
-    outcome = run(answer, "put", "a", content, object_lock_mode=1, retain_until_ms=4000000000000)
+    outcome = run(response, "put", "a", content, object_lock_mode=1, retain_until_ms=4000000000000)
     assert outcome.status == "REJECTED" and "the server does not support object lock" in outcome.message
     assert bucket.objects == {}
 
 
-def test_a_server_that_does_not_know_the_question_where_it_is():
-    def answer(method, path, query, body):
+def test_a_server_without_get_bucket_location():
+    def response(method, path, query, body):
         return 200, {}, b"<ListBucketResult><Name>bucket</Name></ListBucketResult>"
-    outcome = run(answer, "probe", region="eu-west-3", allowed_regions="eu-west-3")
+    outcome = run(response, "probe", region="eu-west-3", allowed_regions="eu-west-3")
     assert outcome.status == "REJECTED" and "failed to determine the bucket's region" in outcome.message
 
 
 def test_an_upload_that_takes_its_time_to_be_put_together(tmp_path):
-    """S3 sends blanks meanwhile."""
+    """S3 sends whitespace while it completes a multipart upload."""
     path = tmp_path / "large"
     path.write_bytes(bytes(6 << 20))
     bucket, parts, begun = Bucket(), {}, []
@@ -140,7 +139,7 @@ def test_an_upload_that_takes_its_time_to_be_put_together(tmp_path):
         bucket.objects["/bucket/a"] = b"".join(parts[number] for number in sorted(parts))
         yield b"<?xml version='1.0'?><CompleteMultipartUploadResult/>"
 
-    def answer(method, path, query, body):
+    def response(method, path, query, body):
         if query == "uploads=":
             return 200, {}, b"<R><UploadId>one</UploadId></R>"
         if method == "PUT" and "partNumber" in query:
@@ -149,7 +148,7 @@ def test_an_upload_that_takes_its_time_to_be_put_together(tmp_path):
         if method == "POST":
             return (200, {}, complete()) if not begun else (404, {}, b"")
         return bucket.respond(method, path, query, body)
-    outcome = run(answer, "put", "a", path, part_bytes=5 << 20, stall_timeout_ms=500)
+    outcome = run(response, "put", "a", path, part_bytes=5 << 20, stall_timeout_ms=500)
     assert outcome.status == "OK", outcome.text
     assert len(begun) == 1
 
@@ -160,19 +159,19 @@ def test_a_server_that_trickles_is_not_waited_for_without_an_end(tmp_path):
             time.sleep(0.05)
             yield b"x"
 
-    def answer(method, path, query, body, headers):
+    def response(method, path, query, body, headers):
         begin = int(headers.get("Range", "bytes=0-").split("=")[1].split("-")[0])
         return 206 if begin else 200, {
             "ETag": '"1"', "Content-Length": str(1000000 - begin),
             "Content-Range": f"bytes {begin}-999999/1000000"}, trickle()
     begun = time.monotonic()
-    outcome = run(answer, "get", "a", tmp_path / "got", stall_timeout_ms=200)
+    outcome = run(response, "get", "a", tmp_path / "got", stall_timeout_ms=200)
     assert outcome.status == "TIMEOUT" and "the transfer is too slow" in outcome.message
     assert time.monotonic() - begun < 30
 
 
 def test_what_cannot_be_locked_does_not_stay(content):
-    """The retry of a shipment has another name: what stayed would fill the target."""
+    """A retried backup has a new name, so leftover objects would fill the target."""
     bucket = Bucket(lambda method, query: 403 if "retention" in query else None)
     outcome = run(bucket.respond, "put", "a", content, object_lock_mode=1, retain_until_ms=4000000000000)
     assert outcome.status == "REJECTED" and "not locked" in outcome.message
@@ -181,20 +180,20 @@ def test_what_cannot_be_locked_does_not_stay(content):
 
 @pytest.mark.parametrize("status, code", [(403, "AccessDenied"), (501, "NotImplemented"),
                                           (400, "AccessControlListNotSupported")])
-def test_who_may_set_no_acl_may_ship(content, status, code):
+def test_upload_without_acl_permission(content, status, code):
     bucket = Bucket()
 
-    def answer(method, path, query, body, headers):
+    def response(method, path, query, body, headers):
         if "x-amz-acl" in headers:
             return status, {}, f"<Error><Code>{code}</Code></Error>".encode()
         return bucket.respond(method, path, query, body)
-    outcome = run(answer, "put", "a", content,
+    outcome = run(response, "put", "a", content,
                   logs="uploaded without the default ACL")
     assert outcome.status == "OK" and bucket.objects["/bucket/a"] == b"sealed"
-    assert run(answer, "put", "b", content, acl="private").status != "OK"  # it is wanted
+    assert run(response, "put", "b", content, acl="private").status != "OK"  # it is wanted
 
 
-def test_who_may_not_remove_may_ship():
+def test_upload_without_delete_permission():
     bucket = Bucket(lambda method, query: 403 if method == "DELETE" else None)
     assert run(bucket.respond, "probe-writing").status == "OK"
     assert len(bucket.objects) == 1
@@ -207,29 +206,29 @@ def test_other_credentials_are_tried_when_one_attempt_is_all(tmp_path):
     command = (f"echo >>{calls}; printf 'aws_access_key_id=key%d\\naws_secret_access_key=s' "
                f"$(wc -l <{calls})")
 
-    def refuse_first(method, path, query, body):
-        refuse_first.seen += 1
-        return 403 if refuse_first.seen == 1 else 200, {"ETag": '"1"'}, b""
-    refuse_first.seen = 0
-    outcome = run(refuse_first, "probe", environment={}, credentials_command=command, max_attempts=1)
-    assert outcome.status == "OK" and refuse_first.seen > 1
+    def reject_first(method, path, query, body):
+        reject_first.seen += 1
+        return 403 if reject_first.seen == 1 else 200, {"ETag": '"1"'}, b""
+    reject_first.seen = 0
+    outcome = run(reject_first, "probe", environment={}, credentials_command=command, max_attempts=1)
+    assert outcome.status == "OK" and reject_first.seen > 1
     assert calls.read_text().count("\n") == 2
 
 
-def test_short_lived_credentials_are_not_asked_for_with_each_request(content, tmp_path):
+def test_short_lived_credentials_are_cached(content, tmp_path):
     calls = tmp_path / "calls"
-    answer = tmp_path / "answer"
-    answer.write_text('{"Version": 1, "AccessKeyId": "someone", "SecretAccessKey": "something", '
+    response = tmp_path / "response"
+    response.write_text('{"Version": 1, "AccessKeyId": "someone", "SecretAccessKey": "something", '
                       '"Expiration": "2020-01-01T00:00:00Z"}')
     bucket = Bucket()
     outcome = run(bucket.respond, "put", "a", content, environment={},
-                  credentials_command=f"echo >>{calls}; cat {answer}")
+                  credentials_command=f"echo >>{calls}; cat {response}")
     assert outcome.status == "OK" and outcome.requests >= 3
     assert calls.read_text() == "\n"
 
 
 @pytest.mark.parametrize("line", ["HTTP/1.1 2x0 OK", "HTTP/1.1  200 OK"])
-def test_a_status_that_is_none(line):
+def test_an_invalid_http_status(line):
     with socket.create_server(("127.0.0.1", 0)) as server:
         def serve():
             while True:

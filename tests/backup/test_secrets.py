@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What was planted in a cluster that ships is nowhere to be seen, in no writing that we can think
-of, and what is to be ciphertext looks like noise."""
+"""Tests that planted secrets appear in no backup, file, or output in any common encoding, and that ciphertext looks
+random."""
 import base64
 import collections
 import json
@@ -22,7 +22,7 @@ SECTOR = 512
 
 
 def hexadecimal(chance, size):
-    """Four bits a byte: as text is, and zstd cannot make it vanish."""
+    """Has four bits of entropy per byte, like text, so that zstd cannot compress it away."""
     return VALUE + chance.randbytes(size // 2).hex().encode()
 
 
@@ -30,7 +30,7 @@ def fill(node):
     """Returns (revision, bytes of values)."""
     chance = random.Random(11)
     values = [hexadecimal(chance, 3000) for _ in range(900)]
-    values += [hexadecimal(chance, 300_000) for _ in range(4)]  # over many pieces of a record
+    values += [hexadecimal(chance, 300_000) for _ in range(4)]  # spans many archive chunks
     with node.channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         calls = [stub.Put.future(rpc_pb2.PutRequest(key=NAME + b"-%d" % i, value=value), timeout=60)
@@ -41,30 +41,30 @@ def fill(node):
 
 
 def writings(secret):
-    """A secret as it is, in hexadecimal, in UTF-16, in base64 at each of its three offsets."""
+    """Encodes a secret as raw bytes, hexadecimal, UTF-16, and base64 at each of its three offsets."""
     yield secret
     yield secret.hex().encode()
     yield secret.hex().upper().encode()
     yield secret.decode().encode("utf-16-le")
     for offset in range(3):
         text = base64.b64encode(bytes(offset) + secret)
-        yield text[4:-4]  # the ends depend on the neighbours
+        yield text[4:-4]  # the first and last characters depend on adjacent bytes
 
 
 def entropy(data):
-    """In bits a byte, of single bytes."""
+    """Returns the entropy in bits per byte."""
     size = len(data)
     return -sum(count / size * math.log2(count / size)
                 for count in collections.Counter(data).values())
 
 
 def windows(data):
-    """Whole ones; what is left at the end says less."""
+    """Returns only complete blocks; a short remainder is statistically weaker."""
     return [data[at:at + WINDOW] for at in range(0, len(data) - WINDOW + 1, WINDOW)]
 
 
 def hexadecimal_sectors(data):
-    """Of noise, a byte in sixteen is a digit of hexadecimal; of our values, each."""
+    """One in 16 random bytes is a hexadecimal digit; in the planted values, every byte is."""
     digits = b"0123456789abcdef"
     return [at for at in range(0, len(data), SECTOR)
             if len(data[at:at + SECTOR].translate(None, digits)) < SECTOR // 2
@@ -76,7 +76,7 @@ def without_padding(data):
 
 
 def sealed(archive):
-    """The sealed bytes of all its pieces: docs/formats/archive.md."""
+    """Returns the ciphertext of all chunks; see docs/formats/archive.md."""
     assert archive[:8] == b"SRARCHIV"
     at = 116 + int.from_bytes(archive[112:116], "big")
     pieces = b""
@@ -91,7 +91,7 @@ def sealed(archive):
 
 
 class Planted:
-    """A fleet that was filled, has shipped it all, said everything about it, and stopped."""
+    """A cluster that was filled, backed up, queried for diagnostics, and stopped."""
 
     def __init__(self, fleet):
         self.fleet = fleet
@@ -100,19 +100,19 @@ class Planted:
         revision, self.value_bytes = fill(cluster.nodes[0])
         fleet.wait_backed_up(revision)
         cluster.strongroom("backup", "create")
-        self.said = "".join(cluster.strongroom("backup", word, *form).stdout
+        self.output = "".join(cluster.strongroom("backup", word, *form).stdout
                             for word in ("list", "status") for form in ((), ("--json",)))
         for node in cluster.nodes:
             for page in ("metrics", "status"):
                 url = f"http://127.0.0.1:{node.admin_port}/{page}"
-                with urllib.request.urlopen(url, timeout=20) as answer:
-                    self.said += answer.read().decode()
+                with urllib.request.urlopen(url, timeout=20) as response:
+                    self.output += response.read().decode()
         self.objects = fleet.objects()
         for node in cluster.nodes:
             assert node.stop() == 0, node.log()
 
     def files(self):
-        """Name and content of all that nodes have written; zeros at the end are left out."""
+        """Returns the name and content of each file that the nodes wrote, without trailing zeros."""
         for node in self.fleet.cluster.nodes:
             yield str(node.log_path), node.log_path.read_bytes()
             for path in sorted(node.data_dir.rglob("*")):
@@ -139,18 +139,18 @@ def test_nothing_that_was_planted_is_found(planted):
     needles = {writing for secret in secrets for writing in writings(secret)}
     needles |= {bytes.fromhex(secret.decode()) for secret in secrets
                 if re.fullmatch(rb"[0-9a-f]{64}", secret)}
-    places = {**planted.objects, "what was said": planted.said.encode()}
+    places = {**planted.objects, "output": planted.output.encode()}
     places |= {f"the name {name}": name.encode() for name in planted.objects}
     places |= dict(planted.files())
     found = [(name, needle) for name, content in places.items() for needle in needles
              if needle in content]
     assert found == []
-    # What was searched is not nothing, and the search finds what is there.
+    # Positive control: the searched data is not empty, and the search finds known content.
     assert sum(name.endswith(".seg") for name in places) >= 3
     assert sum(name.endswith("/data.mdb") for name in places) == 3
     assert all(b"msg=" in content for name, content in places.items() if name.endswith("/log"))
-    assert b"revision" in places["what was said"]
-    assert json.dumps(planted.said).count("SHA256:") >= 2
+    assert b"revision" in places["output"]
+    assert json.dumps(planted.output).count("SHA256:") >= 2
 
 
 def test_archives_are_noise(planted):
@@ -158,9 +158,9 @@ def test_archives_are_noise(planted):
                 if name.endswith(".sra")}
     assert {name.split("/")[-2] for name in archives} == {"full", "incremental"}
     largest = max(map(len, archives.values()))
-    assert largest > planted.value_bytes * 0.4  # half a byte of each is news
+    assert largest > planted.value_bytes * 0.4  # four bits of entropy per byte
     for name, content in archives.items():
-        assert not content.startswith(b"\x28\xb5\x2f\xfd"), f"{name}: zstd in the clear"
+        assert not content.startswith(b"\x28\xb5\x2f\xfd"), f"{name}: unencrypted zstd"
         assert hexadecimal_sectors(content) == [], name
         assert all(entropy(window) > 7.99 for window in windows(content)), name
 
@@ -179,12 +179,12 @@ def test_records_are_noise(planted):
     for node in planted.fleet.cluster.nodes:
         content = (node.data_dir / "state" / "data.mdb").read_bytes()
         assert hexadecimal_sectors(content) == []
-    # Beside records there are pages of an index: small numbers, and names that are hashed.
+    # The file also has index pages, which hold small numbers and hashed names.
     noise = [window for window in windows(without_padding(content)) if entropy(window) > 7.9]
     assert len(noise) * WINDOW > planted.value_bytes * 0.9
 
 
-def test_the_looks_would_find_them():
+def test_the_checks_detect_plaintext():
     plain = hexadecimal(random.Random(1), 2 * WINDOW)
     assert len(hexadecimal_sectors(plain)) == len(plain) // SECTOR
     assert all(entropy(window) < 4.1 for window in windows(plain))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The subjects' keys in a bucket with versions and object lock."""
+"""Tests subject keys in a bucket with versioning and object lock."""
 
 import pytest
 
@@ -24,9 +24,9 @@ def investigate(fleet):
     client, found = fleet.s3.ceph.client(), Investigator(fleet.recovery_key)
     listed = client.call("GET", f"/{fleet.s3.bucket}", {"versions": ""})
     for key, version in zip(listed.values("Key"), listed.values("VersionId"), strict=True):
-        answer = client.call("GET", f"/{fleet.s3.bucket}/{key}", {"versionId": version})
-        assert not key.endswith(".sra") or answer.headers["x-amz-object-lock-mode"] == "COMPLIANCE"
-        found.read_object(key, answer.body)
+        response = client.call("GET", f"/{fleet.s3.bucket}/{key}", {"versionId": version})
+        assert not key.endswith(".sra") or response.headers["x-amz-object-lock-mode"] == "COMPLIANCE"
+        found.read_object(key, response.body)
     return found
 
 
@@ -38,12 +38,12 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     assert list(investigate(fleet).opens(b"person/1/")) == [b"1"]
     client, bucket = fleet.s3.ceph.client(), fleet.s3.bucket
     [name] = [name for name in client.keys(bucket) if name.endswith(".srk")]
-    assert client.call("DELETE", f"/{bucket}/{name}").status == 204  # that only hides it
+    assert client.call("DELETE", f"/{bucket}/{name}").status == 204  # only adds a delete marker
     assert erase(cluster, "person/1/")["complete"]
     after = investigate(fleet)
     assert after.opens(b"person/1/") == {} and list(after.opens(b"person/2/")) == [b"2"]
 
-    # The bucket will lock everything, so the keys move to another place.
+    # The bucket will lock all objects, so the keys move to a separate location.
     assert node.stop() == 0
     lock_by_default(fleet)
     (tmp_path / "keys").mkdir()
@@ -55,7 +55,7 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     cluster.strongroom("backup", "restore", "--target", "far", "--recovery-key", fleet.recovery_key,
                        "--config", node.config_path, "--at", str(revision))
 
-    # Without that place, backups go on, and the cluster says what is wrong before anybody erases.
+    # Without that location backups continue, and the status reports the problem before any erasure.
     del target["subject_keys_url"]
     start_with_subjects(cluster)
     assert records(node) == {b"person/3/a": b"3"}

@@ -1,31 +1,31 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What test_s3.py asks of Ceph, asked of OpenStack Swift: a target is not to know only one server."""
+"""Runs the cases of s3_cases.py on OpenStack Swift, so that the target code does not depend on one server."""
 import itertools
 import shutil
 
 import pytest
-from backup import test_s3
+from backup import s3_cases
 
 from harness.backup import swift as swift_server
 from harness.backup import target
 
-# What this server cannot do, or the test has no way to arrange there.
+# Cases that Swift does not support or that cannot be set up on it.
 LACKS = {
-    "test_settings_of_objects": "it refuses checksums",
+    "test_settings_of_objects": "it rejects checksums",
     "test_lock": "it has no object lock",
     "test_all_versions_are_removed": "it has no object lock, by which the bucket gets its versions",
     "test_lock_without_a_bucket_for_it": "it has no object lock",
     "test_session_token": "it has no roles",
     "test_a_session_that_has_expired": "it has no roles",
     "test_a_quota_that_is_reached": "its quotas are not set through S3",
-    "test_the_owner_of_the_bucket_reads_what_another_account_ships": "it has no bucket policies",
+    "test_the_bucket_owner_reads_uploads_of_another_account": "it has no bucket policies",
 }
 
 pytestmark = pytest.mark.skipif(shutil.which("swift-proxy-server") is None,
                                 reason="no Swift: deploy/dependencies --s3 installs it")
 bucket_numbers = itertools.count(1)
 
-for name, function in vars(test_s3).items():
+for name, function in vars(s3_cases).items():
     if name.startswith("test_"):
         globals()[name] = function
 
@@ -47,7 +47,7 @@ def s3(request, tmp_path, monkeypatch):
     server = request.getfixturevalue("swift")
     bucket = f"bucket-{next(bucket_numbers)}"
     server.client().make_bucket(bucket)
-    for module in (target, test_s3):
+    for module in (target, s3_cases):
         monkeypatch.setattr(module, "ACCESS_KEY", swift_server.ACCESS_KEY)
     return target.S3Target(server, bucket, tmp_path)
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A node that ships to a real S3 server, on its bad days: it goes on serving, says what is wrong,
-and makes up for it by itself. What need not be kept goes, in order, and never what is locked."""
+"""Tests a node that backs up to a real S3 server under faults: it keeps serving, reports the failure, and catches
+up. Pruning removes expired backups in a safe order and never locked ones."""
 import itertools
 import json
 import random
@@ -19,9 +19,8 @@ DAY_MS = 24 * 3600 * 1000
 MIB = 1 << 20
 
 
-class Shipping:
-    """One node with two targets: "far" through a network that the test owns, and "vault", where
-    everything is locked."""
+class BackupNode:
+    """One node with two targets: "far", behind a fault-injecting proxy, and "vault", with object lock."""
 
     def __init__(self, ceph, path):
         self.ceph, self.path = ceph, path
@@ -39,7 +38,7 @@ class Shipping:
                        check=True, capture_output=True)
         self.configure()
         self.cluster.start()
-        wait_for(lambda: self.shipped() and self.shipped("vault"), "the first snapshots")
+        wait_for(lambda: self.backed_up() and self.backed_up("vault"), "the first full backups")
 
     def configure(self):
         common = {"region": REGION, "ca_file": self.ceph.ca, "credentials_file": self.credentials,
@@ -74,10 +73,10 @@ class Shipping:
         self.node.start()
         self.cluster.wait_ready()
 
-    # ---- What it does, and says ----
+    # ---- Operations and status ----
 
     def serves(self):
-        """Writes and reads; there is something to be shipped then."""
+        """Checks a write and a read, which also creates data to back up."""
         value = str(next(self.numbers))
         self.cluster.put("key", value)
         assert self.cluster.get("key") == value
@@ -88,120 +87,120 @@ class Shipping:
     def status(self, target="far"):
         return next(one for one in self.command("status")["targets"] if one["name"] == target)
 
-    def catalogue(self, target="far"):
+    def catalog(self, target="far"):
         return [one["sequence"] for one in self.command("list") if one["target"] == target]
 
-    def shipped(self, target="far"):
-        """Everything that was written."""
+    def backed_up(self, target="far"):
+        """Whether the target has every write."""
         status = self.status(target)
-        return self.catalogue(target) and status["lag_revisions"] == 0
+        return self.catalog(target) and status["lag_revisions"] == 0
 
     def failures(self, reason, kind="incremental"):
         url = f"http://127.0.0.1:{self.node.admin_port}/metrics"
-        with urllib.request.urlopen(url, timeout=20) as answer:
-            page = answer.read().decode()
+        with urllib.request.urlopen(url, timeout=20) as response:
+            page = response.read().decode()
         labels = f'{{target="far",type="{kind}",reason="{reason}"}} '
         line = next(line for line in page.splitlines()
                     if line.startswith("strongroom_backup_failures_total" + labels))
         return float(line.rpartition(" ")[2])
 
     def objects(self, bucket):
-        """Names of the objects of snapshots."""
+        """Returns the object names of the full backups."""
         return [key.rpartition("/")[2] for key in self.client.keys(bucket) if "/full/" in key]
 
 
 @pytest.fixture(scope="module")
-def shipping(ceph, tmp_path_factory):
-    shipping = Shipping(ceph, tmp_path_factory.mktemp("shipping"))
+def backup_node(ceph, tmp_path_factory):
+    backup_node = BackupNode(ceph, tmp_path_factory.mktemp("backups"))
     try:
-        yield shipping
+        yield backup_node
     finally:
-        shipping.close()
+        backup_node.close()
 
 
 @pytest.fixture
-def ship(shipping):
-    yield shipping
-    shipping.faults.plan = lambda request: None
-    print(shipping.node.log()[-4000:])  # shown with a failure
+def backups(backup_node):
+    yield backup_node
+    backup_node.faults.plan = lambda request: None
+    print(backup_node.node.log()[-4000:])  # shown with a failure
 
 
-def survives(ship, reason, harm, cure):
+def survives(backups, reason, harm, cure):
     harm()
-    before = ship.failures(reason)
-    ship.serves()
-    wait_for(lambda: ship.failures(reason) > before, f"failures by {reason}")
-    assert "s3://far/db" in ship.status()["incremental"]["failure"]
-    ship.serves()
-    wait_for(lambda: ship.shipped("vault"), "the other target to have everything")
-    assert not ship.shipped()
+    before = backups.failures(reason)
+    backups.serves()
+    wait_for(lambda: backups.failures(reason) > before, f"failures by {reason}")
+    assert "s3://far/db" in backups.status()["incremental"]["failure"]
+    backups.serves()
+    wait_for(lambda: backups.backed_up("vault"), "the other target to have everything")
+    assert not backups.backed_up()
     cure()
-    wait_for(ship.shipped, "all to be shipped")
-    assert ship.status()["incremental"]["failure"] == ""
-    assert SECRET_KEY not in ship.node.log()
+    wait_for(backups.backed_up, "all to be backed up")
+    assert backups.status()["incremental"]["failure"] == ""
+    assert SECRET_KEY not in backups.node.log()
 
 
-# ---- Bad days ----
+# ---- Faults ----
 
 @pytest.mark.parametrize("reason,fault", [
     ("overloaded", error(500, "InternalError")),
     ("overloaded", error(503, "SlowDown", Retry_After=1)),
     ("rejected", error(403, "AccessDenied")),
     ("network", Fault(cut_request_at=100))])
-def test_a_bad_day(ship, reason, fault):
+def test_backups_recover_from_a_fault(backups, reason, fault):
     def plan(request):
         return fault if request.method == "PUT" else None
 
     def harm():
-        ship.faults.plan = plan
+        backups.faults.plan = plan
 
     def cure():
-        ship.faults.plan = lambda request: None
-    survives(ship, reason, harm, cure)
+        backups.faults.plan = lambda request: None
+    survives(backups, reason, harm, cure)
 
 
-def test_the_server_is_gone(ship):
+def test_the_server_is_gone(backups):
     def cure():
-        ship.faults = Faults(ship.ceph, port=ship.faults.port)
-    survives(ship, "network", lambda: ship.faults.close(), cure)
+        backups.faults = Faults(backups.ceph, port=backups.faults.port)
+    survives(backups, "network", lambda: backups.faults.close(), cure)
 
 
-def test_the_target_is_full(ship):
+def test_the_target_is_full(backups):
     def harm():
-        ship.ceph.set_quota("node", 1)
+        backups.ceph.set_quota("node", 1)
 
     def cure():
-        ship.ceph.set_quota("node", 0)
-    before = ship.failures("full")
+        backups.ceph.set_quota("node", 0)
+    before = backups.failures("full")
     harm()
     try:
-        ship.serves()
-        wait_for(lambda: ship.failures("full") > before, "failures by full")
-        ship.serves()
+        backups.serves()
+        wait_for(lambda: backups.failures("full") > before, "failures by full")
+        backups.serves()
     finally:
         cure()
-    wait_for(ship.shipped, "all to be shipped")
+    wait_for(backups.backed_up, "all to be backed up")
 
 
-def test_wrong_credentials_and_an_expired_session(ship, role):
-    """They are mended in their file: the node reads it again by itself."""
-    expired = ship.ceph.expired_session(role)
+def test_wrong_credentials_and_an_expired_session(backups, role):
+    """The node reloads the corrected credentials file without a restart."""
+    expired = backups.ceph.expired_session(role)
     for wrong in ((ACCESS_KEY, "another/secret+key0123456789abcdefghijkl"), expired):
-        ship.write_credentials(*wrong)
-        ship.restart()
-        ship.serves()
-        wait_for(lambda: ship.failures("rejected") > 0, "failures by refused")
-        ship.serves()
-        assert not ship.shipped()
-        ship.write_credentials()
-        wait_for(ship.shipped, "all to be shipped")
-        assert not any(secret in ship.node.log() for secret in wrong[1:])
+        backups.write_credentials(*wrong)
+        backups.restart()
+        backups.serves()
+        wait_for(lambda: backups.failures("rejected") > 0, "failures by rejected")
+        backups.serves()
+        assert not backups.backed_up()
+        backups.write_credentials()
+        wait_for(backups.backed_up, "all to be backed up")
+        assert not any(secret in backups.node.log() for secret in wrong[1:])
 
 
-def test_a_snapshot_that_is_cut(ship):
-    """At random bytes of its parts, more often than is tried again."""
+def test_an_interrupted_full_backup(backups):
+    """Cuts part uploads at random offsets, more often than the retry limit."""
     chance = random.Random(5)
-    with ship.node.channel() as channel:
+    with backups.node.channel() as channel:
         for i in range(7):
             rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(
                 key=f"large-{i}".encode(), value=chance.randbytes(1_000_000)), timeout=20)
@@ -211,65 +210,65 @@ def test_a_snapshot_that_is_cut(ship):
         if "/full/" in request.path and "partNumber=" in request.query and left:
             return Fault(cut_request_at=left.pop() % request.size)
         return None
-    before = ship.failures("network", "snapshot")
-    ship.faults.plan = plan
-    made = ship.catalogue()
-    ship.cluster.strongroom("backup", "create", "--wait-timeout", "50")
-    assert not left and ship.catalogue()[-1] > made[-1]
-    assert ship.failures("network", "snapshot") > before
-    assert ship.client.uploads("far") == []
+    before = backups.failures("network", "full")
+    backups.faults.plan = plan
+    made = backups.catalog()
+    backups.cluster.strongroom("backup", "create", "--wait-timeout", "50")
+    assert not left and backups.catalog()[-1] > made[-1]
+    assert backups.failures("network", "full") > before
+    assert backups.client.uploads("far") == []
 
 
-# ---- What need not be kept ----
+# ---- Pruning ----
 
 def sequences(names):
     return sorted({int(name.partition("-")[0]) for name in names})
 
 
-def newest_is_proven(ship):
-    return next(one for one in reversed(ship.command("list")) if one["target"] == "far")["test_passed"]
+def newest_is_tested(backups):
+    return next(one for one in reversed(backups.command("list")) if one["target"] == "far")["test_passed"]
 
 
-def wait_pruned(ship):
-    """Make one. The one before it was the last that a drill had restored: both are left."""
-    wait_for(lambda: newest_is_proven(ship), "a drill of the one before")
-    before = ship.catalogue()[-1]
-    ship.cluster.strongroom("backup", "create", "--wait-timeout", "50")
+def wait_pruned(backups):
+    """Creates a full backup, and waits until only it and the last tested one remain."""
+    wait_for(lambda: newest_is_tested(backups), "a restore test of the one before")
+    before = backups.catalog()[-1]
+    backups.cluster.strongroom("backup", "create", "--wait-timeout", "50")
 
     def two_are_left():
-        kept = ship.catalogue()
-        return len(kept) == 2 and kept[0] == before and sequences(ship.objects("far")) == kept
+        kept = backups.catalog()
+        return len(kept) == 2 and kept[0] == before and sequences(backups.objects("far")) == kept
     wait_for(two_are_left, "the others to be gone")
 
 
-def test_what_need_not_be_kept_goes(ship):
-    wait_pruned(ship)
-    ship.faults.seen.clear()
-    wait_pruned(ship)
-    gone = [request.path.rpartition("/")[2] for request in ship.faults.seen
+def test_expired_backups_are_pruned(backups):
+    wait_pruned(backups)
+    backups.faults.seen.clear()
+    wait_pruned(backups)
+    gone = [request.path.rpartition("/")[2] for request in backups.faults.seen
             if request.method == "DELETE" and "/full/" in request.path]
     assert [name[-4:] for name in gone] == [".srm", ".sra"]
     assert gone[0][:-4] == gone[1][:-4]
-    locked = ship.catalogue("vault")  # each of them is there, and known
+    locked = backups.catalog("vault")  # each is stored and in the catalog
     assert len(locked) >= 3
-    assert set(locked) <= set(sequences(ship.objects("vault")))
+    assert set(locked) <= set(sequences(backups.objects("vault")))
 
 
-def test_an_archive_never_goes_before_its_manifest(ship):
-    """The target lets us remove archives, but not manifests, for a while."""
-    wait_pruned(ship)
-    old, _ = ship.catalogue()
-    wait_for(lambda: newest_is_proven(ship), "a drill of the newest")
+def test_a_manifest_is_deleted_before_its_archive(backups):
+    """The target temporarily allows deleting archives but not manifests."""
+    wait_pruned(backups)
+    old, _ = backups.catalog()
+    wait_for(lambda: newest_is_tested(backups), "a restore test of the newest")
 
     def plan(request):
         return error(403, "AccessDenied") \
             if request.method == "DELETE" and request.path.endswith(".srm") else None
-    ship.faults.plan = plan
-    ship.faults.seen.clear()
-    ship.cluster.strongroom("backup", "create", "--wait-timeout", "50")
-    wait_for(lambda: any(map(plan, list(ship.faults.seen))), "a manifest to be removed")
-    ship.faults.plan = lambda request: None
-    assert old not in ship.catalogue()
-    assert [name[-4:] for name in ship.objects("far") if sequences([name]) == [old]] \
+    backups.faults.plan = plan
+    backups.faults.seen.clear()
+    backups.cluster.strongroom("backup", "create", "--wait-timeout", "50")
+    wait_for(lambda: any(map(plan, list(backups.faults.seen))), "a manifest to be removed")
+    backups.faults.plan = lambda request: None
+    assert old not in backups.catalog()
+    assert [name[-4:] for name in backups.objects("far") if sequences([name]) == [old]] \
         == [".sra", ".srm"]
-    wait_pruned(ship)
+    wait_pruned(backups)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""This build, an older one to compare it with, and a place to run them in."""
+"""Builds this version and an older one to compare with, and provides a directory to run them in."""
 
 import contextlib
 import pathlib
@@ -8,7 +8,7 @@ import signal
 import sys
 import tempfile
 
-from systems import ROOT, run, say
+from systems import ROOT, run, log
 
 
 def add_arguments(parser):
@@ -24,7 +24,7 @@ def add_arguments(parser):
 
 def build(checkout, *more):
     directory = checkout / "build" / "release"
-    say(f"building {directory}")
+    log(f"building {directory}")
     if not (directory / "build.ninja").exists():
         run("cmake", "--preset", "release", "--log-level=WARNING", cwd=checkout, stdout=sys.stderr)
     run("cmake", "--build", directory, "--target", "strongroomd", "strongroom", *more, "--", "--quiet",
@@ -44,7 +44,7 @@ def built_commit(name):
 
 
 def prepare(options):
-    """Builds what is missing. Gives the checkout of the older version, or None."""
+    """Builds what is missing. Returns the checkout of the older version, or None."""
     build(ROOT, "strongroom-load")
     if options.against:
         return built_commit(options.against)
@@ -53,7 +53,7 @@ def prepare(options):
 
 @contextlib.contextmanager
 def workplace(options):
-    """Gives a directory, and a stack for what is to be stopped before it goes, by SIGTERM too."""
+    """Yields a temporary directory and an ExitStack that is unwound before its removal, also on SIGTERM."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     with tempfile.TemporaryDirectory(prefix="strongroom-bench-", dir=options.dir) as directory, \
             contextlib.ExitStack() as stack:

@@ -17,7 +17,7 @@ VALUE = b"v" * 256
 
 
 def measure(client, is_put, outstanding, seconds):
-    """Its calls all wait, so each needs a thread. The clocks start when all threads are there."""
+    """Its calls block, so each needs a thread. Timing starts when all threads are ready."""
     began, latencies = {}, []
     start = threading.Barrier(outstanding,
                               lambda: began.update(wall=time.monotonic(), cpu=time.process_time()))
@@ -25,14 +25,14 @@ def measure(client, is_put, outstanding, seconds):
     def caller(number):
         start.wait()
         for i in itertools.count(number * len(KEYS) // outstanding):
-            asked = time.monotonic()
+            sent = time.monotonic()
             if is_put:
                 client.put(KEYS[i % len(KEYS)], VALUE)
             else:
                 assert len(client.get(KEYS[i % len(KEYS)])[0]) == len(VALUE)
-            answered = time.monotonic()
-            latencies.append(answered - asked)
-            if answered >= began["wall"] + seconds:
+            received = time.monotonic()
+            latencies.append(received - sent)
+            if received >= began["wall"] + seconds:
                 return
 
     with concurrent.futures.ThreadPoolExecutor(outstanding) as pool:

@@ -18,7 +18,7 @@ TOTALS = {"fill_s": "writing all keys, s", "disk_bytes_per_key": "bytes on disk 
 
 
 def systems_of(results):
-    """Ours is the last."""
+    """The current build is last."""
     return dict(sorted(results["systems"].items(), key=lambda item: item[0] == OURS))
 
 
@@ -36,7 +36,8 @@ def ratio(theirs, ours, with_range):
 
 
 def compared(columns, with_range=False):
-    """Of each system's values, a pass each: the medians, and the ratios of the last to the others."""
+    """Takes each system's values, one per pass. Computes the medians and the ratios of the last system to the
+    others."""
     return ([number(statistics.median(column)) if column else "–" for column in columns],
             [ratio(column, columns[-1], with_range) for column in columns[:-1]])
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Puts a second and their p99 over the number of clients, as SVG."""
+"""Plots put throughput and p99 latency against the number of clients, as SVG."""
 
 import html
 import math
@@ -36,7 +36,7 @@ def line(name, points):
 
 
 def linear_axis(values):
-    """The marks, and what makes a distance of a value."""
+    """Returns the axis ticks and a function that maps a value to a distance."""
     power = 10 ** math.floor(math.log10(max(values) / 6))
     step = next(power * factor for factor in (1, 2, 5, 10) if power * factor * 6 >= max(values))
     return [step * i for i in range(math.ceil(max(values) / step) + 1)], float

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Compares two clusters that differ by a few percent.
+"""Compares two clusters whose performance differs by a few percent.
 
-The speed of a shared machine changes from second to second, by more than that. So the two take turns
-of a tenth of a second, each with its load program, while the other is frozen. What is left differs from
-one start of the nodes to the next. So each round starts them anew, and the rounds give the error.
+The speed of a shared machine varies by more than that from second to second, so the clusters alternate every 0.1
+s, each with its own load generator, while the other is paused. The remaining variation is between node starts, so
+each round restarts the nodes, and the spread of the rounds gives the error.
 """
 
 import json
@@ -15,7 +15,7 @@ import subprocess
 import time
 
 TURN_S = 0.1
-SETTINGS = {"election_timeout": "1s"}  # of both clusters: a turn must not cause an election
+SETTINGS = {"election_timeout": "1s"}  # for both clusters: a pause must not cause an election
 SETTLE_S = 3  # for the last flush
 
 
@@ -54,7 +54,7 @@ def change(ratios):
 
 
 class Cost:
-    """What the second of two clusters needs more for a call than the first."""
+    """Measures the extra cost per call of the second cluster over the first."""
 
     def __init__(self, clusters, op, clients, keys, rounds, seconds, *more):
         self.name = f"{op}, {clients} clients"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Numbers to Markdown."""
+"""Formats benchmark results as Markdown."""
 
 import os
 import pathlib
@@ -21,7 +21,7 @@ def machine(directory):
 
 
 def available_bytes():
-    """What the page cache can have."""
+    """Returns the memory available to the page cache."""
     return int(pathlib.Path("/proc/meminfo").read_text().split("MemAvailable:")[1].split()[0]) * 1024
 
 
@@ -67,7 +67,7 @@ def table_head(cells):
 
 
 def write_section(path, group, name, text):
-    """Between the marks of @name. If there are none yet, they are made at the end of @group."""
+    """Replaces the text between the markers of @name, adding them at the end of @group if necessary."""
     begin, end, last = f"<!-- {group} {name} -->", f"<!-- /{group} {name} -->", f"<!-- /{group} -->"
     old = path.read_text()
     if begin not in old:
@@ -76,7 +76,7 @@ def write_section(path, group, name, text):
 
 
 def write_between(path, begin, end, text):
-    """Between two marks, which are there."""
+    """Replaces the text between two existing markers."""
     before, _, rest = path.read_text().partition(begin)
     _, mark, after = rest.partition(end)
     if not mark:

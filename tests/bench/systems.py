@@ -29,7 +29,7 @@ def run(*command, **options):
     return subprocess.run([str(part) for part in command], check=True, text=True, **options)
 
 
-def say(text):
+def log(text):
     print(text, file=sys.stderr, flush=True)
 
 
@@ -77,7 +77,7 @@ def anonymous_mib(pid):
 
 
 class Cluster:
-    """What both have in common; the subclasses know how to start nodes and where files are."""
+    """Base class of the compared clusters. Subclasses start the nodes and locate their files."""
 
     name = ""
 
@@ -93,7 +93,7 @@ class Cluster:
         return Usage.of(self.pids(), self.dir)
 
     def freeze(self):
-        """Takes no processor time from now on."""
+        """Pauses the nodes, so that they use no CPU time."""
         for pid in self.pids():
             os.kill(pid, signal.SIGSTOP)
 
@@ -113,7 +113,7 @@ class Cluster:
             read_into_cache(path)
 
     def restart_seconds(self, i):
-        """Kill node @i; how long from its start until it serves again."""
+        """Kills and restarts node @i. Returns the time from its start until it serves."""
         self.kill_node(i)
         started = time.monotonic()
         self.start_node(i)
@@ -140,17 +140,17 @@ class Cluster:
                               text=True, capture_output=True, check=False)
 
     def measure(self, op, clients, keys, seconds, *more, endpoints=None):
-        """What the load program says. Some calls may have failed, but not all."""
+        """Returns the load generator's results. Some calls may have failed, but not all."""
         done = self.load("--op", op, "--clients", clients, "--keys", keys, "--seconds", seconds,
                          "--seed", time.monotonic_ns(), *more, endpoints=endpoints)
         if not done.stdout or json.loads(done.stdout)["calls"] == 0:
             raise RuntimeError(f"{self.name}: {op} with {clients} clients: {done.stderr}")
         if done.stderr:
-            say(f"{self.name}: {done.stderr.strip()}")
+            log(f"{self.name}: {done.stderr.strip()}")
         return json.loads(done.stdout)
 
     def fill(self, first, end, *more, per_call=100, clients=16):
-        """The keys from @first to before @end. A piece in which a call fails is written again."""
+        """Writes the keys in [@first, @end). A batch in which a call fails is written again."""
         for at in range(first, end, FILL_PIECE):
             for _ in range(3):
                 if self.measure("fill", clients, min(FILL_PIECE, end - at), 0, "--first-key", at,
@@ -161,8 +161,8 @@ class Cluster:
                 raise RuntimeError(f"{self.name}: the keys from {at:,} on cannot be written")
 
     def wait_until_serving(self, endpoint, within_s=300, has_keys=True):
-        """Until a linearizable read through @endpoint succeeds. (etcdctl would wait for a second
-        after each connection that is refused.)"""
+        """Waits until a linearizable read through @endpoint succeeds. (etcdctl would wait one second after each
+        failed connection.)"""
         end = time.monotonic() + within_s
         while time.monotonic() < end:
             if has_keys:
@@ -176,7 +176,7 @@ class Cluster:
         raise RuntimeError(f"{self.name}: {endpoint} does not serve after {within_s} s")
 
     def leader_first(self):
-        """The endpoints, the leader's at the head: one client talks to the leader, in both."""
+        """Returns the endpoints with the leader first, so that a single client uses the leader in both systems."""
         done = self.etcdctl("endpoint", "status", "-w", "json")
         leaders = []
         if done.returncode == 0:
@@ -248,7 +248,7 @@ class Etcd(Cluster):
         return [self.dir / f"n{i}" / "member" / "snap" / "db" for i in self.all_nodes()]
 
     def kill_node(self, i):
-        """kill -9, and until it is gone."""
+        """Sends SIGKILL and waits for the process to exit."""
         self.processes[i].kill()
         self.processes[i].wait()
 
@@ -267,7 +267,7 @@ class Strongroom(Cluster):
         if checkout != ROOT:
             self.name = "before"
         self.port_base = port_base
-        self.settings = settings or {}  # lines of the configuration that are to be otherwise
+        self.settings = settings or {}  # configuration values to override
         self.is_up = False
         self.commands = {}  # of nodes that are down
 
@@ -305,7 +305,7 @@ class Strongroom(Cluster):
         self.reconfigure(changed)
 
     def reconfigure(self, changed):
-        """All nodes start anew, with what @changed makes of the text of their configuration."""
+        """Restarts all nodes after rewriting their configuration text with @changed."""
         for i in self.nodes:
             self.kill_node(i)
             path = self.dir / f"n{i}" / "strongroom.yaml"
@@ -325,7 +325,7 @@ class Strongroom(Cluster):
         return [self.dir / f"n{i}" / "data" / "state" / "data.mdb" for i in self.nodes]
 
     def kill_node(self, i):
-        """kill -9, and until it is gone."""
+        """Sends SIGKILL and waits for the process to exit."""
         pid = self.pid_of(i)
         self.commands[i] = pathlib.Path(
             f"/proc/{pid}/cmdline").read_bytes().decode().split("\0")[:-1]
@@ -334,7 +334,7 @@ class Strongroom(Cluster):
             time.sleep(0.001)
 
     def start_node(self, i):
-        """One that was killed, as it had been started."""
+        """Restarts a killed node with its original command."""
         with open(self.dir / f"n{i}" / "log", "ab") as log:
             process = subprocess.Popen(self.commands[i], stdout=log, stderr=log,
                                        start_new_session=True)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Puts at a steady rate in short windows, while one node that does not lead has something to do.
+"""Measures puts at a steady rate in short windows while one follower does background work.
 
-All nodes are on one machine and one disk; that node has the last processor for itself, from the
-beginning on, as if it were a machine of its own, unless --share.
+All nodes share one machine and one disk. Unless --share is given, that follower has the last CPU to itself from
+the start, to approximate a separate machine.
 """
 
 import argparse
@@ -39,13 +39,13 @@ def parser(about, port_base):
     return made
 
 
-def say(text):
+def log(text):
     print(text, file=sys.stderr, flush=True)
 
 
 @contextlib.contextmanager
 def cluster(options, name):
-    """One in a directory of its own, not started; all of it is gone afterwards."""
+    """Yields a cluster that is not started, in a directory that is removed afterward."""
     if not (BUILD / "build.ninja").exists():
         run("cmake", "--preset", "release", cwd=ROOT, capture_output=True)
     run("cmake", "--build", BUILD, "--target", "strongroomd", "strongroom", "strongroom-load",
@@ -63,19 +63,19 @@ def cluster(options, name):
 
 
 def fill(system, options):
-    """A cluster that has been started."""
+    """Fills a running cluster."""
     keys = int(options.gigabytes * 1e9 / options.value_bytes)
-    say(f"writing {keys:,} values of {options.value_bytes} bytes")
+    log(f"writing {keys:,} values of {options.value_bytes} bytes")
     done = system.load("--op", "fill", "--clients", 256, "--keys", keys,
                        "--value-bytes", options.value_bytes, endpoints=system.leader_first())
     if done.returncode != 0:
         raise RuntimeError(f"fill: {done.stderr}")
-    time.sleep(options.settle)  # flushed, and what was put off is done
+    time.sleep(options.settle)  # wait for flushes and deferred work
     window(system, options)
 
 
 def window(system, options, leader=None):
-    """To the leader, who has to be told while a node is frozen."""
+    """Runs one window against the leader, which the caller must specify while a node is paused."""
     arguments = ["--op", "put", "--clients", options.clients, "--keys", 100000,
                  "--seconds", options.seconds, "--seed", time.monotonic_ns() % 1000000 + 1]
     if options.rate > 0:
@@ -86,8 +86,8 @@ def window(system, options, leader=None):
     return json.loads(done.stdout)
 
 
-def tell(phase, result):
-    say(f"  {phase or 'between'}: {result['per_second']:,.0f} puts/s, p50 {result['p50_ms']:.2f} ms, "
+def log_window(phase, result):
+    log(f"  {phase or 'between'}: {result['per_second']:,.0f} puts/s, p50 {result['p50_ms']:.2f} ms, "
         f"p99 {result['p99_ms']:.2f} ms, {result['errors']} failed")
 
 
@@ -95,22 +95,22 @@ def measured(system, options, phase, count=1):
     results = []
     for _ in range(count):
         results.append(window(system, options))
-        tell(phase, results[-1])
+        log_window(phase, results[-1])
     return results
 
 
 def page(system, number, path):
-    """Of the admin port of node @number, None when it does not answer."""
+    """Fetches a page from the admin port of node @number. Returns None if it does not respond."""
     port = system.port_base + 10 * (number - 1) + 2
     try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/{path}", timeout=2) as answer:
-            return answer.read().decode()
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/{path}", timeout=2) as response:
+            return response.read().decode()
     except (OSError, ValueError):
         return None
 
 
 def pin(pid, processors):
-    """All threads that there are, and so those that they start."""
+    """Sets the CPU affinity of all threads; new threads inherit it."""
     for thread in os.listdir(f"/proc/{pid}/task"):
         with contextlib.suppress(ProcessLookupError):
             os.sched_setaffinity(int(thread), processors)
@@ -121,7 +121,7 @@ def processors_of(system, number):
 
 
 def give_processors(system, options, number):
-    """The last one to node @number, the others to the other nodes and to the load program."""
+    """Assigns the last CPU to node @number, and the rest to the other nodes and the load generator."""
     *others, last = sorted(os.sched_getaffinity(system.pid_of(number)))
     if options.share or not others:
         return
@@ -136,7 +136,7 @@ def load_of(options):
 
 
 def table(results, phases):
-    """Of @phases (name to text), compared with the first of them."""
+    """Returns a table of @phases (name to label), each compared with the first."""
     base = statistics.median(one["p99_ms"] for one in results[next(iter(phases))])
     lines = [
         "| puts | windows | puts/s | p50 ms | p99 ms, median | p99 ms, worst window | p99 ÷ before "

@@ -11,9 +11,8 @@ from harness.fixtures import pytest_terminal_summary  # noqa: F401
 
 @pytest.fixture(scope="module")
 def guarded(tmp_path_factory):
-    """Three nodes with authentication on; each password is "only-for-tests". The user "service" may use
-    the keys below /service/ and /locks/, and so may "named", who is known by a certificate. "app" is no
-    user."""
+    """Three nodes with authentication enabled; each password is "only-for-tests". The users "service" and "named"
+    (authenticated by certificate) may access /service/ and /locks/. "app" is not a user."""
     with contextlib.closing(Cluster(tmp_path_factory.mktemp("guarded"), 3)) as cluster:
         cluster.start()
         cluster.wait_caught_up()

@@ -13,7 +13,7 @@ import urllib.request
 from harness.cluster import free_port, to_yaml, wait_for
 
 BINARIES = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin/initdb"))
-# The least that Patroni takes. Its rule: ttl >= loop_wait + 2 * retry_timeout.
+# Patroni's minimum values. It requires ttl >= loop_wait + 2 * retry_timeout.
 TTL_S = 20
 PASSWORD = "only-for-tests"
 
@@ -28,7 +28,7 @@ def why_not():
 
 
 class Postgres:
-    """One server, and the Patroni that looks after it."""
+    """One PostgreSQL server and the Patroni that manages it."""
 
     def __init__(self, directory, name, cluster, user=None, password=None):
         self.name = name
@@ -88,7 +88,7 @@ class Postgres:
                 stdout=log, stderr=log, start_new_session=True)
 
     def kill(self):
-        """The machine is gone: Patroni and all of PostgreSQL at once."""
+        """Simulates machine loss by killing Patroni and all PostgreSQL processes."""
         if self.process is None:
             return
         postmaster = self.dir / "data/postmaster.pid"
@@ -106,11 +106,11 @@ class Postgres:
         self.process = None
 
     def state(self):
-        """What Patroni says of this server; {} while it says nothing."""
+        """Returns Patroni's status for this server, or {} if it does not respond."""
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{self.rest_port}/patroni",
-                                        timeout=2) as answer:
-                return json.load(answer)
+                                        timeout=2) as response:
+                return json.load(response)
         except OSError:
             return {}
 
@@ -119,7 +119,7 @@ class Postgres:
         return state.get("role") in ("master", "primary") and state.get("state") == "running"
 
     def takes_writes(self):
-        """It leads, and its passwords have been set."""
+        """Whether this server is the primary and its passwords have been set."""
         try:
             return self.leads() and self.sql("select pg_is_in_recovery()") == "f"
         except subprocess.CalledProcessError:

@@ -21,13 +21,13 @@ def is_gone(pid):
 
 
 def test_leases_and_users_work_once_it_is_ready(tmp_path, record_property):
-    with dev_node(tmp_path) as (_, told):
+    with dev_node(tmp_path) as (_, info):
         for command in ("lease grant 60", "user add root --no-password", "user grant-role root root",
                         "auth enable", "put a b"):
-            run("etcdctl", *command.split(), env=told["environment"])
-        run(STRONGROOM, "status", env=told["environment"])
-        urllib.request.urlopen(told["admin_url"] + "/readyz").close()
-    record_property("figures", f"ready after {told['ready_ms']} ms")
+            run("etcdctl", *command.split(), env=info["environment"])
+        run(STRONGROOM, "status", env=info["environment"])
+        urllib.request.urlopen(info["admin_url"] + "/readyz").close()
+    record_property("figures", f"ready after {info['ready_ms']} ms")
 
 
 def test_options_for_audit_subjects_and_users():
@@ -66,30 +66,30 @@ def test_a_shell_takes_what_it_prints(tmp_path):
 
 
 def test_nothing_is_left_after_ctrl_c(tmp_path):
-    with dev_node(tmp_path) as (process, told):
-        assert list(tmp_path.iterdir()) == [pathlib.Path(told["directory"])]
+    with dev_node(tmp_path) as (process, info):
+        assert list(tmp_path.iterdir()) == [pathlib.Path(info["directory"])]
         os.killpg(process.pid, signal.SIGINT)
         assert process.wait() == 0
-        assert is_gone(told["node_pid"]) and not list(tmp_path.iterdir())
+        assert is_gone(info["node_pid"]) and not list(tmp_path.iterdir())
 
 
 @pytest.mark.parametrize("kill", [os.kill, os.killpg])
 def test_nothing_is_left_after_kill_9(tmp_path, kill):
-    with dev_node(tmp_path) as (process, told):
+    with dev_node(tmp_path) as (process, info):
         kill(process.pid, signal.SIGKILL)
-        wait_for(lambda: is_gone(told["node_pid"]) and not list(tmp_path.iterdir()), "all to be gone")
+        wait_for(lambda: is_gone(info["node_pid"]) and not list(tmp_path.iterdir()), "all to be gone")
 
 
 def test_it_fails_when_its_node_dies(tmp_path):
-    with dev_node(tmp_path) as (process, told):
-        os.kill(told["node_pid"], signal.SIGKILL)
+    with dev_node(tmp_path) as (process, info):
+        os.kill(info["node_pid"], signal.SIGKILL)
         assert process.wait() == 1 and not list(tmp_path.iterdir())
 
 
 def test_a_port_is_given_once(tmp_path):
     port = free_port()
-    with dev_node(tmp_path, port) as (_, told):
-        assert told["environment"]["STRONGROOM_ENDPOINTS"] == f"https://127.0.0.1:{port}"
+    with dev_node(tmp_path, port) as (_, info):
+        assert info["environment"]["STRONGROOM_ENDPOINTS"] == f"https://127.0.0.1:{port}"
         assert "--port 0" in run(STRONGROOM, "dev", f"--port={port}", code=1, env={"TMPDIR": tmp_path}).stderr
         assert len(list(tmp_path.iterdir())) == 1
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Debian's python3-etcd3gw, on which OpenStack's locks and groups stand. It cannot log in, so its
-certificate says who it is."""
+"""Tests Debian's python3-etcd3gw, which OpenStack uses for locks and groups. It cannot log in, so it authenticates
+by certificate."""
 
 import time
 
@@ -18,7 +18,7 @@ def client(guarded):
         host="127.0.0.1", port=guarded.nodes[0].client_port, protocol="https",
         ca_cert=pki.path("ca.crt"), cert_cert=pki.path("named.crt"), cert_key=pki.path("named.key"),
         timeout=30, api_path="/v3/")
-    client.session.trust_env = False  # or REQUESTS_CA_BUNDLE would count more than our CA
+    client.session.trust_env = False  # otherwise REQUESTS_CA_BUNDLE overrides the test CA
     return client
 
 
@@ -34,10 +34,10 @@ def test_put_get_delete(client):
     assert client.get("/service/a") == []
 
 
-def test_other_keys_are_refused(client):
-    with pytest.raises(etcd3gw.exceptions.Etcd3Exception) as refusal:
+def test_other_keys_are_denied(client):
+    with pytest.raises(etcd3gw.exceptions.Etcd3Exception) as rejection:
         client.get("other")
-    assert "permission denied" in refusal.value.detail_text
+    assert "permission denied" in rejection.value.detail_text
 
 
 def test_lease(client):
@@ -45,7 +45,7 @@ def test_lease(client):
     client.put("/service/l", "1", lease=lease)
     assert lease.keys() == [b"/service/l"]
     until = time.monotonic() + 6
-    while time.monotonic() < until:  # twice as long as it would live by itself
+    while time.monotonic() < until:  # twice the lease's TTL
         assert lease.refresh() == 3
         time.sleep(0.5)
     assert client.get("/service/l") == [b"1"]

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""etcdctl 3.4 and 3.5, as a user. Debian 12 has the one and Debian 13 the other: what is not installed is
-fetched, and unpacked in a temporary directory."""
+"""Tests etcdctl 3.4 (Debian 12) and 3.5 (Debian 13) as an authenticated user. A version that is not installed is
+downloaded into a temporary directory."""
 
 import contextlib
 import json
@@ -52,7 +52,7 @@ class Etcdctl:
 
     @contextlib.contextmanager
     def running(self, words):
-        """Gives a function that reads so many lines."""
+        """Provides a function that reads a given number of lines."""
         with subprocess.Popen(self.line(words), stdout=subprocess.PIPE, text=True) as process:
             try:
                 yield lambda count: [process.stdout.readline().strip() for _ in range(count)]

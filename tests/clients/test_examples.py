@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The programs of client/examples do what they say."""
+"""Tests the programs in client/examples."""
 
 import concurrent.futures
 import contextlib
@@ -20,8 +20,8 @@ NOTE = {"carer": "Bo", "text": "Ate well.\nÇa va."}
 
 @pytest.fixture(scope="module")
 def env(tmp_path_factory):
-    with dev_node(tmp_path_factory.mktemp("dev"), limit_s=10 * WAIT_TIMEOUT_S) as (_, told):
-        yield told["environment"]
+    with dev_node(tmp_path_factory.mktemp("dev"), limit_s=10 * WAIT_TIMEOUT_S) as (_, info):
+        yield info["environment"]
 
 
 @contextlib.contextmanager
@@ -38,18 +38,18 @@ def people(env):
         yield url
 
 
-def ask(url, method="GET", body=None):
+def http_request(url, method="GET", body=None):
     request = urllib.request.Request(url, body and json.dumps(body).encode(), method=method)
     try:
-        with urllib.request.urlopen(request) as answer:
-            return answer.status, json.load(answer)
-    except urllib.error.HTTPError as refusal:
-        return refusal.code, json.load(refusal)
+        with urllib.request.urlopen(request) as response:
+            return response.status, json.load(response)
+    except urllib.error.HTTPError as rejection:
+        return rejection.code, json.load(rejection)
 
 
 def at_once(url, method, count):
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
-        return list(pool.map(lambda i: ask(url, method, {**NOTE, "carer": str(i)}), range(count)))
+        return list(pool.map(lambda i: http_request(url, method, {**NOTE, "carer": str(i)}), range(count)))
 
 
 def next_event(stream):
@@ -62,66 +62,66 @@ def next_event(stream):
 
 
 def test_notes_of_many_carers_are_all_kept(people):
-    answers = at_once(f"{people}/ada/notes", "POST", 24)
-    ask(f"{people}/adam/notes", "POST", NOTE)
-    notes = ask(f"{people}/ada")[1]["notes"]
+    responses = at_once(f"{people}/ada/notes", "POST", 24)
+    http_request(f"{people}/adam/notes", "POST", NOTE)
+    notes = http_request(f"{people}/ada")[1]["notes"]
     assert [note["number"] for note in notes] == list(range(1, 25))
     for note in notes:
-        assert answers[int(note["carer"])] == (201, {"number": note["number"]})
+        assert responses[int(note["carer"])] == (201, {"number": note["number"]})
 
 
 def test_of_carers_who_edit_at_once_one_wins(people):
     for version in (1, 2):
         codes = [code for code, _ in at_once(f"{people}/bea/plan/{version}", "PUT", 8)]
         assert sorted(codes) == [201] + 7 * [409]
-        plan = ask(f"{people}/bea")[1]["plan"]
+        plan = http_request(f"{people}/bea")[1]["plan"]
         assert (plan["number"], plan["carer"]) == (version, str(codes.index(201)))
-    assert ask(f"{people}/bea/plan/4", "PUT", NOTE)[0] == 409
+    assert http_request(f"{people}/bea/plan/4", "PUT", NOTE)[0] == 409
 
 
 def test_the_past_outlives_a_compaction(people, env):
     records = []
     for version in (1, 2):
-        ask(f"{people}/cy/notes", "POST", NOTE)
-        ask(f"{people}/cy/plan/{version}", "PUT", NOTE)
-        records.append(ask(f"{people}/cy")[1])
+        http_request(f"{people}/cy/notes", "POST", NOTE)
+        http_request(f"{people}/cy/plan/{version}", "PUT", NOTE)
+        records.append(http_request(f"{people}/cy")[1])
         wait_for(lambda: time.time() * 1000 > records[-1]["plan"]["at"] + 1, "the next millisecond")
     then, now = records
     assert (len(then["notes"]), len(now["notes"])) == (1, 2)
     run("etcdctl", "compact", str(now["revision"]), env=env)
-    assert ask(f"{people}/cy?at={then['plan']['at']}") == (200, {**then, "revision": now["revision"]})
+    assert http_request(f"{people}/cy?at={then['plan']['at']}") == (200, {**then, "revision": now["revision"]})
     with urllib.request.urlopen(f"{people}/cy/changes?after=1") as changes:
         assert next_event(changes)["event"] == "compacted"
 
 
 def test_changes_are_pushed_and_go_on_at_another_instance(people, env):
-    path = f"dee/changes?after={ask(f'{people}/dee')[1]['revision']}"
+    path = f"dee/changes?after={http_request(f'{people}/dee')[1]['revision']}"
     with care_service(env) as other:
         changes = urllib.request.urlopen(f"{other}/{path}")
-        ask(f"{people}/dee/notes", "POST", NOTE)
+        http_request(f"{people}/dee/notes", "POST", NOTE)
         first = next_event(changes)
         assert json.loads(first["data"])["text"] == NOTE["text"]
     changes.close()
-    ask(f"{people}/dee/plan/1", "PUT", {**NOTE, "text": 10000 * "x"})
+    http_request(f"{people}/dee/plan/1", "PUT", {**NOTE, "text": 10000 * "x"})
     again = urllib.request.Request(f"{people}/{path}", headers={"Last-Event-ID": first["id"]})
     with urllib.request.urlopen(again) as changes:
-        assert json.loads(next_event(changes)["data"]) == ask(f"{people}/dee")[1]["plan"]
+        assert json.loads(next_event(changes)["data"]) == http_request(f"{people}/dee")[1]["plan"]
 
 
 def test_bad_requests_change_nothing(people):
-    before = ask(f"{people}/eve")
+    before = http_request(f"{people}/eve")
     for path, method, body, code in (
             ("eve/notes", "POST", None, 400), ("eve/notes", "POST", {"carer": "Bo"}, 400),
             ("eve/notes", "POST", {**NOTE, "at": 1}, 400), ("eve/plan/0", "PUT", NOTE, 404),
             ("eve/notes", "POST", {**NOTE, "text": 70000 * "x"}, 413), ("eve?at=noon", "GET", None, 400),
             (65 * "e" + "/notes", "POST", NOTE, 404), ("eve/changes?after=-1", "GET", None, 400)):
-        assert ask(f"{people}/{path}", method, body)[0] == code, path
-    assert ask(f"{people}/eve") == before
+        assert http_request(f"{people}/{path}", method, body)[0] == code, path
+    assert http_request(f"{people}/eve") == before
 
 
 def test_a_paused_leader_is_replaced_and_fenced(env):
     def until(process, word):
-        """The last word of the next line that has this one."""
+        """Returns the last word of the next line that contains the given word."""
         return next(line for line in process.stdout if word in line).split()[-1]
 
     with running(EXAMPLES / "election", "a", env=env) as a:

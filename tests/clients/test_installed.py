@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What `cmake --install` gives a programmer, and the tour of docs/client.md."""
+"""Tests the files that `cmake --install` installs, and the tour in docs/client.md."""
 
 import re
 
@@ -11,7 +11,7 @@ from harness.runbook import blocks_of
 
 TOUR = ROOT / "docs" / "client.md"
 [APP] = blocks_of(TOUR, "c")
-APP_SAYS = "Ada is allergic to penicillin\n"
+APP_OUTPUT = "Ada is allergic to penicillin\n"
 
 
 @pytest.fixture(scope="module")
@@ -36,17 +36,17 @@ def test_the_tour(tmp_path):
     (tmp_path / "build" / "release").symlink_to(BUILD)
     # The commands come as if they were typed, so the shell that the tour starts reads the rest.
     # `timeout` ends its whole process group, with what a failure has left running.
-    said = run("timeout", "100", "sh", "-c", "bash || kill 0", input="\n".join(blocks_of(TOUR, "sh")) + "\n",
+    output = run("timeout", "100", "sh", "-c", "bash || kill 0", input="\n".join(blocks_of(TOUR, "sh")) + "\n",
                cwd=tmp_path, env={"HOME": tmp_path, "SHELLOPTS": "errexit:pipefail"}).stdout
     for line in "\n".join(blocks_of(TOUR, "text")).splitlines():
-        assert line in said
-        said = said.partition(line)[2]
+        assert line in output
+        output = output.partition(line)[2]
 
 
 def test_static_link(shell):
     shell("cc app.c $(pkg-config --cflags --libs --static strongroom | sed s/-lstrongroom/-l:libstrongroom.a/)")
     assert "libstrongroom" not in shell("readelf -d a.out")
-    assert shell("$PREFIX/bin/strongroom dev -- ./a.out") == APP_SAYS
+    assert shell("$PREFIX/bin/strongroom dev -- ./a.out") == APP_OUTPUT
 
 
 def test_cmake_package(shell, tmp_path):
@@ -56,7 +56,7 @@ def test_cmake_package(shell, tmp_path):
     shell("cmake -G Ninja -B out . && cmake --build out")
     assert "[libstrongroom.so.0]" in shell("readelf -d out/app")
     assert "libstrongroom" not in shell("readelf -d out/static")
-    assert shell("$PREFIX/bin/strongroom dev -- sh -c 'out/app && out/static'") == 2 * APP_SAYS
+    assert shell("$PREFIX/bin/strongroom dev -- sh -c 'out/app && out/static'") == 2 * APP_OUTPUT
 
 
 @pytest.mark.parametrize("compiler", ["cc -std=c99", "clang++ -x c++ -std=c++11"])
@@ -74,7 +74,7 @@ def test_header_and_versions(shell, tmp_path, compiler):
 
 
 def test_symbols(shell, prefix):
-    """Add a new function to the file. To take one out breaks programs, and needs a new major version."""
+    """Add new functions to the symbol list. Removing one breaks applications and needs a new major version."""
     kept = (ROOT / "client" / "lib" / "strongroom.symbols").read_text().splitlines()
     declared = re.findall(r"\b(strongroom_\w+)\(", (prefix / "include" / "strongroom.h").read_text())
     assert sorted(declared) == kept

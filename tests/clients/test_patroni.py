@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Patroni keeps its leader in Strongroom: a lock with a lease, which another server takes when it ends."""
+"""Tests Patroni, which stores its leader lock in Strongroom under a lease. Another server acquires it when the lease
+expires."""
 
 import pathlib
 import tempfile
@@ -15,7 +16,7 @@ pytestmark = pytest.mark.skipif(postgres.why_not() is not None, reason=str(postg
 
 @pytest.fixture
 def directory():
-    """Not below pytest's own: PostgreSQL runs as another user, who may not go there."""
+    """A directory outside pytest's, which PostgreSQL's user cannot enter."""
     with tempfile.TemporaryDirectory(prefix="sr-postgres-") as path:
         pathlib.Path(path).chmod(0o755)
         yield path
@@ -45,7 +46,7 @@ def test_postgresql_fails_over_and_so_do_we(guarded, servers):
     second.wait_follows(first)
     first.sql("create table notes (text text); insert into notes values ('before')")
 
-    # Our leader dies: PostgreSQL's does not notice.
+    # Killing Strongroom's leader does not affect the PostgreSQL primary.
     ours = guarded.wait_leader()
     ours.kill()
     until = time.monotonic() + postgres.TTL_S + 5  # longer than its lease would last without renewal
@@ -56,13 +57,13 @@ def test_postgresql_fails_over_and_so_do_we(guarded, servers):
     ours.start()
     guarded.wait_ready()
 
-    # PostgreSQL's leader dies: its lease ends, and the other one takes over with all data.
+    # Killing the primary lets its lease expire, and the replica takes over with all data.
     first.kill()
     wait_for(second.takes_writes, "the other PostgreSQL to lead")
     second.sql("insert into notes values ('after')")
     assert second.sql("select string_agg(text, ' ') from notes") == "before between after"
 
-    # It comes back, and follows.
+    # The old primary rejoins as a replica.
     first.start()
     first.wait_follows(second)
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Debian's python3-etcd3 with a token. tests/cluster has it without."""
+"""Tests Debian's python3-etcd3 with token authentication. tests/cluster tests it without."""
 
 import queue
 
@@ -22,14 +22,14 @@ def client(guarded, request):
 # The thread of this client's watches ends with an exception when its channel is closed.
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
 def test_a_leased_key_is_watched(client):
-    answers = queue.Queue()
-    watch = client.add_watch_callback("/service/a", answers.put)
+    responses = queue.Queue()
+    watch = client.add_watch_callback("/service/a", responses.put)
     lease = client.lease(600)
     client.put("/service/a", "1", lease=lease)
-    assert answers.get(timeout=WAIT_TIMEOUT_S).events[0].value == b"1"
+    assert responses.get(timeout=WAIT_TIMEOUT_S).events[0].value == b"1"
     assert lease.refresh()[0].TTL == 600 and lease.keys == [b"/service/a"]
     lease.revoke()
-    assert isinstance(answers.get(timeout=WAIT_TIMEOUT_S).events[0], etcd3.events.DeleteEvent)
+    assert isinstance(responses.get(timeout=WAIT_TIMEOUT_S).events[0], etcd3.events.DeleteEvent)
     client.cancel_watch(watch)
 
 

@@ -25,7 +25,7 @@ $podman image prune --force --filter until=168h
 
 @pytest.fixture(scope="session")
 def tools():
-    """Debian has none of them."""
+    """Tools that Debian does not package."""
     if (TOOLS / "bin" / "kubelet").exists():
         return
     if shutil.which("micromamba") is None:

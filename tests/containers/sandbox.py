@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Namespaces in which container engines can do what they like. Closing them ends all that runs there."""
+"""Isolates container engines in namespaces. Closing the sandbox kills every process in it."""
 
 import os
 import pathlib
@@ -40,7 +40,7 @@ class Sandbox:
         assert done.returncode == 0, f"{script}\n{done.stdout}{done.stderr}"
         return done.stdout.strip()
 
-    def refusal(self, script):
+    def run_failing(self, script):
         done = self.attempt(script)
         assert done.returncode != 0, f"{script}\n{done.stdout}"
         return done.stderr

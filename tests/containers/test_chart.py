@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the chart renders."""
+"""Tests the manifests that the Helm chart renders."""
 
 import yaml
 
@@ -17,7 +17,7 @@ def test_the_plain_manifests_are_the_chart(tools, sandbox):
 
 
 def test_an_empty_list_opens_no_port(tools, sandbox):
-    """To Kubernetes, an empty `from` means everybody."""
+    """In a NetworkPolicy, an empty `from` allows all sources."""
     policy = rendered(sandbox, "network-policy", {"networkPolicy": {"clients": [], "monitoring": []}})
     assert {rule["ports"][0]["port"]: len(rule["from"]) for rule in policy["spec"]["ingress"]} == {2379: 1, 2380: 1}
 

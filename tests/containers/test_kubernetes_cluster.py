@@ -61,7 +61,7 @@ def test_clients_and_prometheus_use_the_name_of_the_service(kube):
     scrape = (f"curl -fsS --connect-to ::{addresses(kube).pop()}: --cacert records/operator/ca.crt "
               "https://records.strongroom.svc:2381/metrics --cert records/operator/{0}.crt --key records/operator/{0}.key")
     assert "strongroom_has_leader 1" in kube.run(scrape.format("monitoring/client"))
-    assert "403" in kube.refusal(scrape.format("root"))
+    assert "403" in kube.run_failing(scrape.format("root"))
 
 
 def test_a_killed_node_comes_back(kube):
@@ -70,7 +70,7 @@ def test_a_killed_node_comes_back(kube):
     assert_serve(kube, "n1")
 
 
-def test_an_upgrade_restarts_nobody_and_a_roll_fails_no_put(kube):
+def test_an_upgrade_restarts_no_pod_and_a_roll_fails_no_put(kube):
     before = addresses(kube)
     kube.run(f"{UPGRADE} --set podAnnotations.new=one,config.log.format=json,config.raft.log_retention_bytes=500000000")
     assert addresses(kube) == before
@@ -80,7 +80,7 @@ def test_an_upgrade_restarts_nobody_and_a_roll_fails_no_put(kube):
         {ROLL} >&2
         kubectl exec deploy/records-console -- mkdir stop
         wait $!""")
-    assert kube.run(f"{COMMAND} range n/").count("n/") == int(written) > 0
+    assert kube.run(f"{COMMAND} list n/").count("n/") == int(written) > 0
     assert not addresses(kube) & before
     assert kube.run("kubectl logs records-n3-0").startswith("{")
 
@@ -107,15 +107,15 @@ def test_a_lost_volume_holds_up_drains_until_it_is_rebuilt(kube):
     kube.run("kubectl delete pvc/data-records-n2-0 pod/records-n2-0")
     kube.wait(f"kubectl logs {MEMBERS} --tail 100 | grep 'but a cluster exists'")
     kube.wait("kubectl wait --for jsonpath='{.status.containerStatuses[0].started}'=true pod/records-n2-0")
-    assert "disruption budget" in kube.refusal(
+    assert "disruption budget" in kube.run_failing(
         "kubectl drain node-a --delete-emptydir-data --dry-run=server --timeout 10s --pod-selector strongroom-member")
     kube.run(REBUILD, NAME="n2")
     assert_serve(kube, "n2")
 
 
-def test_wrong_ways_to_scale_are_refused(kube):
-    assert "needs join: true" in kube.refusal(f"{UPGRADE} --set members.n4.zone=d")
-    assert "replicas" in kube.refusal(f"{UPGRADE} --set replicas=5")
+def test_unsafe_scaling_is_rejected(kube):
+    assert "needs join: true" in kube.run_failing(f"{UPGRADE} --set members.n4.zone=d")
+    assert "replicas" in kube.run_failing(f"{UPGRADE} --set replicas=5")
 
 
 def test_a_member_comes_and_another_goes(kube):
@@ -162,4 +162,4 @@ def test_the_objects_for_cert_manager_fit_its_definitions(kube):
     check = ("$SOURCE/deploy/kubernetes/render -s templates/certificates.yaml --set certManager.issuerRef.{}=records-ca"
              "| kubectl create --dry-run=server -f -")
     assert kube.run(check.format("name")).count("created") == 4
-    assert "unknown field" in kube.refusal(check.format("typo"))
+    assert "unknown field" in kube.run_failing(check.format("typo"))

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Random sequences of calls, each from its seed. Few keys and few values, so that they meet.
+"""Generates random call sequences from a seed, with few keys and values so that calls collide.
 
-A revision above 0 in a request counts from the beginning of the sequence: bind() adds what the servers
-have by then.
+A positive revision in a request is relative to the start of the sequence; bind() makes it absolute.
 """
 
 import random
@@ -35,7 +34,7 @@ class Calls:
         return b"" if self.rarely(3) else self.random.choice(ENDS)
 
     def revision(self):
-        """Mostly one that exists; sometimes one that is gone, yet to come, or no revision."""
+        """Usually an existing revision; sometimes a compacted, future, or invalid one."""
         if self.rarely(12):
             return self.of(-1, self.written + 3)
         return self.random.randrange(1, self.written + 2)
@@ -51,7 +50,7 @@ class Calls:
                             prev_kv=self.rarely(2))
 
     def put_alone(self):
-        """As one in a transaction, and it may keep what the key has."""
+        """Returns a put for a transaction, which may keep the key's value or lease."""
         request = self.put()
         request.ignore_value, request.ignore_lease = self.rarely(), self.rarely()
         if request.ignore_value and not self.rarely(5):
@@ -134,7 +133,7 @@ class Calls:
     def time_to_live(self):
         return m.LeaseTimeToLiveRequest(ID=self.random.choice(LEASES), keys=self.rarely(2))
 
-    # ---- Locks and elections: each has one lease, so that nobody waits ----
+    # ---- Locks and elections: each uses one lease, so that no call blocks ----
 
     def lock(self):
         self.written += 1

@@ -18,9 +18,9 @@ def parts(message):
 DUPLICATE = "etcdserver: duplicate key given in txn request"
 
 
-def error_of(answer):
-    """Its text; None: there was no error."""
-    return answer[-1] if isinstance(answer, tuple) else None
+def error_of(response):
+    """Returns the error text, or None if there was no error."""
+    return response[-1] if isinstance(response, tuple) else None
 
 
 def deletes_to_the_end(request, ours, theirs):
@@ -42,7 +42,7 @@ def hashes_nothing(request, ours, theirs):
 
 
 def remembers_a_hash(request, ours, theirs):
-    """etcd says itself that its hash is from before the last compaction."""
+    """etcd reports that its hash predates the last compaction."""
     return isinstance(request, m.HashKVRequest) and not isinstance(theirs, tuple) and (
         isinstance(ours, tuple) or theirs.compact_revision < ours.compact_revision)
 
@@ -52,14 +52,14 @@ RANGE_FAILS = {"etcdserver: mvcc: required revision has been compacted",
                "etcdserver: mvcc: required revision is a future revision"}
 
 
-def tells_another_error(request, ours, theirs):
+def returns_another_error(request, ours, theirs):
     return (isinstance(request, m.TxnRequest) and error_of(ours) in PUT_FAILS and
             error_of(theirs) in RANGE_FAILS)
 
 
-def without_leases(answer):
+def without_leases(response):
     """As text: a message's lines, or a dictionary."""
-    return re.sub(r"\n\s*lease: -?\d+|, 'lease': '-?\d+'", "", str(answer))
+    return re.sub(r"\n\s*lease: -?\d+|, 'lease': '-?\d+'", "", str(response))
 
 
 def loses_leases(request, ours, theirs):
@@ -73,38 +73,38 @@ NOT_VALID = {DUPLICATE, "etcdserver: key is not provided", "etcdserver: key not 
              "etcdserver: role name is empty", "etcdserver: permission not given"}
 
 
-def says_nothing_to_strangers(request, ours, theirs):
+def checks_permission_first(request, ours, theirs):
     return error_of(ours) in NOT_PERMITTED and error_of(theirs) in NOT_VALID
 
 
-# What is meant to differ: as the document says it, and how to know it.
+# Intended differences: the wording in the document, and a predicate that recognizes each.
 MEANT = {
     "A transaction that puts a key and deletes a range around it with `range_end` `\\0`":
         deletes_to_the_end,
     "A transaction with two inner ones, of which the first puts a key and the second deletes it":
         deletes_what_a_sibling_put,
-    "A transaction in which both a put and a range fail": tells_another_error,
+    "A transaction in which both a put and a range fail": returns_another_error,
     "Leases in responses with `keys_only`": loses_leases,
-    "A request that is neither valid nor permitted": says_nothing_to_strangers,
+    "A request that is neither valid nor permitted": checks_permission_first,
     "HashKV with a negative revision": hashes_nothing,
     "HashKV at a revision that history was compacted to": remembers_a_hash,
 }
 
 
-def comparable(answer):
-    """answer without what each server has of its own."""
-    if isinstance(answer, (tuple, dict)):
-        return answer
+def comparable(response):
+    """Returns the response without server-specific fields."""
+    if isinstance(response, (tuple, dict)):
+        return response
     for name in ["cluster_id", "member_id", "raft_term"]:
-        answer.header.ClearField(name)
-    names = answer.DESCRIPTOR.fields_by_name
-    if "TTL" in names and "grantedTTL" in names and answer.TTL > 0:
-        answer.TTL = answer.grantedTTL  # time goes on
-        answer.keys.sort()
+        response.header.ClearField(name)
+    names = response.DESCRIPTOR.fields_by_name
+    if "TTL" in names and "grantedTTL" in names and response.TTL > 0:
+        response.TTL = response.grantedTTL  # depends on elapsed time
+        response.keys.sort()
     if "authRevision" in names:
-        answer.ClearField("authRevision")  # it goes on from one sequence to the next
-    if "perm" in names:  # those of one key are in no order
-        answer.perm.sort(key=lambda permission: (permission.key, permission.range_end))
+        response.ClearField("authRevision")  # carries over between sequences
+    if "perm" in names:  # unordered within one key
+        response.perm.sort(key=lambda permission: (permission.key, permission.range_end))
     if "leases" in names:
-        answer.leases.sort(key=lambda lease: lease.ID)
-    return answer
+        response.leases.sort(key=lambda lease: lease.ID)
+    return response

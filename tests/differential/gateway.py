@@ -18,25 +18,25 @@ class Gateway:
         self.connection = (http.client.HTTPSConnection(address, context=tls, timeout=30) if tls
                            else http.client.HTTPConnection(address, timeout=30))
 
-    def ask(self, method, request, token=None):
-        """The answer's JSON; of an error its status, code and text, since releases dress it in other
-        ways."""
+    def send(self, method, request, token=None):
+        """Returns the JSON response. For an error, returns only the status, code, and text, because etcd releases
+        format errors differently."""
         body = json_format.MessageToJson(request, preserving_proto_field_name=True)
         self.connection.request("POST", f"/v3/{PATHS[method]}", body, {"Authorization": token} if token else {})
         response = self.connection.getresponse()
-        answer = json.loads(response.read())
+        body = json.loads(response.read())
         if response.status != 200:
-            status = 400 if response.status == 412 else response.status  # etcd 3.4's, later mended
-            return status, answer["code"], answer["message"]
-        return comparable(answer)
+            status = 400 if response.status == 412 else response.status  # an etcd 3.4 bug, fixed later
+            return status, body["code"], body["message"]
+        return comparable(body)
 
 
-def comparable(answer):
-    """answer without what each server has of its own."""
+def comparable(body):
+    """Returns the response without server-specific fields."""
     for name in ["cluster_id", "member_id", "raft_term"]:
-        answer["header"].pop(name)
-    if "grantedTTL" in answer:
-        answer["TTL"] = answer["grantedTTL"]  # time goes on
-        answer.get("keys", []).sort()
-    answer.get("leases", []).sort(key=lambda lease: lease["ID"])
-    return answer
+        body["header"].pop(name)
+    if "grantedTTL" in body:
+        body["TTL"] = body["grantedTTL"]  # depends on elapsed time
+        body.get("keys", []).sort()
+    body.get("leases", []).sort(key=lambda lease: lease["ID"])
+    return body

@@ -13,7 +13,7 @@ from differential.gateway import PATHS, Gateway
 from harness import messages as m
 from harness.cluster import Cluster, free_port, wait_for
 
-# Method: its service, and what it answers.
+# Maps each method to its service and response type.
 METHODS = {
     "Range": ("KV", m.RangeResponse), "RangeStream": ("KV", m.RangeStreamResponse),
     "Put": ("KV", m.PutResponse), "DeleteRange": ("KV", m.DeleteRangeResponse),
@@ -36,7 +36,7 @@ METHODS = {
 
 
 class Server:
-    """How to ask one of the two."""
+    """A client for one of the two servers."""
 
     def __init__(self, channel):
         self.channel = channel
@@ -51,18 +51,18 @@ class Server:
                                            lambda request: request.SerializeToString(),
                                            m.WatchResponse.FromString)
         wait_for(lambda: self.is_ready(), "a server")
-        status = self.ask("Status", m.StatusRequest())
+        status = self.send("Status", m.StatusRequest())
         self.version = tuple(int(part) for part in re.findall(r"\d+", status.version)[:2])
 
     def is_ready(self):
-        return isinstance(self.ask("Range", m.RangeRequest(key=b"x")), m.RangeResponse)
+        return isinstance(self.send("Range", m.RangeRequest(key=b"x")), m.RangeResponse)
 
-    def ask(self, method, request, token=None):
-        """What it answers: a message, or the code and the text of an error."""
+    def send(self, method, request, token=None):
+        """Returns the response message, or an error's code and text."""
         try:
             metadata = (("token", token),) if token else None
-            answer = self.calls[method](request, timeout=30, metadata=metadata)
-            return merged(answer) if method == "RangeStream" else answer
+            response = self.calls[method](request, timeout=30, metadata=metadata)
+            return merged(response) if method == "RangeStream" else response
         except grpc.RpcError as error:
             return error.code().name, error.details()
 
@@ -71,7 +71,7 @@ class Server:
 
 
 def merged(parts):
-    """The messages of a RangeStream as the answer of a Range."""
+    """Merges the messages of a RangeStream into a Range response."""
     whole = m.RangeResponse()
     for part in parts:
         assert not whole.HasField("header"), "a message comes behind the last one"
@@ -92,7 +92,7 @@ class Watch:
         self.is_over = created.canceled
 
     def events(self, last):
-        """All that came, up to an event of revision last."""
+        """Returns everything received up to an event at revision @last."""
         while not self.is_over:
             response = next(self.call)
             self.found += response.events
@@ -103,7 +103,7 @@ class Watch:
         return self.close()
 
     def close(self):
-        """Returns what came."""
+        """Returns what was received."""
         self.requests.put(None)
         self.call.cancel()
         return self.found
@@ -127,9 +127,9 @@ class Etcd(Server):
     def knows(self, method):
         return method != "HashKV" or self.version >= (3, 6)  # older ones hash other deletions
 
-    def ask(self, method, request, token=None):
+    def send(self, method, request, token=None):
         is_old = method == "RangeStream" and self.version < (3, 7)
-        return super().ask("Range" if is_old else method, request, token)
+        return super().send("Range" if is_old else method, request, token)
 
     def close(self):
         super().close()
@@ -138,7 +138,7 @@ class Etcd(Server):
 
 
 class Strongroom(Server):
-    """Of several nodes, a follower is asked."""
+    """With several nodes, requests go to a follower."""
 
     def __init__(self, directory, size=1):
         self.cluster = Cluster(directory, size, election_timeout_ms=2000)
@@ -157,26 +157,26 @@ class Strongroom(Server):
 
 
 class Pair:
-    """Both, always at the same revision when a sequence begins."""
+    """Both servers, kept at the same revision at the start of each sequence."""
 
     def __init__(self, ours, theirs):
         self.ours, self.theirs = ours, theirs
 
-    def ask(self, method, request, as_json=False, tokens=(None, None)):
-        """What both answer, as a message or as JSON."""
+    def send(self, method, request, as_json=False, tokens=(None, None)):
+        """Returns both servers' responses, as messages or JSON."""
         as_json = as_json and method in PATHS
-        return [(server.gateway if as_json else server).ask(method, request, token)
+        return [(server.gateway if as_json else server).send(method, request, token)
                 for server, token in zip((self.ours, self.theirs), tokens)]
 
     def watch(self, request, tokens=(None, None)):
         return Watch(self.ours, request, tokens[0]), Watch(self.theirs, request, tokens[1])
 
     def events(self, request, watches):
-        """What each of two watches for request saw, up to a change of its first key."""
+        """Returns the events that each server's watch received, up to a change of its first key."""
         key, last = request.key or b"\0", 0
         while last < max(1, request.start_revision):
-            put = self.ask("Put", m.PutRequest(key=key))[0]
-            deleted = self.ask("DeleteRange", m.DeleteRangeRequest(key=key))[0]
+            put = self.send("Put", m.PutRequest(key=key))[0]
+            deleted = self.send("DeleteRange", m.DeleteRangeRequest(key=key))[0]
             sees_deletes = m.WatchCreateRequest.NODELETE not in request.filters
             last = (deleted if sees_deletes else put).header.revision
         return [watch.events(last) for watch in watches]
@@ -184,17 +184,17 @@ class Pair:
     def begin(self):
         """Leave no key, no lease and no history. Returns the revision that both have then."""
         for server in (self.ours, self.theirs):
-            for lease in server.ask("LeaseLeases", m.LeaseLeasesRequest()).leases:
-                server.ask("LeaseRevoke", m.LeaseRevokeRequest(ID=lease.ID))
+            for lease in server.send("LeaseLeases", m.LeaseLeasesRequest()).leases:
+                server.send("LeaseRevoke", m.LeaseRevokeRequest(ID=lease.ID))
         put = m.PutRequest(key=b"x")
-        answers = self.ask("Put", put)
-        assert not any(isinstance(answer, tuple) for answer in answers), answers
-        revisions = [answer.header.revision for answer in answers]
+        responses = self.send("Put", put)
+        assert not any(isinstance(response, tuple) for response in responses), responses
+        revisions = [response.header.revision for response in responses]
         while revisions[0] != revisions[1]:
             behind = revisions.index(min(revisions))
-            revisions[behind] = [self.ours, self.theirs][behind].ask("Put", put).header.revision
-        self.ask("DeleteRange", m.DeleteRangeRequest(key=b"\0", range_end=b"\0"))
-        self.ask("Compact", m.CompactionRequest(revision=revisions[0] + 1))
+            revisions[behind] = [self.ours, self.theirs][behind].send("Put", put).header.revision
+        self.send("DeleteRange", m.DeleteRangeRequest(key=b"\0", range_end=b"\0"))
+        self.send("Compact", m.CompactionRequest(revision=revisions[0] + 1))
         return revisions[0] + 1
 
     def close(self):

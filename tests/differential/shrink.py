@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Makes a failing sequence of calls small: without calls, fields and elements that do not matter."""
+"""Minimizes a failing call sequence by removing irrelevant calls, fields, and elements."""
 
 import time
 
@@ -34,7 +34,7 @@ def _copy(message):
 
 
 def _simpler(message):
-    """Copies of message that lack one thing."""
+    """Yields copies of the message, each with one field or element removed."""
     for field, value in message.ListFields():
         without = _copy(message)
         without.ClearField(field.name)

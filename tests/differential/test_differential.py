@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The same calls to a real etcd and to Strongroom: the answers are the same, field by field.
+"""Sends the same calls to a real etcd and to Strongroom, and compares the responses field by field.
 
-STRONGROOM_SEED=N begins with that seed; a failure names it. The etcd is Debian's, and where it can be built
-(tests/peers) the newest one, too.
+STRONGROOM_SEED=N starts with that seed; a failure prints its seed. Uses Debian's etcd and, where it can be built
+(tests/peers), the newest release.
 """
 
 import os
@@ -36,8 +36,8 @@ def pair(row, tmp_path):
 
 
 def difference(pair, calls, as_json):
-    """The first call that is answered differently, and both answers. None: there is none, or one that
-    is meant, and from there on both have another state."""
+    """Returns the first call whose responses differ, and both responses. Returns None if there is none, or if an
+    intended difference makes the states diverge."""
     watches = []
     try:
         return compare(pair, calls, as_json, watches)
@@ -50,11 +50,11 @@ def difference(pair, calls, as_json):
 def repeats_as_a_put(pair, method, request):
     """A Lock or Campaign whose key exists always writes it, unlike in etcd: there, a Put stands in for it."""
     key = b"%s/%x" % (request.name, request.lease)
-    if not pair.theirs.ask("Range", m.RangeRequest(key=key)).kvs:
+    if not pair.theirs.send("Range", m.RangeRequest(key=key)).kvs:
         return False
     put = m.PutRequest(key=key, lease=request.lease, ignore_value=method == "Lock",
                        value=getattr(request, "value", b""))
-    assert pair.ours.ask(method, request).header.revision == pair.theirs.ask("Put", put).header.revision
+    assert pair.ours.send(method, request).header.revision == pair.theirs.send("Put", put).header.revision
     return True
 
 
@@ -76,7 +76,7 @@ def compare(pair, calls, as_json, watches):
                 return found
         if method in ("Lock", "Campaign") and repeats_as_a_put(pair, method, request):
             continue
-        ours, theirs = map(comparable, pair.ask(method, bind(request, base), as_json))
+        ours, theirs = map(comparable, pair.send(method, bind(request, base), as_json))
         if ours != theirs:
             if not any(knows(request, ours, theirs) for knows in MEANT.values()):
                 return method, ours, theirs
@@ -94,7 +94,7 @@ def compare_events(pair, watches):
 
 
 @pytest.mark.parametrize("row", range(len(RUNS)))
-def test_same_answers(row, pair, record_property):
+def test_same_responses(row, pair, record_property):
     _, nodes, sequences = RUNS[row]
     first = int(os.environ.get("STRONGROOM_SEED", 1 + sum(count for *_, count in RUNS[:row])))
     for seed in range(first, first + sequences):
@@ -110,6 +110,6 @@ def test_same_answers(row, pair, record_property):
     record_property("figures", f"{sequences} sequences, {nodes} of our nodes, etcd {pair.theirs.version}")
 
 
-def test_what_is_meant_to_differ_is_documented():
+def test_intended_differences_are_documented():
     text = DOCUMENT.read_text()
     assert [what for what in MEANT if what not in text] == []

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Users, roles and what they permit: the same as in a real etcd. Only the newest, since the rules of
-older ones have holes."""
+"""Compares users, roles, and permissions with a real etcd. Uses only the newest release, because older ones have
+gaps in their permission checks."""
 
 import os
 
@@ -28,12 +28,12 @@ def pair(tmp_path_factory):
 
 
 class Users:
-    """Who has logged in, and so his token at each of the two servers."""
+    """The logged-in users and their tokens for each server."""
 
     def __init__(self, pair):
         self.pair = pair
         self.tokens = {}
-        self.strangers = set()  # could not log in; a password that is wrong again and again costs time
+        self.failed_logins = set()  # failed to log in; repeated wrong passwords are slow
         self.must("UserAdd", m.AuthUserAddRequest(name="root", password="1"))
         self.must("RoleAdd", m.AuthRoleAddRequest(name="root"))
         self.must("UserGrantRole", m.AuthUserGrantRoleRequest(user="root", role="root"))
@@ -41,36 +41,36 @@ class Users:
         self.log_in("root", "1")
 
     def must(self, method, request):
-        answers = self.ask("root", method, request)
-        assert not any(isinstance(answer, tuple) for answer in answers), answers
+        responses = self.send("root", method, request)
+        assert not any(isinstance(response, tuple) for response in responses), responses
 
-    def ask(self, user, method, request, as_json=False):
+    def send(self, user, method, request, as_json=False):
         if method in ("UserAdd", "UserChangePassword"):
-            self.strangers.discard(request.name)
+            self.failed_logins.discard(request.name)
         tokens = self.tokens.get(user, ("none", "none"))
         if method == "Watch":  # whether it is created
             return [watch.close()[0] for watch in self.pair.watch(request, tokens)]
-        return self.pair.ask(method, request, as_json, tokens)
+        return self.pair.send(method, request, as_json, tokens)
 
     def log_in(self, user, password):
-        """Both answers, without the tokens."""
-        answers = self.pair.ask("Authenticate",
+        """Returns both responses without the tokens."""
+        responses = self.pair.send("Authenticate",
                                 m.AuthenticateRequest(name=user, password=password))
-        if not any(isinstance(answer, tuple) for answer in answers):
-            self.tokens[user] = tuple(answer.token for answer in answers)
-            for answer in answers:
-                answer.ClearField("token")
+        if not any(isinstance(response, tuple) for response in responses):
+            self.tokens[user] = tuple(response.token for response in responses)
+            for response in responses:
+                response.ClearField("token")
         else:
-            self.strangers.add(user)
-        return answers
+            self.failed_logins.add(user)
+        return responses
 
     def close(self):
         self.must("AuthDisable", m.AuthDisableRequest())
         for server in (self.pair.ours, self.pair.theirs):
-            for user in server.ask("UserList", m.AuthUserListRequest()).users:
-                server.ask("UserDelete", m.AuthUserDeleteRequest(name=user))
-            for role in server.ask("RoleList", m.AuthRoleListRequest()).roles:
-                server.ask("RoleDelete", m.AuthRoleDeleteRequest(role=role))
+            for user in server.send("UserList", m.AuthUserListRequest()).users:
+                server.send("UserDelete", m.AuthUserDeleteRequest(name=user))
+            for role in server.send("RoleList", m.AuthRoleListRequest()).roles:
+                server.send("RoleDelete", m.AuthRoleDeleteRequest(role=role))
 
 
 def difference(pair, calls, as_json):
@@ -78,16 +78,16 @@ def difference(pair, calls, as_json):
     users = Users(pair)
     try:
         for user, method, request in calls:
-            if user not in users.tokens and user not in users.strangers:
+            if user not in users.tokens and user not in users.failed_logins:
                 ours, theirs = map(comparable, users.log_in(user, PASSWORDS[0]))
                 if ours != theirs:
                     return "Authenticate", ours, theirs
-            ours, theirs = map(comparable, users.ask(user, method, bind(request, base), as_json))
+            ours, theirs = map(comparable, users.send(user, method, bind(request, base), as_json))
             if ours != theirs:
                 if not any(knows(request, ours, theirs) for knows in MEANT.values()):
                     return f"{method} by {user}", ours, theirs
                 if not (isinstance(ours, tuple) and isinstance(theirs, tuple)):
-                    return None  # from here on both have another state
+                    return None  # the states have diverged
     finally:
         users.close()
     return None

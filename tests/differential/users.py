@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Random sequences of calls by users, and of changes to what they may do. An element is who asks,
-the method, and the request."""
+"""Generates random sequences of user calls and permission changes. Each element is (user, method, request)."""
 
 from differential.calls import Calls
 from harness import messages as m
@@ -56,7 +55,7 @@ class UserCalls(Calls):
                  ("UserGet", lambda: m.AuthUserGetRequest(name=self.user()), 1),
                  ("RoleGet", lambda: m.AuthRoleGetRequest(role=self.role()), 1)]
         drawn = []
-        if not self.rarely(4):  # otherwise few get far enough to be permitted something
+        if not self.rarely(4):  # otherwise few users would get any permission
             drawn = [("root", "UserAdd", m.AuthUserAddRequest(name="ann", password=PASSWORDS[0])),
                      ("root", "RoleAdd", m.AuthRoleAddRequest(name="one")),
                      ("root", "UserGrantRole", m.AuthUserGrantRoleRequest(user="ann", role="one"))]

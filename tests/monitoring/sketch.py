@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Draws the panels of a dashboard as SVG, for the documents. It is not Grafana, and says so."""
+"""Draws dashboard panels as SVG for the documentation, with a caption that they are not from Grafana."""
 
 COLOURS = ["#73bf69", "#f2cc0c", "#8ab8ff", "#ff780a"]
 
@@ -39,5 +39,5 @@ def sketch(panels):
     return "\n".join([
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 1208 {height}" font-family="sans-serif">',
         '<rect width="100%" height="100%" fill="#111217"/>',
-        text(12, 28, "The dashboard's queries, answered by a real Prometheus. Drawn by a test, not by Grafana.", 16),
+        text(12, 28, "The dashboard's queries, evaluated by a real Prometheus. Drawn by a test, not by Grafana.", 16),
         *(part for each in panels for part in draw(*each)), "</svg>\n"])

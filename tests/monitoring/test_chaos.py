@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Prometheus watches a cluster through fifteen minutes of faults, with the rules as we ship them. Each
-fault must raise its alerts. No alert may fire before its fault, long after it, or without one."""
+"""Tests the packaged alert rules with Prometheus through fifteen minutes of faults.
+
+Each fault must raise its alerts. No alert may fire before its fault, long after it, or without one.
+"""
 
 import contextlib
 import os
@@ -10,7 +12,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-from harness.backup.local import DAY_MS, BackupCluster
+from harness.backup.local import BackupCluster
 from harness.cluster import wait_for
 from harness.consistency import lose_entries
 from harness.encryption.authority import in_days
@@ -21,7 +23,7 @@ from monitoring.watching import Prometheus, light_load, repeating
 pytestmark = [pytest.mark.skipif(not os.environ.get("STRONGROOM_SOAK"), reason="only in a soak"),
               pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))]
 
-# A fault begins, yields, and ends.
+# Each fault is a generator that injects it, yields, and removes it.
 
 
 def load(_, node):
@@ -51,7 +53,7 @@ def guessed(there, node):
     for words in ("user add root:sesame-opens", "user grant-role root root", "auth enable"):
         there.cluster.etcdctl(*words.split(), nodes=[node])
     for _ in range(25):
-        there.cluster.etcdctl("--user", "nobody:guess", "get", "k", nodes=[node], check=False)
+        there.cluster.etcdctl("--user", "unknown:guess", "get", "k", nodes=[node], check=False)
     there.cluster.etcdctl("--user", "root:sesame-opens", "--dial-timeout=30s", "auth", "disable", nodes=[node])
     yield
 
@@ -120,7 +122,7 @@ PLAN = [
     (755, 840, killed, [1, 2, 3], ["ClusterUnreachable"]),
     (850, 900, diverged, [], ["ReplicasDiverged"]),
 ]
-SETTLES_S = 45  # after its fault an alert ends within this time, and the window of its rate
+SETTLES_S = 45  # an alert must resolve within this time after its fault, plus its rate window
 WINDOWS_S = {"FailedLogins": 300, "SlowSyncs/n3": 120}
 
 
@@ -140,7 +142,7 @@ def there(tmp_path):
         for node in made.nodes:
             stack.callback(node.disk.thaw)
         made.cluster.start()
-        wait_for(lambda: any(each["test_passed"] for each in made.list()), "a proven snapshot", timeout=120)
+        wait_for(lambda: any(each["test_passed"] for each in made.list()), "a tested full backup", timeout=120)
         yield made
 
 
@@ -166,16 +168,16 @@ def test_just_the_right_alerts_fire(there, record_property):
         start = time.time()
         spans = play(there, start)
         history = prometheus.query('ALERTS{alertstate="firing"}[1h]')
-        groups = prometheus.ask("rules")["groups"]
+        groups = prometheus.get("rules")["groups"]
     fired = {}
     for series in history:
         name = series["metric"]["alertname"].removeprefix("Strongroom")
         name = name if name in spans else f"{name}/{series['metric'].get('member')}"
         fired.setdefault(name, []).extend(at - start for at, _ in series["values"])
-    told = ", ".join(f"{name} {min(at):.0f}-{max(at):.0f} s" for name, at in fired.items())
-    record_property("figures", told)
-    assert set(fired) == set(spans), told
+    summary = ", ".join(f"{name} {min(at):.0f}-{max(at):.0f} s" for name, at in fired.items())
+    record_property("figures", summary)
+    assert set(fired) == set(spans), summary
     for name, (begin, end) in spans.items():
-        assert begin <= min(fired[name]), told
-        assert max(fired[name]) <= end + SETTLES_S + WINDOWS_S.get(name, 0), told
+        assert begin <= min(fired[name]), summary
+        assert max(fired[name]) <= end + SETTLES_S + WINDOWS_S.get(name, 0), summary
     assert all(rule["health"] == "ok" for group in groups for rule in group["rules"])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The mixin, and each query of the dashboard on a Prometheus whose certificate reads no records."""
+"""Tests the mixin, and runs each dashboard query on a Prometheus whose certificate cannot read records."""
 
 import json
 import os
@@ -77,14 +77,14 @@ def test_each_query_has_data(guarded):
         prometheus.wait("min(rate(strongroom_puts_total[5s])) > 0")
         time.sleep(span)
         metric, label = DASHBOARD["templating"]["list"][1]["query"].removeprefix("label_values(")[:-1].split(", ")
-        name, = prometheus.ask(f"label/{label}/values", **{"match[]": metric})
+        name, = prometheus.get(f"label/{label}/values", **{"match[]": metric})
         for panel in DASHBOARD["panels"]:
             target, = panel["targets"]
             query = target["expr"].replace("$cluster", name).replace("$__rate_interval", "5s")
             query = f"({query}) >= 0"  # NaN is no data
             prometheus.wait(query)
             start, legend = time.time() - span, target.get("legendFormat", "").strip("{}")
-            found = prometheus.ask("query_range", query=query, start=start, end=start + span, step=1)["result"]
+            found = prometheus.get("query_range", query=query, start=start, end=start + span, step=1)["result"]
             lines = {legend and each["metric"][legend]: [((at - start) / span, float(value)) for at, value in each["values"]]
                      for each in found}
             assert len(lines) == len(found) > 0, panel["title"]

@@ -70,12 +70,12 @@ def test_a_cluster_without_backups_is_not_called_healthy(there, page):
     assert shown.startswith("Running without backups") and "Healthy" not in shown
 
 
-def test_a_leader_without_news_of_a_majority_is_not_healthy(there, page):
+def test_a_leader_without_quorum_is_not_healthy(there, page):
     status = {**json.loads(there.page(there.nodes[0], "status")), "leader": "1", "zones_survivable": None}
     assert "Needs attention" in page.execute_script("render(arguments[0], [], ''); return document.title", status)
 
 
-def test_a_cluster_that_falls_apart_on_a_phone_in_the_dark(there, page):
+def test_a_failing_cluster_on_a_phone_in_dark_mode(there, page):
     there.nodes[2].kill()
     page.wait("Needs attention.*Cannot tolerate a zone failure.*n3 is down")
     page.device(320, "dark")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A real Prometheus with our rules, and a light load for it to see."""
+"""Runs a real Prometheus with Strongroom's rules, and a light load for it to observe."""
 
 import contextlib
 import itertools
@@ -34,13 +34,13 @@ class Prometheus(contextlib.AbstractContextManager):
         self.process.kill()
         self.process.wait()
 
-    def ask(self, path, **arguments):
+    def get(self, path, **arguments):
         url = f"http://{self.address}/api/v1/{path}?{urllib.parse.urlencode(arguments)}"
-        with urllib.request.urlopen(url, timeout=60) as answer:
-            return json.load(answer)["data"]
+        with urllib.request.urlopen(url, timeout=60) as response:
+            return json.load(response)["data"]
 
     def query(self, expression):
-        return self.ask("query", query=expression)["result"]
+        return self.get("query", query=expression)["result"]
 
     def wait(self, expression):
         def result():

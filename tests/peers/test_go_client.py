@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""etcd's own client, for Go, and what it builds on ours."""
+"""Tests etcd's Go client and the recipes built on it against Strongroom."""
 
 import subprocess
 

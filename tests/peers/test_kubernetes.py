@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The storage tests that Kubernetes publishes, unchanged, with Strongroom as their etcd.
+"""Runs Kubernetes' unmodified storage tests with Strongroom as their etcd.
 
-Each of them starts an etcd of its own through the package `embed`. kubernetes/server takes the place of that
-package, and asks this file for a server.
+Each test starts an etcd through the package `embed`. kubernetes/server replaces that package and requests a
+server from this file.
 """
 
 import contextlib
@@ -62,8 +62,8 @@ def run_tests(start_server, tmp_path, pattern="."):
 def test_storage_tests_of_kubernetes(tmp_path, record_property):
     ours, done = run_tests(strongroom, tmp_path)
     (tmp_path / "output").write_text(done.stdout)
-    assert re.search(r"^(PASS|FAIL)$", done.stdout, re.M), done.stdout[-4000:]  # they came to their end
-    if ours["FAIL"]:  # only what fails on etcd, too, is excused
+    assert re.search(r"^(PASS|FAIL)$", done.stdout, re.M), done.stdout[-4000:]  # the run completed
+    if ours["FAIL"]:  # only tests that also fail on etcd may fail
         tops = "|".join({name.partition("/")[0] for name in ours["FAIL"]})
         theirs, _ = run_tests(newest_etcd(), tmp_path, f"^({tops})$")
         assert ours["FAIL"] - theirs["FAIL"] == set(), f"see {tmp_path / 'output'}"

@@ -9,7 +9,7 @@ from harness.cluster import ROOT, wait_for
 
 NAMES = ["operator", "n1", "n2", "n3", "n4", "n5"]
 
-# This machine need not run systemd, so each guest gets a cgroup by hand.
+# The host may not run systemd, so each container's cgroup is created manually.
 BOOT = """
 mount -t overlay overlay -o "lowerdir=$1,upperdir=upper,workdir=work" root
 mount -t cgroup2 cgroup2 /sys/fs/cgroup

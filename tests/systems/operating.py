@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an operator does on the machines, with the commands that docs/operations has."""
+"""Runs the commands of docs/operations on the test machines, as an operator would."""
 
 import itertools
 import re
@@ -58,7 +58,7 @@ def give_login(site, node):
 
 
 def new_machine(site, name):
-    """It has the package, its own keys, and the configuration of n1 under its own name."""
+    """Prepares a machine with the package, its own keys, and n1's configuration under its own name."""
     node = site.boot(name)
     node.run("apt-get install -y /opt/strongroom_*.deb")
     site.operator.run(f"""cd records; strongroom cert create-node {name} --dir operator --dns {name}.example

@@ -115,7 +115,7 @@ def test_reload_and_seal(site):
     assert node.unit("MainPID") == pid
     node.run(f"until test -S {DATA}/unseal; do sleep 0.1; done; rm {DATA}/sealed; kill -KILL {pid}")
     wait_for(lambda: node.unit("MainPID") not in (pid, "0") and node.unit("ActiveState") == "active", "the restart")
-    assert node.unit("StatusText") == "sealed"  # by the mark in the runtime directory
+    assert node.unit("StatusText") == "sealed"  # by the marker file in the runtime directory
     node.run(f"strongroom node unseal --config {CONFIG}; strongroom member wait n1", **CLIENT)
 
 
@@ -228,7 +228,7 @@ def test_erasure(site):
     node = site.nodes[0]
     configure(site, "erasure", "{subjects: ['person/*/']}")
     enter("strongroom put person/1/notes gout; strongroom backup create", node)
-    follow("erasure", node, SUBJECT="person/1/", REASON="asked")
+    follow("erasure", node, SUBJECT="person/1/", REASON="requested")
     assert "gout" not in enter("! strongroom get person/1/notes", node)
 
 
@@ -254,7 +254,7 @@ def test_seal(site):
         for node in nodes:
             enter('strongroom member wait "$NAME"', node)
 
-    enter(f"{seal}\nsystemctl restart strongroom", site.nodes[0], REASON="a drill")
+    enter(f"{seal}\nsystemctl restart strongroom", site.nodes[0], REASON="an exercise")
     unseal_all(site.nodes)
     enter(by_signal, site.nodes[1])
     unseal_all(site.nodes[1:2])
@@ -308,7 +308,7 @@ def test_from_etcd_and_back(spares, request):
     enter(filled(save_ours), node)
     enter(restore if (node.root / "usr/bin/etcdutl").exists() else restore.replace("etcdutl", "etcdctl"), node)
 
-    # etcd takes the node's place. From there the records move in again, without a file.
+    # Replace the node with etcd, then import from it again, this time without a file.
     node.run(f"""systemctl stop strongroom; find {DATA} -mindepth 1 -delete
         systemd-run -u back -p Type=notify -p WorkingDirectory=/etc/strongroom/tls etcd --data-dir /srv/etcd-data \
             --listen-client-urls https://0.0.0.0:2379 --advertise-client-urls https://n4.example:2379 \
@@ -356,7 +356,7 @@ def test_certificates(site):
 
 
 def test_change_ca_and_revoke(site):
-    """As root, who owns the files. The authority lies where all machines see it."""
+    """Runs as root, which owns the files. The CA is in a directory that all machines share."""
     make, trust_both, reload, for_node, for_client, trust_new = blocks("change-ca")
     first, pki, tls = site.nodes[0], "/var/backups/pki", "/etc/strongroom/tls"
     common = {**CLIENT, "NEW": pki, "PKI": pki, "LOST": f"{pki}/lost.crt", "CRL": f"{tls}/ca.crl"}
@@ -387,7 +387,7 @@ def test_change_ca_and_revoke(site):
 def test_lost_majority(site):
     for node in site.nodes:
         node.run("systemctl stop strongroom")
-    a_minute_later = f"find {DATA}.old -exec touch -d '2 minutes ago' {{}} +"  # or `recover` refuses
+    a_minute_later = f"find {DATA}.old -exec touch -d '2 minutes ago' {{}} +"  # or `cluster recover` rejects it
     follow("lost-quorum", site.nodes[0], {0: f"mv {DATA} {DATA}.old; {MAKE_DIR} {DATA}", 1: a_minute_later},
            DATA_DIR=f"{DATA}.old", KEK_FILE=KEY)
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command bench is clientv3's part of tests/bench/client, which says what it does and prints.
+// Command bench is clientv3's part of tests/bench/client, which describes its output.
 //
 //	bench put|get OUTSTANDING SECONDS
 package main
@@ -56,11 +56,11 @@ func measure(client *clientv3.Client, isPut bool, outstanding int, length time.D
 	for i := range outstanding {
 		callers.Go(func() {
 			for next := i * len(keys) / outstanding; ; next++ {
-				asked := time.Since(began)
+				sent := time.Since(began)
 				call(client, isPut, keys[next%len(keys)])
-				answered := time.Since(began)
-				latencies[i] = append(latencies[i], answered-asked)
-				if answered >= length {
+				received := time.Since(began)
+				latencies[i] = append(latencies[i], received-sent)
+				if received >= length {
 					return
 				}
 			}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command client uses a server through etcd's own Go client. Its arguments say which of the checks
+// Command client uses a server through etcd's own Go client. Its arguments select which of the checks
 // below to run. It prints "ok", or what went wrong.
 package main
 
@@ -20,7 +20,7 @@ import (
 )
 
 // A machine that is busy takes long; this only bounds how long a failing run takes.
-const patience = 2 * time.Minute
+const timeout = 2 * time.Minute
 
 func check(err error) {
 	if err != nil {
@@ -168,7 +168,7 @@ func main() {
 	flag.Parse()
 	log.SetFlags(log.Lshortfile)
 
-	config := clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: patience}
+	config := clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: timeout}
 	if *ca != "" {
 		tls := transport.TLSInfo{TrustedCAFile: *ca, CertFile: *certificate, KeyFile: *key}
 		var err error
@@ -178,7 +178,7 @@ func main() {
 	client, err := clientv3.New(config)
 	check(err)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	checks := map[string]func(context.Context, *clientv3.Client){
 		"ranges": ranges, "mutex": mutex, "lost-session": lostSession, "election": election,

@@ -41,25 +41,25 @@ type Etcd struct {
 	ended     chan error
 }
 
-// StartEtcd asks for a server, and notes the client's certificate in config.
+// StartEtcd requests a server, and stores the client's certificate in config.
 func StartEtcd(config *Config) (*Etcd, error) {
 	line, err := net.Dial("unix", os.Getenv("STRONGROOM_SERVERS"))
 	if err != nil {
 		return nil, err
 	}
-	var answer struct {
+	var response struct {
 		Endpoints     []string
 		CA, Cert, Key string
 	}
 	if err = json.NewEncoder(line).Encode(config.WatchProgressNotifyInterval.Milliseconds()); err == nil {
-		err = json.NewDecoder(line).Decode(&answer)
+		err = json.NewDecoder(line).Decode(&response)
 	}
 	if err != nil {
 		line.Close()
 		return nil, err
 	}
-	config.ClientTLSInfo = transport.TLSInfo{TrustedCAFile: answer.CA, CertFile: answer.Cert, KeyFile: answer.Key}
-	e := &Etcd{endpoints: answer.Endpoints, line: line, ended: make(chan error)}
+	config.ClientTLSInfo = transport.TLSInfo{TrustedCAFile: response.CA, CertFile: response.Cert, KeyFile: response.Key}
+	e := &Etcd{endpoints: response.Endpoints, line: line, ended: make(chan error)}
 	e.Server = e
 	return e, nil
 }
