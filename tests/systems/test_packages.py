@@ -156,7 +156,7 @@ def test_keys(site):
     prepare, rewrap, finish = blocks("keys")
 
     def run(script, **variables):
-        return node.run(script, **CLIENT, NAME="n2", KEK_FILE=KEY, CONFIG=CONFIG, **variables)
+        return node.run(script, **CLIENT, NAME="n2", MASTER_KEY=KEY, CONFIG=CONFIG, **variables)
 
     def use(setting, drop_in):
         run(f"""sed -i '/^encryption:/,+2d' {CONFIG}; printf 'encryption:\\n  master_key:\\n    %s\\n' "$SETTING" >>{CONFIG}
@@ -389,7 +389,7 @@ def test_lost_majority(site):
         node.run("systemctl stop strongroom")
     a_minute_later = f"find {DATA}.old -exec touch -d '2 minutes ago' {{}} +"  # or `cluster recover` rejects it
     follow("lost-quorum", site.nodes[0], {0: f"mv {DATA} {DATA}.old; {MAKE_DIR} {DATA}", 1: a_minute_later},
-           DATA_DIR=f"{DATA}.old", KEK_FILE=KEY)
+           DATA_DIR=f"{DATA}.old", MASTER_KEY=KEY)
 
 
 def test_remove_and_purge_keep_records_and_key(site):

@@ -204,7 +204,7 @@ def test_lost_majority(cluster):
     node.write_config()
     cluster.nodes = [node]
     Runbook(cluster, "lost-quorum", node, CONFIG=node.config_path, DATA_DIR=old,
-            KEK_FILE=node.master_key_path).run()
+            MASTER_KEY=node.master_key_path).run()
     cluster.wait_ready()
     assert cluster.get("key/19") == "19"
     cluster.still_serves()

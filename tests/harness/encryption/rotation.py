@@ -24,7 +24,7 @@ def start(cluster):
 
 
 def change_master_key(node, between=None):
-    Runbook(node.cluster, "keys", node, NAME=node.name, KEK_FILE=node.master_key_path,
+    Runbook(node.cluster, "keys", node, NAME=node.name, MASTER_KEY=node.master_key_path,
             CONFIG=node.config_path).run(between)
 
 
