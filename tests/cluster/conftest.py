@@ -6,7 +6,7 @@ from harness.fixtures import pytest_sessionstart  # noqa: F401
 from harness.fixtures import pytest_terminal_summary  # noqa: F401
 from harness.fixtures import shared  # noqa: F401
 
-# Files are run beside each other: what takes minutes begins first.
+# Files run in parallel, so those that take minutes start first.
 LONGEST = ("linearizability", "zones", "backup", "membership", "runbooks", "disk_full", "failures",
            "patroni", "go_client", "differential", "snapshot", "recover", "restore", "restore_test", "corruption", "mixed_levels",
            "leases", "pauses", "memory", "identity", "library_chaos", "library_api", "library_failover")

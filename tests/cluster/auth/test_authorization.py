@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The authorisation matrix: every method, by gRPC and on each of its JSON paths, for every kind of client.
+"""Tests the authorization matrix: every method, over gRPC and on each of its JSON paths, for every kind of client.
 
-A method that a node serves and that this table lacks fails the test.
+The test fails if a node serves a method that is missing from the table.
 """
 
 import http.client
@@ -20,15 +20,16 @@ from harness.auth.methods import API, KEY, METHODS, SERVED, Client, field
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, Pki, wait_for
 from harness.faults.inject import give_clocks, set_clock
 
-# (path, method, the name of its request)
+# (path, method, request type name)
 PATHS = re.findall(r'\{"(/[^"]+)",\s+"/([^"]+)",\s+&[a-z0-9]+__(\w+)__descriptor',
                    (API.parents[1] / "proto" / "gateway.c").read_text(encoding="utf-8"))
 DAY_S = 86400
 
-# ---- Who ----
+# ---- Clients ----
 
-# Whoever is refused, by what. Without a certificate of the CA nobody gets that far.
-REFUSALS = {
+# The error that each kind of client gets when it is denied. A client without a certificate from the CA cannot connect
+# at all.
+DENIALS = {
     "no token": (grpc.StatusCode.INVALID_ARGUMENT, "etcdserver: user name is empty"),
     "locked out": (grpc.StatusCode.INVALID_ARGUMENT, "etcdserver: user name is empty"),
     "expired": (grpc.StatusCode.UNAUTHENTICATED, "etcdserver: invalid auth token"),
@@ -41,11 +42,11 @@ GO_CODES = {grpc.StatusCode.INVALID_ARGUMENT: "InvalidArgument",
             grpc.StatusCode.UNAUTHENTICATED: "Unauthenticated",
             grpc.StatusCode.PERMISSION_DENIED: "PermissionDenied"}
 
-# ---- What ----
+# ---- Calls ----
 
 
 def post(cluster, path, body, headers=(), **certificate):
-    """The first value of the answer."""
+    """Posts `body` and returns the first JSON value of the response."""
     connection = http.client.HTTPSConnection("127.0.0.1", cluster.nodes[0].client_port, timeout=WAIT_TIMEOUT_S,
                                              context=cluster.tls_context(alpn=(), **certificate))
     try:
@@ -56,8 +57,8 @@ def post(cluster, path, body, headers=(), **certificate):
 
 
 @pytest.fixture
-def guarded(tmp_path_factory):
-    """One node, whose clock can be set, and a client of each kind."""
+def with_auth(tmp_path_factory):
+    """One node with an adjustable clock, and a client of each kind."""
     cluster = Cluster(tmp_path_factory.mktemp("matrix"), 1, auth={"max_login_attempts": 3, "lockout_duration": "1d"})
     node = cluster.nodes[0]
     give_clocks(cluster)
@@ -89,66 +90,66 @@ def test_the_table_has_every_method():
     assert served == {method for method, _, _ in METHODS}
 
 
-def refusal_of(method, answer):
-    if not isinstance(answer, bytes):
-        known = next((code for code, text in REFUSALS.values() if text == answer.details()), None)
-        # As in etcd, whatever these refuse has the code UNKNOWN.
+def denial_of(method, response):
+    if not isinstance(response, bytes):
+        known = next((code for code, text in DENIALS.values() if text == response.details()), None)
+        # As in etcd, the lock and election services return every error with the code UNKNOWN.
         hides_code = method.startswith(("v3lockpb", "v3electionpb"))
-        return known if hides_code and known else answer.code(), answer.details()
+        return known if hides_code and known else response.code(), response.details()
     if method != "etcdserverpb.Watch/Watch":
         return None
-    reason = etcdrpc.WatchResponse.FromString(answer).cancel_reason
-    return next(((code, text) for code, text in REFUSALS.values()
+    reason = etcdrpc.WatchResponse.FromString(response).cancel_reason
+    return next(((code, text) for code, text in DENIALS.values()
                  if reason == f"rpc error: code = {GO_CODES[code]} desc = {text}"), reason or None)
 
 
-def test_who_may_call_what(guarded):
-    _, clients = guarded
+def test_grpc_authorization_matrix(with_auth):
+    _, clients = with_auth
     wrong = []
-    for method, request, who in METHODS:
+    for method, request, allowed in METHODS:
         for name, client in clients.items():
-            answer = client.call(method, request)
-            refusal = refusal_of(method, answer)
-            if refusal not in REFUSALS.values():
-                refusal = None  # about the request
-            if refusal != (None if name in who else REFUSALS[name]):
-                wrong.append(f"{method} {request} {name}: {answer!r:.300}")
+            response = client.call(method, request)
+            denial = denial_of(method, response)
+            if denial not in DENIALS.values():
+                denial = None  # the request failed for a reason other than authorization
+            if denial != (None if name in allowed else DENIALS[name]):
+                wrong.append(f"{method} {request} {name}: {response!r:.300}")
     assert wrong == []
 
 
-def test_who_may_post_what(guarded):
-    cluster, clients = guarded
+def test_json_authorization_matrix(with_auth):
+    cluster, clients = with_auth
     types = {name.lower(): kind for name, kind in vars(messages).items()}
-    rows = [(path, types[kind.replace("_", "")].FromString(request), who)
-            for method, request, who in METHODS for path, its, kind in PATHS if its == method]
+    rows = [(path, types[kind.replace("_", "")].FromString(request), allowed)
+            for method, request, allowed in METHODS for path, path_method, kind in PATHS if path_method == method]
     assert len({path for path, _, _ in rows}) == len(PATHS) > 45
     wrong = []
-    for path, request, who in rows:
-        if path.endswith("lease/revoke"):  # the row before may have ended it
+    for path, request, allowed in rows:
+        if path.endswith("lease/revoke"):  # the previous row may have revoked the lease
             clients["root"].call("etcdserverpb.Lease/LeaseGrant", field(1, 120) + field(2, 9))
             clients["root"].call("etcdserverpb.KV/Put", KEY + field(3, 9))
         for name, client in clients.items():
-            answer = json.dumps(post(cluster, path, json_format.MessageToJson(request),
-                                     [("Authorization", token) for _, token in client.metadata]))
-            refusals = {text for _, text in REFUSALS.values() if f'{text}"' in answer}
-            if refusals != (set() if name in who else {REFUSALS[name][1]}):
-                wrong.append(f"{path} {request} {name}: {answer:.300}")
+            response = json.dumps(post(cluster, path, json_format.MessageToJson(request),
+                                       [("Authorization", token) for _, token in client.metadata]))
+            denials = {text for _, text in DENIALS.values() if f'{text}"' in response}
+            if denials != (set() if name in allowed else {DENIALS[name][1]}):
+                wrong.append(f"{path} {request} {name}: {response:.300}")
     assert wrong == []
 
 
-def test_strangers_get_no_connection(guarded, tmp_path):
-    cluster, _ = guarded
+def test_clients_without_a_trusted_certificate_cannot_connect(with_auth, tmp_path):
+    cluster, _ = with_auth
     node = cluster.nodes[0]
     foreign = Pki(tmp_path / "pki")
     foreign.client("app")
     context = grpc.ssl_channel_credentials(cluster.pki.read("ca.crt"))
-    nobody = Client(node)
-    nobody.channel = grpc.secure_channel(f"127.0.0.1:{node.client_port}", context)
-    stranger = Client(node)
-    stranger.channel = grpc.secure_channel(
+    anonymous = Client(node)
+    anonymous.channel = grpc.secure_channel(f"127.0.0.1:{node.client_port}", context)
+    untrusted = Client(node)
+    untrusted.channel = grpc.secure_channel(
         f"127.0.0.1:{node.client_port}", grpc.ssl_channel_credentials(
             cluster.pki.read("ca.crt"), foreign.read("app.key"), foreign.read("app.crt")))
-    for client in (nobody, stranger):
+    for client in (anonymous, untrusted):
         for method, request, _ in METHODS:
             assert client.call(method, request).code() == grpc.StatusCode.UNAVAILABLE, method
     for certificate in ({"certificate": False}, {"pki": foreign}):
@@ -157,17 +158,17 @@ def test_strangers_get_no_connection(guarded, tmp_path):
                 post(cluster, path, "{}", **certificate)
 
 
-def test_guessing_locks_out(guarded):
-    cluster, _ = guarded
+def test_failed_logins_lock_the_user_out(with_auth):
+    cluster, _ = with_auth
     node = cluster.nodes[0]
     client = Client(node)
 
     def is_locked():
         for _ in range(4):
             client.call("etcdserverpb.Auth/Authenticate", field(1, "guessed") + field(2, f"wrong {random.random()}"))
-        answer = client.call("etcdserverpb.Auth/Authenticate",
-                             field(1, "guessed") + field(2, "guessed"))
-        return not isinstance(answer, bytes) and "authentication failed" in answer.details()
+        response = client.call("etcdserverpb.Auth/Authenticate",
+                               field(1, "guessed") + field(2, "guessed"))
+        return not isinstance(response, bytes) and "authentication failed" in response.details()
 
     wait_for(is_locked, "the user to be locked out")
     cluster.pki.client("root")

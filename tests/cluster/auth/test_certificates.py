@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Certificates end: it is told from 30 days on, and new ones are taken without a restart, also on the
-morning after all of them have ended."""
+"""Tests certificate expiration. Warnings start 30 days ahead, and nodes load new certificates without a restart,
+even after all certificates have expired."""
 
 import json
 import re
@@ -18,13 +18,13 @@ from harness.faults import inject as faults
 from harness.runbook import Runbook
 
 DAY_S = 86400
-GOOD_FOR = 825  # days, of what strongroom cert makes
-DAYS = 3000  # of new ones: good by the clocks of the nodes and by ours
+VALID_DAYS = 825  # the default validity of `strongroom cert`
+RENEWED_DAYS = 3000  # for renewed certificates: valid by both the nodes' clocks and the test's clock
 
 
 @pytest.fixture
-def dated(tmp_path):
-    """Three nodes whose wall clocks can be set: pass(days). The certificates are theirs alone."""
+def with_clocks(tmp_path):
+    """Three nodes with their own CA. `go_to(days)` sets their wall clocks that many days ahead."""
     cluster = Cluster(tmp_path, 3)
     faults.give_clocks(cluster)
 
@@ -44,21 +44,21 @@ def days_left(node, port, certificate="own"):
     return next(one["days_left"] for one in status["certificates"] if (one["port"], one["certificate"]) == (port, certificate))
 
 
-def make_again(cluster, name, *, key_waits_s=0):
-    """As the runbook does: new files in the places of the old, the key possibly later."""
+def renew(cluster, name, *, key_delay_s=0):
+    """Replaces a certificate and its key in place, as the runbook does. The key can follow after a delay."""
     fresh = cluster.dir / f"fresh-{name}"
     fresh.mkdir()
     for file in ("ca.crt", "ca.key"):
         shutil.copy(cluster.pki.path(file), fresh)
     kind = ["create-client", name] if name == "app" else ["create-node", name, "--ip", "127.0.0.1"]
-    subprocess.run([STRONGROOM, "cert", *kind, "--dir", fresh, "--days", str(DAYS)], check=True,
+    subprocess.run([STRONGROOM, "cert", *kind, "--dir", fresh, "--days", str(RENEWED_DAYS)], check=True,
                    capture_output=True)
     for kind in ("crt", "key"):
         (fresh / f"{name}.{kind}").replace(cluster.pki.path(f"{name}.{kind}"))
-        time.sleep(key_waits_s if kind == "crt" else 0)
+        time.sleep(key_delay_s if kind == "crt" else 0)
 
 
-def test_a_new_certificate_for_a_day_needs_no_renewal(one_node):
+def test_a_new_one_day_certificate_causes_no_warning(one_node):
     node = one_node.nodes[0]
     for kind in ("crt", "key"):
         (one_node.pki.dir / f"n1.{kind}").unlink()
@@ -71,61 +71,61 @@ def test_a_new_certificate_for_a_day_needs_no_renewal(one_node):
     assert Report(one_node).sections["tls"]["result"] == "ok"
 
 
-def test_certificates_that_end_soon_are_told(dated):
-    node = dated.nodes[0]
-    assert days_left(node, "client") == GOOD_FOR - 1 and days_left(node, "client", "ca") == 3649
+def test_certificates_that_expire_soon_are_reported(with_clocks):
+    node = with_clocks.nodes[0]
+    assert days_left(node, "client") == VALID_DAYS - 1 and days_left(node, "client", "ca") == 3649
     assert "[!]" not in admin(node, "/readyz?verbose")[1]
-    dated.go_to(GOOD_FOR - 20)
+    with_clocks.go_to(VALID_DAYS - 20)
     assert days_left(node, "peer") == 19
     status, page = admin(node, "/readyz?verbose")
     assert status == 200 and "[!]the certificate of the client port expires in 19 days\n" in page
     wait_for(lambda: "the certificate of the peer port expires in 19 days" in node.log(), "a warning")
-    assert "the certificate of the client port expires in 19 days" in dated.strongroom("status").stdout
-    assert any("peer port" in warning for warning in dated.members()["warnings"])
-    dated.go_to(GOOD_FOR - 14.1)
-    assert Report(dated, env=node.environment).sections["tls"]["result"] == "ok"  # by the node's clock
-    dated.go_to(GOOD_FOR - 13.9)
-    evidence = Report(dated, env=node.environment)
-    assert evidence.results("tls", "has less than 14 days left") == ["attention"] * 3  # not the CA
-    for one in dated.nodes:
-        evidence.expect("tls", "attention", f"CN={one.name}")
+    assert "the certificate of the client port expires in 19 days" in with_clocks.strongroom("status").stdout
+    assert any("peer port" in warning for warning in with_clocks.members()["warnings"])
+    with_clocks.go_to(VALID_DAYS - 14.1)
+    assert Report(with_clocks, env=node.environment).sections["tls"]["result"] == "ok"  # by the node's clock
+    with_clocks.go_to(VALID_DAYS - 13.9)
+    report = Report(with_clocks, env=node.environment)
+    assert report.results("tls", "has less than 14 days left") == ["attention"] * 3  # the CA is not reported
+    for one in with_clocks.nodes:
+        report.expect("tls", "attention", f"CN={one.name}")
 
 
-def test_new_certificates_are_taken_without_a_restart(dated):
-    """On every port; a certificate whose key has not come yet is no reason to stop."""
-    dated.go_to(GOOD_FOR - 5)
-    for node in dated.nodes:
-        make_again(dated, node.name, key_waits_s=6 if node is dated.nodes[0] else 0)
-    for node in dated.nodes:
+def test_new_certificates_are_loaded_without_a_restart(with_clocks):
+    """Every port reloads its files. A new certificate whose key has not arrived yet does not stop the node."""
+    with_clocks.go_to(VALID_DAYS - 5)
+    for node in with_clocks.nodes:
+        renew(with_clocks, node.name, key_delay_s=6 if node is with_clocks.nodes[0] else 0)
+    for node in with_clocks.nodes:
         wait_for(lambda node=node: min(days_left(node, "client"), days_left(node, "peer")) > 2000,
-                 "new files to be taken, by one port after the other")
-    assert "keeping the previous ones" in dated.nodes[0].log()
-    assert "[!]" not in admin(dated.nodes[0], "/readyz?verbose")[1]
-    make_again(dated, "app")
-    dated.go_to(GOOD_FOR + 5)  # the old ones have ended
-    leader = dated.wait_leader()
-    leader.kill()  # all links to it are made anew
+                 "both ports to load the new files")
+    assert "keeping the previous ones" in with_clocks.nodes[0].log()
+    assert "[!]" not in admin(with_clocks.nodes[0], "/readyz?verbose")[1]
+    renew(with_clocks, "app")
+    with_clocks.go_to(VALID_DAYS + 5)  # the old certificates have expired
+    leader = with_clocks.wait_leader()
+    leader.kill()  # forces new handshakes on all of its peer links
     leader.start()
-    dated.wait_ready()
-    dated.still_serves()
+    with_clocks.wait_ready()
+    with_clocks.still_serves()
 
 
-def test_the_morning_after_all_certificates_have_ended(dated):
-    """The runbook, with nodes that have lost their links and cannot be reached."""
-    dated.put("before", "1")
-    dated.go_to(GOOD_FOR + 1)
-    restarted, *others = dated.nodes
+def test_recovery_after_all_certificates_have_expired(with_clocks):
+    """Follows the runbook on nodes that have lost their peer links and that clients cannot reach."""
+    with_clocks.put("before", "1")
+    with_clocks.go_to(VALID_DAYS + 1)
+    restarted, *others = with_clocks.nodes
     restarted.kill()
-    restarted.start()  # what an operator tries first does not help
-    wait_for(lambda: "certificate has expired" in restarted.log(), "the reason to be told")
-    assert not any(can_call(node) for node in dated.nodes)
-    for node in dated.nodes:
-        Runbook(dated, "certificates", node, NAME=node.name, ADDRESS="127.0.0.1",
-                DAYS=DAYS, PKI=dated.pki.dir, CERTIFICATE=dated.pki.path(f"{node.name}.crt"),
-                PRIVATE_KEY=dated.pki.path(f"{node.name}.key")).run()
-    make_again(dated, "app")
-    dated.wait_ready()
-    assert dated.get("before") == "1"
-    dated.still_serves()
-    assert all(days_left(node, "client") > 0 for node in dated.nodes)
+    restarted.start()  # a restart does not help
+    wait_for(lambda: "certificate has expired" in restarted.log(), "the node to log the reason")
+    assert not any(can_call(node) for node in with_clocks.nodes)
+    for node in with_clocks.nodes:
+        Runbook(with_clocks, "certificates", node, NAME=node.name, ADDRESS="127.0.0.1",
+                DAYS=RENEWED_DAYS, PKI=with_clocks.pki.dir, CERTIFICATE=with_clocks.pki.path(f"{node.name}.crt"),
+                PRIVATE_KEY=with_clocks.pki.path(f"{node.name}.key")).run()
+    renew(with_clocks, "app")
+    with_clocks.wait_ready()
+    assert with_clocks.get("before") == "1"
+    with_clocks.still_serves()
+    assert all(days_left(node, "client") > 0 for node in with_clocks.nodes)
     assert all(node.process.poll() is None for node in others)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""strongroom user, role, auth and profile."""
+"""Tests the commands `strongroom user`, `role`, `auth`, and `profile`."""
 
 import os
 import signal
@@ -83,12 +83,12 @@ def test_profiles(sr, tmp_path):
     sr("profile", "use", "staging", **bare)
     assert sr("profile", "list", **bare).decode().split()[3:] == ["staging", "yes", live]
     assert sr.json("profile", "show", **bare)[0]["cacert"].startswith("/")
-    astray = {**bare, "STRONGROOM_ENDPOINTS": dead}
+    dead_endpoint = {**bare, "STRONGROOM_ENDPOINTS": dead}
     for words in (["list"], ["member", "list"], ["cluster", "move-leader", "n1"]):
         sr.json(*words, **bare)
-        assert dead in sr.fails(1, *words, **astray)
-        sr(*words, "--endpoints", live, **astray)
-        sr(*words, "--profile", "staging", **astray)
+        assert dead in sr.fails(1, *words, **dead_endpoint)
+        sr(*words, "--endpoints", live, **dead_endpoint)
+        sr(*words, "--profile", "staging", **dead_endpoint)
     sr("profile", "delete", "staging", **bare)
     assert "no profile staging" in sr.fails(2, "list", "--profile", "staging", **bare)
     (tmp_path / ".config/strongroom/profiles.json").write_text('{"profiles": {"a": {"endpoint": "x"}}}')

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Certificates and revocation lists as real CAs issue them: intermediates, partial lists, and bad renewals."""
+"""Tests certificates and revocation lists as real CAs issue them: intermediates, partial lists, and bad renewals."""
 
 import socket
 import ssl
@@ -39,7 +39,7 @@ def node(one_node):
     return one_node.nodes[0]
 
 
-# ---- Anchors ----
+# ---- Trust anchors ----
 
 def test_an_intermediate_is_an_anchor_and_its_sibling_is_not(tmp_path):
     with closing(Cluster(tmp_path, 2)) as cluster:
@@ -128,7 +128,7 @@ def test_only_complete_lists_are_accepted(node):
     assert not connect(context_of(node.cluster, lost), node.client_port)
 
 
-# ---- Checks before a switch ----
+# ---- Validation of new files ----
 
 def serves(node, certificate):
     with closing(connect(context_of(node.cluster, OURS.client("app")), node.client_port)) as tls:
@@ -171,14 +171,14 @@ def test_a_renewal_without_client_auth_is_reported_before_and_after_a_restart(no
     assert not any("reloaded TLS files" in line and "port=peer" in line for line in node.log().splitlines())
     node.kill()
     node.cluster.start()
-    wait_for(lambda: metric(node, "certificate_check_failed") == 1, "the fault of the files in use")
+    wait_for(lambda: metric(node, "certificate_check_failed") == 1, "the check of the files in use to fail")
     assert "will reject the TLS files in use" in node.log()
     OURS.node("n1").write(node.cluster.pki.path("n1"))
     reload(node, {})
     wait_for(lambda: metric(node, "certificate_check_failed") == 0, "the check to pass")
 
 
-def test_a_ca_that_changes_its_key_does_not_cut_a_node_off(node):
+def test_a_ca_key_change_does_not_isolate_a_node(node):
     """cert-manager replaces the certificate, key, and CA of one member at a time, in one step."""
     pki, secret, rekeyed = node.cluster.pki, node.dir / "secret", Authority("ours", ROOT)
     old, new = OURS.node("n1"), rekeyed.node("n1")
@@ -195,7 +195,7 @@ def test_a_ca_that_changes_its_key_does_not_cut_a_node_off(node):
     publish("1", old, OURS)
     configure(node, settings)
     node.cluster.start()
-    (pki.dir / "ca.crt").write_bytes(OURS.pem + rekeyed.pem)  # of the command
+    (pki.dir / "ca.crt").write_bytes(OURS.pem + rekeyed.pem)  # the CAs that the command trusts
     for version, cas, reason in ("2", [rekeyed], "change together"), ("3", [OURS, rekeyed], "its CA is new"):
         publish(version, new, *cas)
         wait_for(lambda reason=reason: node.log().count(reason) >= 2, "both ports to reject the files")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""client.tls.client_certificates: optional. A client without a certificate can only log in, and is then its user."""
+"""Tests `client.tls.client_certificates: optional`. A client without a certificate can only log in, and then has the
+permissions of its user."""
 
 import base64
 import http.client
@@ -51,7 +52,7 @@ def web(node, **options):
     return http.client.HTTPSConnection("127.0.0.1", node.client_port, context=context, timeout=WAIT_TIMEOUT_S)
 
 
-def ask(connection, path, body=None, token=None):
+def send(connection, path, body=None, token=None):
     connection.request("GET" if body is None else "POST", path, body and json.dumps(body),
                        {"Authorization": token} if token else {})
     response = connection.getresponse()
@@ -59,16 +60,16 @@ def ask(connection, path, body=None, token=None):
 
 
 def login(connection, name="nurse", password="secret"):
-    return json.loads(ask(connection, "/v3/auth/authenticate", {"name": name, "password": password})[1])["token"]
+    return json.loads(send(connection, "/v3/auth/authenticate", {"name": name, "password": password})[1])["token"]
 
 
 def put(connection, token):
-    return ask(connection, "/v3/kv/put", {"key": base64.b64encode(b"care/web").decode()}, token)[0]
+    return send(connection, "/v3/kv/put", {"key": base64.b64encode(b"care/web").decode()}, token)[0]
 
 
 def is_rejected(connection):
     try:
-        ask(connection, "/version")
+        send(connection, "/version")
     except (OSError, http.client.HTTPException):
         return True
     return False
@@ -77,19 +78,19 @@ def is_rejected(connection):
 @pytest.mark.parametrize("token, reason", [(None, "user name is empty"), ("forged", "auth token")])
 def test_without_a_valid_token_no_method_responds(node, token, reason):
     assert len(SERVED) > 70
-    with channel(node) as stranger:
+    with channel(node) as anonymous:
         for method in set(SERVED) - {"/etcdserverpb.Auth/Authenticate"}:
             with pytest.raises(grpc.RpcError) as raised:
-                next(stranger.unary_stream(method)(b"", timeout=WAIT_TIMEOUT_S, metadata=token and [("token", token)]))
+                next(anonymous.unary_stream(method)(b"", timeout=WAIT_TIMEOUT_S, metadata=token and [("token", token)]))
             assert reason in raised.value.details(), method
 
 
 def test_the_only_page_is_the_version(node):
-    stranger = web(node)
-    assert ask(stranger, "/version")[0] == 200
-    assert [ask(stranger, page)[0] for page in ("/metrics", "/health", "/livez", "/readyz")] == [403] * 4
-    assert put(stranger, None) == 400
-    assert ask(web(node, client="root"), "/metrics")[0] == 200
+    anonymous = web(node)
+    assert send(anonymous, "/version")[0] == 200
+    assert [send(anonymous, page)[0] for page in ("/metrics", "/health", "/livez", "/readyz")] == [403] * 4
+    assert put(anonymous, None) == 400
+    assert send(web(node, client="root"), "/metrics")[0] == 200
 
 
 def test_a_password_gives_the_permissions_of_its_user(node):
@@ -113,7 +114,7 @@ def test_a_password_gives_the_permissions_of_its_user(node):
     assert "administrator" in etcdctl("compact", "1", user="root:secret")
 
 
-def test_lease_renewals_end_with_the_token(node):
+def test_lease_renewals_fail_once_the_token_is_invalid(node):
     node.cluster.etcdctl("user", "add", "leaver:secret")
     requests = queue.Queue()
     with channel(node) as client:
@@ -128,21 +129,21 @@ def test_lease_renewals_end_with_the_token(node):
             next(call)
 
 
-def test_strangers_take_no_slot_from_clients(node):
+def test_unauthenticated_connections_take_no_slot_from_clients(node):
     client = web(node)
     token = login(client)
     context = node.cluster.tls_context(alpn=None, certificate=False)
-    strangers = [http.client.HTTPSConnection("127.0.0.1", node.client_port, context=context, timeout=WAIT_TIMEOUT_S)
-                 for _ in range(300)]  # more than connections_max and SR_PENDING_HANDSHAKES_MAX
-    assert not any(is_rejected(stranger) for stranger in strangers)
-    assert is_rejected(strangers[0])
+    unauthenticated = [http.client.HTTPSConnection("127.0.0.1", node.client_port, context=context, timeout=WAIT_TIMEOUT_S)
+                       for _ in range(300)]  # more than max_connections and SR_PENDING_HANDSHAKES_MAX
+    assert not any(is_rejected(anonymous) for anonymous in unauthenticated)
+    assert is_rejected(unauthenticated[0])
     assert put(client, token) == put(web(node), token) == put(web(node, client="root"), None) == 200
-    for stranger in strangers:
-        stranger.close()
+    for anonymous in unauthenticated:
+        anonymous.close()
 
 
 def hold_calls(node, count, body):
-    """A connection without a login, which has begun `count` calls with `body`, and completes none."""
+    """Returns an unauthenticated connection that has started `count` calls with `body` and completes none of them."""
     def frame(kind, flags, stream, payload):
         return struct.pack(">IBBI", len(payload), kind, flags, stream)[1:] + payload
 
@@ -150,17 +151,17 @@ def hold_calls(node, count, body):
               b"content-type": b"application/grpc"}
     headers = b"".join(bytes([0, len(name)]) + name + bytes([len(value)]) + value for name, value in fields.items())
     ping = b"all sent"
-    stranger = node.cluster.tls_context(certificate=False).wrap_socket(
+    anonymous = node.cluster.tls_context(certificate=False).wrap_socket(
         socket.create_connection(("127.0.0.1", node.client_port), WAIT_TIMEOUT_S), server_hostname="127.0.0.1")
-    stranger.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS_FRAME, 0, 0, b""))
+    anonymous.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS_FRAME, 0, 0, b""))
     for first in range(0, count, 100):
-        stranger.sendall(b"".join(
+        anonymous.sendall(b"".join(
             frame(HEADERS_FRAME, END_HEADERS, 2 * i + 1, headers) + frame(DATA_FRAME, 0, 2 * i + 1, body)
             for i in range(first, first + 100)) + frame(PING_FRAME, 0, 0, ping))
         received = b""
         while ping not in received:
-            received += stranger.recv(65536) or pytest.fail("the connection was closed")
-    return stranger
+            received += anonymous.recv(65536) or pytest.fail("the connection was closed")
+    return anonymous
 
 
 @pytest.mark.parametrize("count, body", [(8000, b""), (900, struct.pack(">BI", 0, 60000) + bytes(16000))],
@@ -175,14 +176,14 @@ def test_clients_without_a_login_leave_memory_for_the_others(node, count, body):
             assert all(next(call) for call in watches)
         client = web(node)
         value = base64.b64encode(bytes(100000)).decode()
-        assert ask(client, "/v3/kv/put", {"key": base64.b64encode(b"care/2").decode(), "value": value},
-                   login(client))[0] == 200
+        assert send(client, "/v3/kv/put", {"key": base64.b64encode(b"care/2").decode(), "value": value},
+                    login(client))[0] == 200
 
 
 def test_the_audit_budget_throttles_each_user_separately(node):
     def read(token, size):
         key = base64.b64encode(b"care/" + os.urandom(size)).decode()
-        return ask(client, "/v3/kv/range", {"key": key}, token)[1]
+        return send(client, "/v3/kv/range", {"key": key}, token)[1]
 
     node.cluster.etcdctl("user", "add", "flood:secret")
     node.cluster.etcdctl("user", "grant-role", "flood", "care")

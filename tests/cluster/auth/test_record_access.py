@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every call that observes or changes a record: it needs permission, and an audit entry names the record.
+"""Tests that every call that reads or changes a record needs permission and produces an audit entry that names the
+record.
 
-Each row also runs right after its prefix was added to the audit policy, and before the audit has begun.
-The commands that import, export, or restore records have tables of their own.
+Each case also runs right after its prefix was added to the audit policy, and before auditing has started. The
+commands that import, export, or restore records have their own tables.
 """
 
 import collections
@@ -25,16 +26,16 @@ from harness.erasure.cluster import start_with_subjects  # noqa: F401
 from harness.erasure.cluster import deployment  # noqa: F401
 
 LEASE, MISSING_LEASE = 7, 8
-# reads: it returns something of the record that only a reader may know.
-Way = collections.namedtuple("Way", "name method request reads")
+# reads: the call reveals something about the record that requires read permission.
+Case = collections.namedtuple("Case", "name method request reads")
 
 
 def put(key, **more):
     return m.RequestOp(request_put=m.PutRequest(key=key, **more))
 
 
-def ways(prefix):
-    """In an order in which each call finds what it needs."""
+def cases(prefix):
+    """Returns the cases, ordered so that earlier calls create what later calls need."""
     key, end, election = prefix + b"1", prefix + b"2", prefix + b"e"
     get = m.RequestOp(request_range=m.RangeRequest(key=key))
     compare = m.Compare(key=key, target="VALUE", result="LESS", value=b"guess")
@@ -42,7 +43,7 @@ def ways(prefix):
     failing = [put(b"scratch/a", lease=MISSING_LEASE)]
     delete_many = m.RequestOp(request_delete_range=m.DeleteRangeRequest(key=b"scratch/x", range_end=b"scratch/y"))
     leader = m.LeaderKey(name=election, key=election + b"/%x" % LEASE, lease=LEASE)
-    return [Way(*row) for row in (
+    return [Case(*row) for row in (
         ("put", "KV/Put", m.PutRequest(key=key, lease=LEASE), False),
         ("put with prev_kv", "KV/Put", m.PutRequest(key=key, lease=LEASE, prev_kv=True), True),
         ("failing put", "KV/Put", m.PutRequest(key=key + b"/none", ignore_value=True), False),
@@ -55,7 +56,7 @@ def ways(prefix):
         ("watch", "Watch/Watch", m.WatchRequest(create_request=m.WatchCreateRequest(key=key)), True),
         ("compare", "KV/Txn", m.TxnRequest(compare=[compare]), True),
         ("compare and write", "KV/Txn", m.TxnRequest(compare=[compare], success=[put(b"scratch/a")]), True),
-        ("compare and weigh", "KV/Txn", m.TxnRequest(compare=[compare], success=[delete_many]), True),
+        ("compare and delete a range", "KV/Txn", m.TxnRequest(compare=[compare], success=[delete_many]), True),
         ("compare and fail", "KV/Txn", m.TxnRequest(compare=[compare], success=failing, failure=failing), True),
         ("padded compare and fail", "KV/Txn",
          m.TxnRequest(compare=[*padding, compare], success=failing, failure=failing), True),
@@ -83,11 +84,11 @@ def path_of(method):
 
 
 def error_of(channel, method, request):
-    """The error text of the first answer, or ""."""
+    """Returns the error text of the first response, or ""."""
     call = channel.unary_stream(f"/{path_of(method)}")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
     try:
-        answer = next(call)
-        return m.WatchResponse.FromString(answer).cancel_reason if method == "Watch/Watch" else ""
+        response = next(call)
+        return m.WatchResponse.FromString(response).cancel_reason if method == "Watch/Watch" else ""
     except grpc.RpcError as error:
         return error.details()
     finally:
@@ -97,13 +98,13 @@ def error_of(channel, method, request):
 def test_the_table_has_every_method_of_the_services_with_records():
     services = ("etcdserverpb.KV/", "etcdserverpb.Watch/", "etcdserverpb.Lease/", "v3lockpb.", "v3electionpb.")
     served = {method for method, _, _ in METHODS if method.startswith(services)}
-    untested = {method.split("/")[1] for method in served - {path_of(way.method) for way in ways(b"")}}
+    untested = {method.split("/")[1] for method in served - {path_of(case.method) for case in cases(b"")}}
     assert untested == {"Compact", "LeaseGrant", "LeaseKeepAlive", "LeaseLeases"}  # they name no record
 
 
 @pytest.fixture(scope="module")
-def guarded(tmp_path_factory):
-    """app may do everything. ops is an administrator, too, but may only read and write scratch/."""
+def with_auth(tmp_path_factory):
+    """The user app has all permissions. The user ops is also an administrator, but may only read and write scratch/."""
     with contextlib.closing(Cluster(tmp_path_factory.mktemp("access"), 1)) as cluster:
         cluster.pki.client("ops")
         cluster.nodes[0].administrators = ["app", "ops"]
@@ -119,61 +120,61 @@ def guarded(tmp_path_factory):
 
 
 @pytest.mark.parametrize("prefix", ["person/", "ward/"], ids=["configured", "added by a reload"])
-def test_every_way_is_authorized_and_audited(guarded, prefix):
-    node, = guarded.nodes
+def test_every_access_is_authorized_and_audited(with_auth, prefix):
+    node, = with_auth.nodes
     if prefix not in node.audit["read_prefixes"]:
         configure([node], read_prefixes=[*node.audit["read_prefixes"], prefix])
-        guarded.strongroom("cluster", "reload")
+        with_auth.strongroom("cluster", "reload")
     spans = {}
-    with node.channel() as app, guarded.channel(node.client_port, "ops") as ops:
+    with node.channel() as app, with_auth.channel(node.client_port, "ops") as ops:
         assert not error_of(app, "Lease/LeaseGrant", m.LeaseGrantRequest(ID=LEASE, TTL=600))
-        first = status(guarded)["log"]["last"]
-        for way in ways(prefix.encode()):
-            denial = error_of(ops, way.method, way.request)
-            assert "permission denied" in denial or "role `export`" in denial, way.name
-            assert bool(error_of(app, way.method, way.request)) == ("fail" in way.name), way.name
-            # A write follows the entries of both calls in the log, and marks their end.
-            assert not error_of(app, "KV/Put", m.PutRequest(key=b"mark/" + way.name.encode()))
-    for mark in search(guarded, "--prefix", "mark/", "--operation", "put"):
-        if mark["entry"] > first:
-            spans[mark["keys"][0]["key"].removeprefix("mark/")] = range(first + 1, mark["entry"])
-            first = mark["entry"]
-    naming = {entry["entry"] for entry in search(guarded, "--prefix", prefix) if entry["user"] == "app"}
-    denied = {entry["entry"] for entry in search(guarded, "--user", "ops", "--denied")}
-    for way in ways(prefix.encode()):
-        assert naming.intersection(spans[way.name]) and denied.intersection(spans[way.name]), way.name
+        first = status(with_auth)["log"]["last"]
+        for case in cases(prefix.encode()):
+            denial = error_of(ops, case.method, case.request)
+            assert "permission denied" in denial or "role `export`" in denial, case.name
+            assert bool(error_of(app, case.method, case.request)) == ("fail" in case.name), case.name
+            # This write follows the audit entries of both calls, and so delimits them.
+            assert not error_of(app, "KV/Put", m.PutRequest(key=b"mark/" + case.name.encode()))
+    for marker in search(with_auth, "--prefix", "mark/", "--operation", "put"):
+        if marker["entry"] > first:
+            spans[marker["keys"][0]["key"].removeprefix("mark/")] = range(first + 1, marker["entry"])
+            first = marker["entry"]
+    naming = {entry["entry"] for entry in search(with_auth, "--prefix", prefix) if entry["user"] == "app"}
+    denied = {entry["entry"] for entry in search(with_auth, "--user", "ops", "--denied")}
+    for case in cases(prefix.encode()):
+        assert naming.intersection(spans[case.name]) and denied.intersection(spans[case.name]), case.name
 
 
-def test_no_way_reads_before_the_audit_has_begun(tmp_path):
+def test_no_read_succeeds_before_auditing_has_started(tmp_path):
     with contextlib.closing(Cluster(tmp_path, 3)) as cluster:
         configure(cluster.nodes)
         cluster.bootstrap()
         node = cluster.nodes[0]
         node.start()
-        wait_for(node.status, "the node to answer")
+        wait_for(node.status, "the node to respond")
         with node.channel() as channel:
-            for way in ways(b"person/"):
-                if way.reads:
-                    expected = "not initialized yet" if way.method == "Watch/Watch" else "auditing has not started"
-                    assert expected in error_of(channel, way.method, way.request), way.name
+            for case in cases(b"person/"):
+                if case.reads:
+                    expected = "not initialized yet" if case.method == "Watch/Watch" else "auditing has not started"
+                    assert expected in error_of(channel, case.method, case.request), case.name
 
 
 @pytest.mark.parametrize("words, use", [(["import", "-"], "put"), (["export", "person/file/"], "read")],
                          ids=["import", "export"])
-def test_files_of_records_are_authorized_and_audited(guarded, words, use):
+def test_import_and_export_are_authorized_and_audited(with_auth, words, use):
     line = b'{"key": "person/file/1", "value": "x"}\n'
-    first = status(guarded)["log"]["last"]
-    ops = ["--cert", guarded.pki.path("ops.crt"), "--key", guarded.pki.path("ops.key")]
-    assert "permission denied" in Command(guarded).fails(1, *words, *ops, stdin=line)
-    Command(guarded)(*words, stdin=line)
+    first = status(with_auth)["log"]["last"]
+    ops = ["--cert", with_auth.pki.path("ops.crt"), "--key", with_auth.pki.path("ops.key")]
+    assert "permission denied" in Command(with_auth).fails(1, *words, *ops, stdin=line)
+    Command(with_auth)(*words, stdin=line)
     found = {(entry["user"], entry["outcome"] in ("ok", "admitted"))
-             for entry in search(guarded, "--key", "person/file/1")
+             for entry in search(with_auth, "--key", "person/file/1")
              if entry["entry"] > first and use in [key["use"] for key in entry["keys"]]}
     assert found == {("ops", False), ("app", True)}
 
 
-# The arguments that create a new cluster, and the entries about person/1/a that it then has. They are authorized by the
-# recovery key (test_restore.py) and by the role `export` (the table above).
+# The arguments that create a new cluster, and the audit entries for person/1/a that it must then contain. These
+# commands are authorized by the recovery key (test_restore.py) and by the role `export` (the table above).
 NEW_CLUSTERS = {
     "import": (["cluster", "import-etcd", "--from", "{path}/snapshot"], ["import"]),
     "restore": (["backup", "restore", "--at", "{revision}"], ["put", "restore"]),
@@ -204,7 +205,7 @@ def test_a_new_cluster_records_the_account_and_what_was_deleted(deployment, name
     cluster.strongroom(*(word.format(path=deployment.path, revision=revision) for word in words), *source,
                        "--config", node.config_path)
     deployment.start()
-    wait_for(lambda: status(cluster)["policy"]["enabled"] and status(cluster)["log"], "the audit to begin")
+    wait_for(lambda: status(cluster)["policy"]["enabled"] and status(cluster)["log"], "auditing to start")
 
     entries = [entry for entry in search(cluster, "--key", "person/1/a") if entry["operation"] in expected]
     assert [entry["operation"] for entry in entries] == expected

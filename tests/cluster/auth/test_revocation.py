@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Revocation lists and separate CAs, on every port, and what a node says that it has loaded."""
+"""Tests revocation lists and separate CAs on every port, and the TLS status that a node reports."""
 
 import shutil
 import signal
@@ -46,22 +46,22 @@ def test_a_revoked_client_loses_connections_and_sessions(node):
     node.cluster.start()
     lost, good = (node.cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
     ports = (node.client_port, node.admin_port)
-    first, page, innocent = (*(connect(lost, port) for port in ports), connect(good, node.client_port))
+    first, page, unaffected = (*(connect(lost, port) for port in ports), connect(good, node.client_port))
     session = first.session
     resumed = connect(lost, node.client_port, session)
-    innocent = connect(good, node.client_port, innocent.session)
-    assert resumed.session_reused and innocent.session_reused and is_served(page)
+    unaffected = connect(good, node.client_port, unaffected.session)
+    assert resumed.session_reused and unaffected.session_reused and is_served(page)
     revoke(node, "lost")
-    assert not is_served(resumed) and not is_served(page) and is_served(innocent)
+    assert not is_served(resumed) and not is_served(page) and is_served(unaffected)
     with suppress(ConnectionError):
-        assert first.recv(1) == b""  # it need not speak to be closed
+        assert first.recv(1) == b""  # an idle connection is closed too
     assert not connect(lost, node.client_port, session)
     assert all(connect(good, port) and not connect(lost, port) for port in ports)
     assert node.stop() == 0
 
 
 @pytest.mark.parametrize("expired", ["reject", "warn"])
-def test_a_list_that_has_expired(node, expired):
+def test_an_expired_revocation_list(node, expired):
     cluster = node.cluster
     faults.give_clocks(cluster)
     configure(node, with_lists(node, expired))
@@ -71,7 +71,7 @@ def test_a_list_that_has_expired(node, expired):
     faults.set_clock(node, 365 * 86400 - 200)
     assert Report(cluster, env=node.environment).sections["tls"]["result"] == "ok"  # by the node's clock
     before = connect(good, node.client_port)
-    faults.set_clock(node, 365 * 86400 + 1)  # its ticket is still good
+    faults.set_clock(node, 365 * 86400 + 1)  # the session ticket is still valid
     assert bool(connect(good, node.client_port, before.session)) == (expired == "warn")
     for port in (node.client_port, node.admin_port):
         assert bool(connect(good, port)) == (expired == "warn") and not connect(lost, port)
@@ -84,16 +84,16 @@ def test_a_list_that_has_expired(node, expired):
 
 
 def test_a_revoked_member_has_no_link_in_either_direction(cluster):
-    check_run, other, revoked = cluster.nodes
+    checking, other, revoked = cluster.nodes
     cluster.pki.make("revoke", cluster.pki.path("n3.crt"))
-    reload(check_run, {"peer.tls.crl": cluster.pki.path("ca.crl")})
-    for node, text in ((check_run, "other side: certificate revoked"), (revoked, "alert certificate revoked")):
+    reload(checking, {"peer.tls.crl": cluster.pki.path("ca.crl")})
+    for node, text in ((checking, "other side: certificate revoked"), (revoked, "alert certificate revoked")):
         wait_for(lambda: any(text in line and "direction=out" in line for line in node.log().splitlines()), text)
     cluster.put("k", "v", nodes=[other])
 
 
 @soak_only
-def test_a_snapshot_to_a_revoked_member_is_cut_off(lagging):  # noqa: F811
+def test_a_snapshot_to_a_revoked_member_is_aborted(lagging):  # noqa: F811
     cluster, follower = lagging
     others = [node for node in cluster.nodes if node is not follower]
     slow = {"raft.snapshot_bytes_per_second": 1 << 20}
@@ -105,15 +105,15 @@ def test_a_snapshot_to_a_revoked_member_is_cut_off(lagging):  # noqa: F811
     cluster.pki.make("revoke", cluster.pki.path(f"{follower.name}.crt"))
     for node in others:
         reload(node, {**slow, "peer.tls.crl": cluster.pki.path("ca.crl")})
-    wait_for(lambda: any("the peer's certificate is no longer trusted" in node.log() for node in others), "its end")
+    wait_for(lambda: any("the peer's certificate is no longer trusted" in node.log() for node in others), "the transfer to be aborted")
     for node in others:
         reload(node, {})
     wait_for(lambda: cluster.can_read(follower), "the snapshot")
-    [result] = cli_json(cluster, "cluster", "reload", "--endpoints-only", nodes=[follower])  # it has started anew meanwhile
+    [result] = cli_json(cluster, "cluster", "reload", "--endpoints-only", nodes=[follower])  # it has restarted to install the snapshot
     assert (result["changed"], result["needs_restart"]) == ([], ["client.threads"])
 
 
-def test_clients_get_a_ca_of_their_own(one_node):
+def test_the_client_port_can_use_a_separate_ca(one_node):
     [node] = one_node.nodes
     one_node.start()
     theirs = Pki(one_node.dir / "clients")
@@ -123,12 +123,12 @@ def test_clients_get_a_ca_of_their_own(one_node):
         assert not connect(client, node.client_port)
         reload(node, {"client.tls.ca": theirs.path("ca.crt")})
         assert connect(client, node.client_port) and not connect(member, node.client_port)
-        wait_for(lambda: not is_served(before), "the connection of the dropped CA to end")
+        wait_for(lambda: not is_served(before), "the connection of the removed CA to close")
     connect(one_node.tls_context(pki=theirs, alpn=["strongroom-peer"]), node.peer_port)
-    wait_for(lambda: any("component=peer" in line and "issuer" in line for line in node.log().splitlines()), "a refusal")
+    wait_for(lambda: any("component=peer" in line and "issuer" in line for line in node.log().splitlines()), "the peer port to reject the client")
 
 
-def test_lists_that_are_wrong_are_refused(node):
+def test_invalid_revocation_lists_are_rejected(node):
     pki, foreign = node.cluster.pki, Pki(node.dir / "foreign")
     foreign.make("crl")
     good = pki.read("ca.crl")
@@ -139,7 +139,7 @@ def test_lists_that_are_wrong_are_refused(node):
         foreign.make("revoke", pki.path("app.crt"))
 
 
-def test_files_that_were_refused_never_come_into_force(node):
+def test_rejected_files_never_take_effect(node):
     cluster, pki = node.cluster, node.cluster.pki
     settings = {**with_lists(node), "audit.enabled": True}
     configure(node, settings)
@@ -148,33 +148,33 @@ def test_files_that_were_refused_never_come_into_force(node):
     older = pki.read("ca.crl")
     revoke(node, "lost")
     fingerprint = x509.load_pem_x509_crl(pki.read("ca.crl")).fingerprint(SHA256()).hex()
-    wait_for(lambda: fingerprint in str(audited.search(cluster)), "the list in the audit")
+    wait_for(lambda: fingerprint in str(audited.search(cluster)), "the revocation list in the audit log")
     (node.dir / "crl").write_bytes(older)
     assert "older than the one in use" in reload(node, settings, check=False)["error"]
     cluster.strongroom("key", "rotate", "data")
-    wait_for(lambda: "keeping the previous ones" in node.log().partition("stopped; restarting")[2], "a new start")
+    wait_for(lambda: "keeping the previous ones" in node.log().partition("stopped; restarting")[2], "the node to reject the list after its restart")
     lost, good = (cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
     assert connect(good, node.client_port) and not connect(lost, node.client_port)
     pki.node("n2")
     for source, to in (("ca.crl", node.dir / "crl"), ("n2.crt", pki.path("n1.crt")), ("n2.key", pki.path("n1.key"))):
         shutil.copy(pki.path(source), to)
-    wait_for(lambda: "not valid for this node's name" in node.log(), "another node's pair to be refused")
+    wait_for(lambda: "not valid for this node's name" in node.log(), "another node's certificate to be rejected")
 
 
-def test_a_sealed_node_takes_a_list_that_revokes_its_own_certificate(node):
+def test_a_sealed_node_loads_a_list_that_revokes_its_own_certificate(node):
     configure(node, {**with_lists(node), "admin.tls.crl": node.cluster.pki.path("ca.crl")})
     node.cluster.start()
     node.process.send_signal(signal.SIGUSR2)
-    wait_for(lambda: 'msg="sealed"' in node.log(), "the seal")
+    wait_for(lambda: 'msg="sealed"' in node.log(), "the node to be sealed")
     own, good = (node.cluster.tls_context(name, alpn=()) for name in ("n1", "app"))
-    wait_for(lambda: connect(own, node.admin_port), "its admin port")
+    wait_for(lambda: connect(own, node.admin_port), "the admin port to accept connections")
     node.cluster.pki.make("revoke", node.cluster.pki.path("n1.crt"))
-    wait_for(lambda: "reloaded TLS files" in node.log(), "the list")
+    wait_for(lambda: "reloaded TLS files" in node.log(), "the revocation list to be loaded")
     assert connect(good, node.admin_port) and not connect(own, node.admin_port)
     assert node.stop() == 0
 
 
-def test_a_node_tells_what_it_has_loaded(node):
+def test_tls_status_reports_the_loaded_files(node):
     pki = node.cluster.pki
     node.cluster.start()
     pki.client("third")
@@ -182,8 +182,8 @@ def test_a_node_tells_what_it_has_loaded(node):
         revoke(node, name)
     (node.dir / "crl").write_text("not loaded")
     with node.channel() as channel:
-        answer = channel.unary_unary("/strongroom.v1.Node/TlsStatus")(b"", timeout=WAIT_TIMEOUT_S)
-    ports = messages.TlsStatusResponse.FromString(answer).ports
+        response = channel.unary_unary("/strongroom.v1.Node/TlsStatus")(b"", timeout=WAIT_TIMEOUT_S)
+    ports = messages.TlsStatusResponse.FromString(response).ports
     own, ca = (x509.load_pem_x509_certificate(pki.read(name)) for name in ("n1.crt", "ca.crt"))
     crl = x509.load_pem_x509_crl(pki.read("ca.crl"))
     assert crl.is_signature_valid(ca.public_key())
@@ -194,7 +194,7 @@ def test_a_node_tells_what_it_has_loaded(node):
             (one.subject.rfc4514_string(), one.serial_number, one.fingerprint(SHA256()).hex()) for one in (own, ca)]
         assert [(one.number, one.revoked, one.sha256) for one in port.revocation_lists] == [
             ("04", 2, crl.fingerprint(SHA256()).hex())]
-    for suite in (*ports[2].suites, "TLS_CHACHA20_POLY1305_SHA256"):  # this port has another library
+    for suite in (*ports[2].suites, "TLS_CHACHA20_POLY1305_SHA256"):  # the admin port accepts exactly the reported suites
         shown = subprocess.run(["openssl", "s_client", "-connect", ports[2].listen, "-ciphersuites", suite],
                                input="", capture_output=True, text=True, check=False).stdout
         assert (f"Cipher is {suite}" in shown) == (suite in ports[2].suites)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A client without a common name is known by its SPIFFE ID."""
+"""Tests that a client certificate without a common name is identified by its SPIFFE ID."""
 
 from contextlib import closing
 
@@ -55,7 +55,7 @@ def test_the_identity_of_a_certificate(cluster):
         assert entry.get("certificate", "") == expected, (common_names, uris)
 
 
-def test_it_names_an_administrator(cluster):
+def test_a_spiffe_id_can_be_an_administrator(cluster):
     cluster.strongroom("cluster", "reload", client="operator")
     assert "cluster.administrators" in cluster.strongroom("cluster", "reload", client="billing", check=False).stdout
 
@@ -67,7 +67,7 @@ def test_request_ids_are_kept_per_identity(cluster):
 
 
 def test_the_library_does_not_repeat_a_request_under_another_identity(cluster):
-    """The cluster would take it for a new request, and apply it twice."""
+    """The cluster would treat the retry as a new request and apply it twice."""
     with connect(cluster, **identity(cluster.pki, "billing")) as one, \
             connect(cluster, **identity(cluster.pki, "operator")) as other:
         first = one.put("repeated", "v")
@@ -75,7 +75,7 @@ def test_the_library_does_not_repeat_a_request_under_another_identity(cluster):
         assert one.put("repeated", "v", repeat=first.request_id).revision == first.revision == cluster.revision()
 
 
-def test_it_names_a_user(cluster):
+def test_a_spiffe_id_can_be_a_user(cluster):
     assert "longer than 64" in cluster.etcdctl("user", "add", BILLING, "--new-user-password", "p",
                                                check=False).stderr
     for words in (f"user add {BILLING} --no-password", "role add care", "role grant-permission care readwrite care",
@@ -86,7 +86,7 @@ def test_it_names_a_user(cluster):
         assert "denied" in cluster.strongroom("get", "other", client="billing", check=False).stderr
         assert cluster.strongroom("get", "care", client="operator", check=False).returncode == 1
         cluster.caller = "billing"
-        with closing(cluster.nodes[0].channel()) as channel:  # a watch is authorized again by its user's name
+        with closing(cluster.nodes[0].channel()) as channel:  # a watch is reauthorized by user name
             request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=b"care"))
             watch = rpc_pb2_grpc.WatchStub(channel).Watch(iter([request]), timeout=WAIT_TIMEOUT_S)
             assert next(watch).created

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Users and roles by Debian's etcdctl and python3-etcd3, on three nodes."""
+"""Tests users and roles on three nodes, with Debian's etcdctl and python3-etcd3."""
 
 import concurrent.futures
 import contextlib
@@ -20,8 +20,8 @@ WRITER = ("--user", "writer:www")
 
 
 @pytest.fixture(scope="module")
-def guarded(tmp_path_factory):
-    cluster = Cluster(tmp_path_factory.mktemp("guarded"), 3)
+def with_auth(tmp_path_factory):
+    cluster = Cluster(tmp_path_factory.mktemp("auth"), 3)
     try:
         cluster.start()
         setup_users(cluster)
@@ -30,24 +30,24 @@ def guarded(tmp_path_factory):
         cluster.close()
 
 
-def refused(cluster, text, *arguments, **options):
+def expect_error(cluster, text, *arguments, **options):
     result = cluster.etcdctl(*arguments, check=False, **options)
     assert result.returncode != 0, result.stdout
     assert text in result.stderr, result.stderr
 
 
-def test_who_may_read_and_write(guarded):
-    guarded.etcdctl(*WRITER, "put", "care/a", "1")
-    for node in guarded.nodes:
-        assert guarded.etcdctl(*READER, "get", "care/a", "--print-value-only",
-                               nodes=[node]).stdout == "1\n"
-        refused(guarded, "permission denied", *READER, "put", "care/a", "2", nodes=[node])
-        refused(guarded, "permission denied", *READER, "get", "other", nodes=[node])
-        refused(guarded, "permission denied", *READER, "get", "", "--prefix", nodes=[node])
-        refused(guarded, "user name is empty", "get", "care/a", nodes=[node])
-        refused(guarded, "authentication failed, invalid user ID or password",
-                "--user", "reader:wrong", "get", "care/a", nodes=[node])
-    guarded.etcdctl(*ROOT, "put", "other", "1")
+def test_roles_control_reads_and_writes(with_auth):
+    with_auth.etcdctl(*WRITER, "put", "care/a", "1")
+    for node in with_auth.nodes:
+        assert with_auth.etcdctl(*READER, "get", "care/a", "--print-value-only",
+                                 nodes=[node]).stdout == "1\n"
+        expect_error(with_auth, "permission denied", *READER, "put", "care/a", "2", nodes=[node])
+        expect_error(with_auth, "permission denied", *READER, "get", "other", nodes=[node])
+        expect_error(with_auth, "permission denied", *READER, "get", "", "--prefix", nodes=[node])
+        expect_error(with_auth, "user name is empty", "get", "care/a", nodes=[node])
+        expect_error(with_auth, "authentication failed, invalid user ID or password",
+                     "--user", "reader:wrong", "get", "care/a", nodes=[node])
+    with_auth.etcdctl(*ROOT, "put", "other", "1")
 
 
 def connect(cluster, node, **login):
@@ -63,45 +63,45 @@ def token_of(cluster, node, name, password):
                              timeout=WAIT_TIMEOUT_S).token
 
 
-def test_a_remembered_answer_is_for_its_user_alone(guarded):
-    node = guarded.nodes[0]
+def test_a_deduplicated_response_is_returned_only_to_its_user(with_auth):
+    node = with_auth.nodes[0]
 
     def put(user, password, key):
-        metadata = [("token", token_of(guarded, node, user, password)), ("strongroom-request-id", "ab" * 16)]
+        metadata = [("token", token_of(with_auth, node, user, password)), ("strongroom-request-id", "ab" * 16)]
         return etcdrpc.KVStub(node.channel()).Put(etcdrpc.PutRequest(key=key, prev_kv=True), metadata=metadata,
                                                   timeout=WAIT_TIMEOUT_S).prev_kv.value
-    guarded.etcdctl(*ROOT, "put", "hidden", "secret")
+    with_auth.etcdctl(*ROOT, "put", "hidden", "secret")
     assert put("root", "open sesame", b"hidden") == b"secret"
     assert put("writer", "www", b"care/new") == b""
     assert put("root", "open sesame", b"hidden") == b"secret"
 
 
-def test_a_replay_needs_the_permissions_of_its_request(guarded):
-    node = guarded.nodes[0]
-    guarded.etcdctl(*ROOT, "put", "lent", "secret")
-    guarded.etcdctl(*ROOT, "role", "grant-permission", "writer", "read", "lent")
+def test_a_replay_needs_the_permissions_of_its_request(with_auth):
+    node = with_auth.nodes[0]
+    with_auth.etcdctl(*ROOT, "put", "lent", "secret")
+    with_auth.etcdctl(*ROOT, "role", "grant-permission", "writer", "read", "lent")
 
     def read(key, *metadata):
         request = etcdrpc.TxnRequest(success=[{"request_range": {"key": key}}, {"request_put": {"key": b"care/seen"}}])
-        metadata = [("token", token_of(guarded, node, "writer", "www")), *metadata]
+        metadata = [("token", token_of(with_auth, node, "writer", "www")), *metadata]
         return etcdrpc.KVStub(node.channel()).Txn(request, metadata=metadata, timeout=WAIT_TIMEOUT_S)
     attempts = ([("strongroom-request-id", "cd" * 16)],
                 [("strongroom-request-id", "ce" * 16), ("strongroom-request-tag", "01" * 16)])
     for metadata in attempts:
         assert read(b"lent", *metadata).responses[0].response_range.kvs[0].value == b"secret"
-    guarded.etcdctl(*ROOT, "role", "revoke-permission", "writer", "lent")
+    with_auth.etcdctl(*ROOT, "role", "revoke-permission", "writer", "lent")
     for metadata in attempts:
         for key, error in ((b"lent", "permission denied"), (b"care/harmless", "already used")):
             with pytest.raises(grpc.RpcError, match=error):
                 read(key, *metadata)
 
 
-def test_request_ids_with_passwords(guarded):
-    stubs = [etcdrpc.AuthStub(node.channel()) for node in guarded.nodes]
+def test_request_ids_with_passwords(with_auth):
+    stubs = [etcdrpc.AuthStub(node.channel()) for node in with_auth.nodes]
     once = ("strongroom-request-id", "00112233-4455-6677-8899-aabbccddeeff")
-    root = {"metadata": [("token", token_of(guarded, guarded.nodes[0], "root", "open sesame")), once],
+    root = {"metadata": [("token", token_of(with_auth, with_auth.nodes[0], "root", "open sesame")), once],
             "timeout": WAIT_TIMEOUT_S}
-    for stub in stubs:  # each node hashes it again
+    for stub in stubs:  # each node hashes the password again
         stub.UserAdd(etcdrpc.AuthUserAddRequest(name="retried", password="first"), **root)
     with pytest.raises(grpc.RpcError, match="already used"):
         stubs[0].UserAdd(etcdrpc.AuthUserAddRequest(name="retried", password="second"), **root)
@@ -122,13 +122,13 @@ def serves(cluster, node, token):
     try:
         get(cluster, node, token, b"care/a")
         return True
-    except grpc.RpcError as error:  # it starts; but a token that is none any more will not do
+    except grpc.RpcError as error:  # the node may still be starting, but must not reject the token
         assert error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
         return False
 
 
-def test_python_etcd3_logs_in(guarded):
-    client = connect(guarded, guarded.nodes[0], user="writer", password="www")
+def test_python_etcd3_logs_in(with_auth):
+    client = connect(with_auth, with_auth.nodes[0], user="writer", password="www")
     client.put("care/py", "1")
     assert client.get("care/py")[0] == b"1"
     with pytest.raises(Exception, match="permission denied"):
@@ -136,22 +136,22 @@ def test_python_etcd3_logs_in(guarded):
     client.close()
 
 
-def test_a_token_works_everywhere_and_survives_a_restart(guarded):
-    """Nothing of it, nor of any password, is on a disk or in a log."""
-    tokens = [token_of(guarded, node, "writer", "www") for node in guarded.nodes]
+def test_a_token_works_everywhere_and_survives_a_restart(with_auth):
+    """Also checks that neither a token nor a password is stored on disk or logged."""
+    tokens = [token_of(with_auth, node, "writer", "www") for node in with_auth.nodes]
     for token in tokens:
-        for node in guarded.nodes:  # at once: a node that has not heard of it catches up
-            get(guarded, node, token, b"care/a")
-    for node in guarded.nodes:
+        for node in with_auth.nodes:  # no wait: a node that has not applied the login yet catches up first
+            get(with_auth, node, token, b"care/a")
+    for node in with_auth.nodes:
         assert node.stop() == 0, node.log()
-    for node in guarded.nodes:
+    for node in with_auth.nodes:
         for needle in (b"open sesame", *(token.encode() for token in tokens)):
             for directory in (node.data_dir, node.log_path.parent):
                 assert found_in(directory, needle) == []
-    for node in guarded.nodes:
+    for node in with_auth.nodes:
         node.start()
-    for node in guarded.nodes:
-        wait_for(lambda node=node: serves(guarded, node, tokens[0]), f"{node.name} to serve")
+    for node in with_auth.nodes:
+        wait_for(lambda node=node: serves(with_auth, node, tokens[0]), f"{node.name} to serve")
 
 
 def test_etcdctl_resumes_its_watch_with_a_new_token(tmp_path):
@@ -176,25 +176,25 @@ def test_etcdctl_resumes_its_watch_with_a_new_token(tmp_path):
                 watch.terminate()
 
 
-def test_simultaneous_logins_succeed_or_can_be_retried(guarded):
-    guarded.etcdctl(*ROOT, "user", "add", "crowd:only-for-tests")
-    stub = etcdrpc.AuthStub(guarded.channel(guarded.nodes[0].client_port))
+def test_simultaneous_logins_succeed_or_can_be_retried(with_auth):
+    with_auth.etcdctl(*ROOT, "user", "add", "crowd:only-for-tests")
+    stub = etcdrpc.AuthStub(with_auth.channel(with_auth.nodes[0].client_port))
     request = etcdrpc.AuthenticateRequest(name="crowd", password="only-for-tests")
     logins = [stub.Authenticate.future(request, timeout=WAIT_TIMEOUT_S) for _ in range(150)]
     assert {login.code() for login in logins} <= {grpc.StatusCode.OK, grpc.StatusCode.UNAVAILABLE}
 
 
-def test_a_flood_of_logins_does_not_stop_others(guarded):
-    """Wrong passwords of users that do not exist, from 64 at a time, while others read."""
-    node = guarded.nodes[0]
-    token = token_of(guarded, node, "writer", "www")
-    stub = etcdrpc.AuthStub(guarded.channel(node.client_port))
+def test_a_flood_of_logins_does_not_stop_others(with_auth):
+    """Sends 64 concurrent logins for nonexistent users while another client reads."""
+    node = with_auth.nodes[0]
+    token = token_of(with_auth, node, "writer", "www")
+    stub = etcdrpc.AuthStub(with_auth.channel(node.client_port))
     until = time.monotonic() + 3
 
     def guess(number):
         errors = set()
         while time.monotonic() < until:
-            request = etcdrpc.AuthenticateRequest(name=f"nobody{number}", password="guess")
+            request = etcdrpc.AuthenticateRequest(name=f"unknown{number}", password="guess")
             errors.add(stub.Authenticate.future(request, timeout=WAIT_TIMEOUT_S).exception().details())
         return errors
 
@@ -202,7 +202,7 @@ def test_a_flood_of_logins_does_not_stop_others(guarded):
         guesses = [pool.submit(guess, number) for number in range(64)]
         reads = 0
         while time.monotonic() < until:
-            get(guarded, node, token, b"care/a")
+            get(with_auth, node, token, b"care/a")
             reads += 1
         errors = set().union(*(guess.result() for guess in guesses))
     assert errors <= {"etcdserver: authentication failed, invalid user ID or password",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Man pages and completion, as they are installed, with the real man, bash, zsh and fish."""
+"""Tests the installed man pages and shell completion with the real man, bash, zsh, and fish."""
 
 import os
 import re
@@ -18,14 +18,14 @@ def output(*argv, **options):
 
 
 def children(*words):
-    """The commands that the help of a group lists."""
+    """Returns the commands that the help of a group lists."""
     sections = re.findall(r"^(?:Records|Security|Operations|Tools|Commands):\n((?:  .*\n)+)",
                           output(STRONGROOM, *words, "--help"), re.M)
     return re.findall(r"^  ([a-z-]+)", "".join(sections), re.M)
 
 
 def commands(*words):
-    """All groups and commands from this one down, as lists of words."""
+    """Returns this command and all groups and commands below it, as lists of words."""
     return [list(words), *(command for name in children(*words) for command in commands(*words, name))]
 
 
@@ -99,7 +99,7 @@ def env(prefix, tmp_path):
     (["bash", "--norc"], ". $XDG_DATA_DIRS/bash-completion/completions/strongroom"),
     (["zsh", "-f"], "fpath+=$XDG_DATA_DIRS/zsh/site-functions; autoload compinit; compinit -uD; bindkey -e"),
 ], ids=["bash", "zsh"])
-def test_the_tab_key(env, tmp_path, shell, setup):
+def test_tab_completion(env, tmp_path, shell, setup):
     with Terminal(shell, env, tmp_path) as terminal:
         terminal.expect("ready> ")
         terminal.type(setup + "\n")

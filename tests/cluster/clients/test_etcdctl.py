@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Debian's etcdctl, as people use it."""
+"""Tests everyday commands of Debian's etcdctl."""
 
 import base64
 import json
@@ -107,12 +107,12 @@ def test_binary_and_large_values(shared):
     shared.etcdctl("del", "ctl/large")
 
 
-def test_there_are_no_alarms(shared):
+def test_alarm_disarm_without_alarms(shared):
     failed = shared.etcdctl("alarm", "disarm", check=False)
-    assert failed.returncode == 0 and failed.stdout == ""  # there is none
+    assert failed.returncode == 0 and failed.stdout == ""  # there is no alarm to disarm
 
 
-def test_headers_name_the_node_that_answers(shared):
+def test_headers_identify_the_responding_node(shared):
     ids = set()
     for node in shared.nodes:
         header = shared.etcdctl_json("get", "nothing", nodes=[node])["header"]

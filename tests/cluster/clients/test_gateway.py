@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""etcd's JSON gateway: HTTP/1.1 and HTTP/2, as curl and Python speak them."""
+"""Tests etcd's JSON gateway over HTTP/1.1 and HTTP/2, with curl and Python."""
 
 import base64
 import hashlib
@@ -31,28 +31,28 @@ def connect(cluster, alpn=("http/1.1",), node=0):
 
 
 def post(connection, path, body=None, headers=None):
-    """The answer's HTTP status and its JSON."""
+    """Returns the HTTP status and the JSON body of the response."""
     connection.request("POST", path, json.dumps(body or {}), headers or {})
-    answer = connection.getresponse()
-    text = answer.read()
-    assert answer.getheader("content-type") == "application/json", text
-    assert answer.getheader("content-length") == str(len(text))
-    return answer.status, json.loads(text)
+    response = connection.getresponse()
+    text = response.read()
+    assert response.getheader("content-type") == "application/json", text
+    assert response.getheader("content-length") == str(len(text))
+    return response.status, json.loads(text)
 
 
 def test_put_get_delete(connection):
-    status, answer = post(connection, "/v3/kv/put", {"key": b64("gw/a"), "value": b64("1")})
-    assert status == 200 and sorted(answer) == ["header"]
-    assert int(answer["header"]["revision"]) > 1 and int(answer["header"]["raft_term"]) > 0
-    _, answer = post(connection, "/v3beta/kv/range", {"key": b64("gw/a")})
-    assert answer["count"] == "1"
-    kv = answer["kvs"][0]
+    status, response = post(connection, "/v3/kv/put", {"key": b64("gw/a"), "value": b64("1")})
+    assert status == 200 and sorted(response) == ["header"]
+    assert int(response["header"]["revision"]) > 1 and int(response["header"]["raft_term"]) > 0
+    _, response = post(connection, "/v3beta/kv/range", {"key": b64("gw/a")})
+    assert response["count"] == "1"
+    kv = response["kvs"][0]
     assert (kv["key"], kv["value"], kv["version"]) == (b64("gw/a"), b64("1"), "1")
-    assert "lease" not in kv and "more" not in answer
-    _, answer = post(connection, "/v3/kv/deleterange", {"key": b64("gw/a"), "prevKv": True})
-    assert answer["deleted"] == "1" and answer["prev_kvs"] == [kv]
-    _, answer = post(connection, "/v3/kv/range", {"key": b64("gw/a")})
-    assert sorted(answer) == ["header"]
+    assert "lease" not in kv and "more" not in response
+    _, response = post(connection, "/v3/kv/deleterange", {"key": b64("gw/a"), "prevKv": True})
+    assert response["deleted"] == "1" and response["prev_kvs"] == [kv]
+    _, response = post(connection, "/v3/kv/range", {"key": b64("gw/a")})
+    assert sorted(response) == ["header"]
 
 
 def test_transaction(connection):
@@ -60,23 +60,23 @@ def test_transaction(connection):
     create = {"compare": [{"result": "EQUAL", "target": "CREATE", "key": key, "create_revision": 0}],
               "success": [{"request_put": {"key": key, "value": b64("1")}}],
               "failure": [{"request_txn": {"success": [{"requestRange": {"key": key}}]}}]}
-    _, answer = post(connection, "/v3/kv/txn", create)
-    assert answer["succeeded"] is True
-    revision = answer["header"]["revision"]
-    assert answer["responses"] == [{"response_put": {"header": {"revision": revision}}}]
-    _, answer = post(connection, "/v3/kv/txn", create)
-    assert "succeeded" not in answer
-    nested = answer["responses"][0]["response_txn"]
+    _, response = post(connection, "/v3/kv/txn", create)
+    assert response["succeeded"] is True
+    revision = response["header"]["revision"]
+    assert response["responses"] == [{"response_put": {"header": {"revision": revision}}}]
+    _, response = post(connection, "/v3/kv/txn", create)
+    assert "succeeded" not in response
+    nested = response["responses"][0]["response_txn"]
     assert nested["header"] == {} and nested["succeeded"] is True
     assert nested["responses"][0]["response_range"]["count"] == "1"
 
 
-# 2^53 + 1 and the like: a reader of doubles would change them.
+# A parser that reads numbers as doubles would round values such as 2^53 + 1.
 @pytest.mark.parametrize("revision", [9007199254740993, "9007199254740993", 9223372036854775807])
 def test_numbers_keep_their_value(connection, revision):
-    status, answer = post(connection, "/v3/kv/range", {"key": b64("a"), "revision": revision})
-    assert status == 400 and answer["message"] == ("etcdserver: mvcc: required revision is a future"
-                                                   " revision")
+    status, response = post(connection, "/v3/kv/range", {"key": b64("a"), "revision": revision})
+    assert status == 400 and response["message"] == ("etcdserver: mvcc: required revision is a future"
+                                                     " revision")
 
 
 @pytest.mark.parametrize("path, body, status, code, message", [
@@ -100,21 +100,21 @@ def test_errors(connection, path, body, status, code, message):
 
 
 def test_metadata(connection):
-    status, answer = post(connection, "/v3/kv/range", {"key": "YQ=="}, {"Grpc-Timeout": "0m"})
-    assert (status, answer["code"], answer["error"]) == (504, 4, "context deadline exceeded")
+    status, response = post(connection, "/v3/kv/range", {"key": "YQ=="}, {"Grpc-Timeout": "0m"})
+    assert (status, response["code"], response["error"]) == (504, 4, "context deadline exceeded")
     headers = {"Grpc-Metadata-Hasleader": "true", "Authorization": "a.1", "Grpc-Timeout": "20S"}
     assert post(connection, "/v3/kv/range", {"key": "YQ=="}, headers)[0] == 200
 
 
 def get(connection, path, method="GET", body=None):
     connection.request(method, path, body)
-    answer = connection.getresponse()
-    return answer.status, answer.getheader("content-type"), answer.read().decode()
+    response = connection.getresponse()
+    return response.status, response.getheader("content-type"), response.read().decode()
 
 
 def test_pages(connection):
     version = {"etcdserver": "3.7.0", "etcdcluster": "3.7.0", "storage": "3.7.0"}
-    for _ in range(2):  # Patroni sends a body with it, which must not become the next request
+    for _ in range(2):  # Patroni sends a body, which must not be parsed as the next request
         status, kind, text = get(connection, "/version", body="{}")
         assert (status, kind, json.loads(text)) == (200, "application/json", version)
     assert get(connection, "/health?serializable=true&exclude=NOSPACE") == (
@@ -140,17 +140,17 @@ def test_a_learner_is_not_ready(one_node):
                      nodes=one_node.nodes[:1])
     learner.start()
 
-    def says(path):
+    def fetch(path):
         try:
             return get(connect(one_node, node=1), path)[::2]
         except OSError:
             return None
-    refusal = (503, "[-]non_learner failed: not supported for learner\n")
-    wait_for(lambda: says("/readyz") == says("/readyz/non_learner") == refusal and
-             says("/readyz?exclude=non_learner") == (200, "ok\n"), "the learner's pages")
+    not_ready = (503, "[-]non_learner failed: not supported for learner\n")
+    wait_for(lambda: fetch("/readyz") == fetch("/readyz/non_learner") == not_ready and
+             fetch("/readyz?exclude=non_learner") == (200, "ok\n"), "the learner's pages")
 
 
-def test_what_is_not_there(connection):
+def test_unknown_paths_and_methods(connection):
     plain = "text/plain; charset=utf-8"
     assert get(connection, "/v3/kv/nothing", "POST") == (404, plain, "Not Found\n")
     assert get(connection, "/v3/kv/range/", "POST") == (404, plain, "Not Found\n")
@@ -160,9 +160,9 @@ def test_what_is_not_there(connection):
     assert get(connection, "/version", "POST") == (405, plain, "Method Not Allowed\n")
     assert get(connection, "/version", "HEAD") == (200, "application/json", "")
     connection.request("OPTIONS", "/v3/kv/range")
-    answer = connection.getresponse()
-    assert answer.status == 200 and answer.read() == b""
-    assert answer.getheader("access-control-allow-origin") == "*"
+    response = connection.getresponse()
+    assert response.status == 200 and response.read() == b""
+    assert response.getheader("access-control-allow-origin") == "*"
 
 
 def curl(cluster, *arguments, **options):
@@ -172,8 +172,8 @@ def curl(cluster, *arguments, **options):
          pki.path("app.key"), *arguments], capture_output=True, text=True, timeout=60, **options)
 
 
-@pytest.mark.parametrize("version, answered", [("1.0", "1.1"), ("1.1", "1.1"), ("2", "2")])
-def test_curl(shared, version, answered):
+@pytest.mark.parametrize("version, negotiated", [("1.0", "1.1"), ("1.1", "1.1"), ("2", "2")])
+def test_curl(shared, version, negotiated):
     url = f"https://127.0.0.1:{shared.nodes[0].client_port}/v3/kv/"
     key = b64(f"gw/{version}")
     version = f"--http{version}"
@@ -186,13 +186,13 @@ def test_curl(shared, version, answered):
     assert "revision" in json.loads(put.stdout)["header"], put
     found = curl(shared, version, "-w", "%{http_version}", "-d", json.dumps({"key": key}),
                  url + "range")
-    assert found.stdout.endswith(answered)
-    answer, _ = json.JSONDecoder().raw_decode(found.stdout)
-    assert answer["kvs"][0]["value"] == value and answer["kvs"][0]["version"] == "2"
+    assert found.stdout.endswith(negotiated)
+    response, _ = json.JSONDecoder().raw_decode(found.stdout)
+    assert response["kvs"][0]["value"] == value and response["kvs"][0]["version"] == "2"
 
 
-def test_requests_in_a_row(shared):
-    """Pipelining: all are sent before the first is answered, the last in pieces."""
+def test_pipelined_requests(shared):
+    """Sends all requests before it reads the first response, and the last one in fragments."""
     context = shared.tls_context(alpn=())
     body = json.dumps({"key": b64("gw/none")}).encode()
     request = (b"POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % len(body) +
@@ -213,7 +213,7 @@ def test_requests_in_a_row(shared):
 
 
 class Stream:
-    """The answer of a stream, chunk by chunk, as Patroni and etcd3gw read it."""
+    """Reads a streaming response chunk by chunk, as Patroni and etcd3gw do."""
 
     def __init__(self, cluster, path, *messages):
         body = "".join(json.dumps(message) for message in messages).encode()
@@ -238,7 +238,7 @@ class Stream:
         return lines[0].split()[1]
 
     def next(self):
-        """The message of the next chunk; None at the end."""
+        """Returns the message in the next chunk, or None at the end of the stream."""
         size = int(self.file.readline(), 16)
         text = self.file.read(size)
         assert self.file.read(2) == b"\r\n"
@@ -265,16 +265,17 @@ def test_watch(shared, connection):
                                       "mod_revision": deleted["header"]["revision"]}}]
 
 
-def test_a_watch_without_watchers_ends(shared):
-    """Patroni would take it for one that works. But it comes back at once, so the end takes a second."""
+def test_a_watch_stream_without_watchers_is_closed(shared):
+    """Patroni would treat an open stream as a working watch. It reconnects immediately, so the close is delayed by a
+    second."""
     create = {"create_request": {"key": b64("b"), "range_end": b64("a")}}
     with Stream(shared, "/v3/watch", create) as stream:
         assert stream.head() == b"200"
-        refused = stream.next()
-        began = time.monotonic()
-        assert refused["canceled"] and refused["watch_id"] == "-1"
+        rejected = stream.next()
+        started = time.monotonic()
+        assert rejected["canceled"] and rejected["watch_id"] == "-1"
         assert stream.next() is None
-        assert time.monotonic() - began > 0.8
+        assert time.monotonic() - started > 0.8
 
 
 def test_snapshot(shared):
@@ -285,13 +286,13 @@ def test_snapshot(shared):
 
 
 def test_leases(shared, connection):
-    lease = 3614880349289148761  # a double would make 3614880349289148928 of it
-    _, answer = post(connection, "/v3/lease/grant", {"TTL": 60, "ID": lease, "ttl": 1, "id": 2})
-    assert (answer["ID"], answer["TTL"]) == (str(lease), "60")
+    lease = 3614880349289148761  # a double would round this to 3614880349289148928
+    _, response = post(connection, "/v3/lease/grant", {"TTL": 60, "ID": lease, "ttl": 1, "id": 2})
+    assert (response["ID"], response["TTL"]) == (str(lease), "60")
     post(connection, "/v3/kv/put", {"key": b64("gw/l"), "lease": lease})
-    _, answer = post(connection, "/v3/kv/lease/timetolive", {"ID": str(lease), "keys": True})
-    assert answer["grantedTTL"] == "60" and answer["keys"] == [b64("gw/l")]
-    for connected in (connection, connection):  # the answer ends, and the connection goes on
+    _, response = post(connection, "/v3/kv/lease/timetolive", {"ID": str(lease), "keys": True})
+    assert response["grantedTTL"] == "60" and response["keys"] == [b64("gw/l")]
+    for connected in (connection, connection):  # the response completes, and the connection stays open
         connected.request("POST", "/v3/lease/keepalive", json.dumps({"ID": lease}))
         line = connected.getresponse().read()
         assert line.endswith(b"\n") and json.loads(line)["result"]["TTL"] == "60"
@@ -309,9 +310,9 @@ def test_leases(shared, connection):
 
 def test_users(shared, connection):
     def call(path, body=None, token=None):
-        status, answer = post(connection, f"/v3/{path}", body,
-                              {} if token is None else {"Authorization": token})
-        return status, answer.get("message", answer)
+        status, response = post(connection, f"/v3/{path}", body,
+                                {} if token is None else {"Authorization": token})
+        return status, response.get("message", response)
 
     root = {"name": "root", "password": "only-for-tests"}
     assert call("auth/authenticate", root) == (400, "etcdserver: authentication is not enabled")
@@ -326,7 +327,7 @@ def test_users(shared, connection):
         assert call("kv/range", {"key": "YQ=="}, token)[0] == 200
         assert call("kv/range", {"key": "YQ=="}, "x.1") == (401, "etcdserver: invalid auth token")
         assert call("kv/range", {"key": "YQ=="}) == (400, "etcdserver: user name is empty")
-        assert call("cluster/member/list")[0] == 200  # Patroni asks before it logs in
+        assert call("cluster/member/list")[0] == 200  # Patroni calls this before it logs in
     finally:
         token = call("auth/authenticate", root)[1]["token"]
         assert call("auth/disable", token=token)[0] == 200
@@ -334,9 +335,9 @@ def test_users(shared, connection):
 
 def test_streams_over_http2(shared):
     url = f"https://127.0.0.1:{shared.nodes[0].client_port}/v3/"
-    refused = curl(shared, "--http2", "-d", '{"create_request":{"key":"Yg==","range_end":"YQ=="}}',
-                   url + "watch")
-    lines = refused.stdout.splitlines()
+    rejected = curl(shared, "--http2", "-d", '{"create_request":{"key":"Yg==","range_end":"YQ=="}}',
+                    url + "watch")
+    lines = rejected.stdout.splitlines()
     assert len(lines) == 1 and json.loads(lines[0])["result"]["canceled"] is True
     renewed = curl(shared, "--http2", "-d", '{"ID":5}{"ID":6}', url + "lease/keepalive")
     assert [json.loads(line)["result"]["ID"] for line in renewed.stdout.splitlines()] == ["5", "6"]

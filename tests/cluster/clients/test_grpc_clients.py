@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What gRPC's own libraries do when they are told to, and etcd takes."""
+"""Tests optional features of the gRPC libraries that etcd supports."""
 
 import grpc
 import pytest
@@ -16,30 +16,30 @@ def kv(shared):
 def test_compressed_requests(kv, compression):
     for value in (b"", b"v", b"v" * 1000000):
         kv.Put(rpc_pb2.PutRequest(key=b"packed", value=value), compression=compression, timeout=60)
-        answer = kv.Range(rpc_pb2.RangeRequest(key=b"packed"), compression=compression, timeout=60)
-        assert answer.kvs[0].value == value
+        response = kv.Range(rpc_pb2.RangeRequest(key=b"packed"), compression=compression, timeout=60)
+        assert response.kvs[0].value == value
 
 
 def test_many_large_puts_at_once_on_one_connection(kv):
-    """100 MB: they wait their turn, none is refused."""
+    """The puts total 100 MB. They are queued, and none is rejected."""
     value = b"v" * 1000000
     calls = [kv.Put.future(rpc_pb2.PutRequest(key=b"large/%d" % (i % 10), value=value), timeout=300)
              for i in range(100)]
     for call in calls:
-        if call.exception():  # a machine may be too busy for so much, and says so
+        if call.exception():  # on a busy machine, some may time out
             assert "request timed out" in call.details(), call.details()
     kv.DeleteRange(rpc_pb2.DeleteRangeRequest(key=b"large/", range_end=b"large0"), timeout=60)
 
 
-def test_the_health_of_a_node_is_watched(one_node):
-    """A probe that waits for news hears of a stop at once, and is not left hanging."""
+def test_a_health_watch_fails_when_the_node_stops(one_node):
+    """A health watch fails as soon as the node stops, instead of hanging."""
     one_node.start()
     node = one_node.nodes[0]
     with node.channel() as channel:
         statuses = channel.unary_stream("/grpc.health.v1.Health/Watch")(b"", timeout=60)
         assert next(statuses) == b"\x08\x01"  # SERVING
         node.stop()
-        with pytest.raises(grpc.RpcError) as ended:
+        with pytest.raises(grpc.RpcError) as raised:
             next(statuses)
-    assert ended.value.code() == grpc.StatusCode.UNAVAILABLE
-    assert ended.value.details() == "etcdserver: server stopped"
+    assert raised.value.code() == grpc.StatusCode.UNAVAILABLE
+    assert raised.value.details() == "etcdserver: server stopped"

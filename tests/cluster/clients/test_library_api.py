@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the programs of tests/library against a node of ours, and against an etcd.
+"""Runs the programs in tests/library against a Strongroom node and against etcd.
 
-STRONGROOM_LIBRARY_BUILD names another build for the programs alone, such as a sanitized one.
+STRONGROOM_LIBRARY_BUILD selects another build, such as a sanitized one, for these programs only.
 """
 
 import os
@@ -29,7 +29,7 @@ def run(name, environment):
 def test_library_on_a_node(one_node, name):
     one_node.start()
     run(name, one_node.environment())
-    if name == "records":  # its 100 concurrent appends alone took several thousand without a queue
+    if name == "records":  # unqueued, its 100 concurrent appends would take several thousand transactions
         with urllib.request.urlopen(f"http://127.0.0.1:{one_node.nodes[0].admin_port}/metrics") as page:
             assert int(re.search(rb'KV/Txn",code="OK"} (\d+)', page.read())[1]) < 2000
 

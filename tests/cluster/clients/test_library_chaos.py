@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""16 clients of libstrongroom count while everything goes wrong: see library_load.c.
-The variables of test_linearizability.py hold here, too. A soak takes five minutes."""
+"""Checks that each write of 16 libstrongroom clients (library_load.c) is applied exactly once while faults are
+injected.
+
+The environment variables of test_linearizability.py also apply here. A soak run takes five minutes.
+"""
 
 import collections
 import contextlib
@@ -21,14 +24,14 @@ from harness.faults.chaos import shuffled_forever  # noqa: F401
 from harness.library.client import PROGRAMS, REPEATABLE, SOAK, percentile, soak_only
 
 SECONDS = 60 * float(os.environ.get("STRONGROOM_CHAOS_MINUTES") or (5 if SOAK else 0.1))
-PAUSE_MS = 50 if SOAK else 150  # of a client between its writes, on average
+PAUSE_MS = 50 if SOAK else 150  # average pause between the writes of one client
 KINDS = ("txn", "counter", "journal", "fenced")
 WATCHERS = 6
 
 
 class Load(contextlib.AbstractContextManager):
     def __init__(self, cluster, seed, flags):
-        self.said = collections.defaultdict(list)  # the other words of each line, by its first
+        self.output = collections.defaultdict(list)  # first word of an output line: the remaining words
         self.written_ns = []
         self.process = subprocess.Popen(
             [PROGRAMS / "library_load", str(seed), str(PAUSE_MS), str(flags)], text=True,
@@ -39,7 +42,7 @@ class Load(contextlib.AbstractContextManager):
     def _read(self):
         for line in self.process.stdout:
             first, *rest = line.split()
-            self.said[first].append(rest)
+            self.output[first].append(rest)
             if first == "done":
                 self.written_ns.append(time.monotonic_ns())
 
@@ -56,13 +59,13 @@ class Load(contextlib.AbstractContextManager):
         wait_for(lambda: len(self.written_ns) >= count or self.process.poll(), "writes")
         assert self.process.poll() is None
 
-    def longest_gap_s(self, begin_ns, end_ns):
-        times = [begin_ns, *(at for at in self.written_ns if at > begin_ns), end_ns]
+    def longest_gap_s(self, start_ns, end_ns):
+        times = [start_ns, *(at for at in self.written_ns if at > start_ns), end_ns]
         return max(b - a for a, b in zip(times, times[1:])) / 1e9
 
     def done(self, kind):
-        """(number, tag) of the writes that were acknowledged."""
-        return sorted((int(number), int(tag)) for of, number, tag in self.said["done"] if of == kind)
+        """Returns (number, tag) for each acknowledged write."""
+        return sorted((int(number), int(tag)) for its_kind, number, tag in self.output["done"] if its_kind == kind)
 
 
 def run(cluster, seconds, flags=0, unknown_min=1):
@@ -70,63 +73,63 @@ def run(cluster, seconds, flags=0, unknown_min=1):
     order = shuffled_forever(chooser, cluster.faults)
     with Load(cluster, chooser.randrange(1 << 30), flags) as load:
         wait_for(lambda: all(map(load.done, KINDS)), "writes of each kind")
-        begun = time.monotonic()
-        while time.monotonic() - begun < seconds or len(load.said["unknown"]) < unknown_min:
-            assert time.monotonic() - begun < seconds + WAIT_TIMEOUT_S, "too few outcomes are unknown"
-            one_fault(cluster, load, chooser, next(order), begun)
+        started = time.monotonic()
+        while time.monotonic() - started < seconds or len(load.output["unknown"]) < unknown_min:
+            assert time.monotonic() - started < seconds + WAIT_TIMEOUT_S, "too few outcomes are unknown"
+            one_fault(cluster, load, chooser, next(order), started)
         cluster.wait_ready()
     return load
 
 
 def stored(cluster, prefix):
-    """[key, value], as another client than ours reads them."""
+    """Returns [key, value] pairs, read with a client other than libstrongroom."""
     with cluster.wait_leader().channel() as channel:
         found = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(
             key=prefix.encode(), range_end=prefix.encode() + b"~"), timeout=WAIT_TIMEOUT_S)
     return [[record.key.decode(), record.value.decode()] for record in found.kvs]
 
 
-def lost_and_doubled(cluster, load):
-    """Each number up to the stored one belongs to one acknowledged write. A write without a
-    number of its own is lost. A number without a write is one effect too many."""
-    lost = doubled = 0
+def lost_and_duplicated(cluster, load):
+    """Counts lost and duplicated writes. Each number up to the stored one must belong to exactly one acknowledged
+    write. A write without its own number was lost, and a number without a write is a duplicate."""
+    lost = duplicated = 0
     for kind in KINDS:
         last = (len(stored(cluster, "journal/")) if kind == "journal"
                 else int(stored(cluster, kind)[0][1]))
         owned = len({number for number, _ in load.done(kind) if 1 <= number <= last})
         lost += len(load.done(kind)) - owned
-        doubled += last - owned
-    return lost, doubled
+        duplicated += last - owned
+    return lost, duplicated
 
 
 @needs_network
-def test_library_writes_once_in_chaos(make_chaos_cluster, record_property):
+def test_library_writes_are_applied_once_under_faults(make_chaos_cluster, record_property):
     cluster = make_chaos_cluster("abc")
     load = run(cluster, SECONDS)
-    lost, doubled = lost_and_doubled(cluster, load)
-    late = [float(ms) for ms, in load.said["late"]]
+    lost, duplicated = lost_and_duplicated(cluster, load)
+    late = [float(ms) for ms, in load.output["late"]]
     figures = (", ".join(f"{kind} {len(load.done(kind))}" for kind in KINDS) +
-               f"; lost {lost}, doubled {doubled}; {len(load.said['unknown'])} unknown, "
-               f"{len(load.said['resolved'])} resolved; {len(late)} deadlines passed, overshoot "
+               f"; lost {lost}, duplicated {duplicated}; {len(load.output['unknown'])} unknown, "
+               f"{len(load.output['resolved'])} resolved; {len(late)} deadlines passed, overshoot "
                f"p99 {percentile(late, 0.99):.1f} ms, worst {max(late):.1f} ms")
     print(figures)
     record_property("figures", figures)
-    assert not collections.Counter(map(" ".join, load.said["wrong"]))
-    assert (lost, doubled) == (0, 0)
-    assert len(load.said["unknown"]) == len(load.said["resolved"])
+    assert not collections.Counter(map(" ".join, load.output["wrong"]))
+    assert (lost, duplicated) == (0, 0)
+    assert len(load.output["unknown"]) == len(load.output["resolved"])
     journal = stored(cluster, "journal/")
     assert journal == [[f"journal/{number:020}", str(tag)] for number, tag in load.done("journal")]
     for watcher in map(str, range(WATCHERS)):
-        assert [event for who, *event in load.said["event"] if who == watcher] == journal
-        assert [watcher, stored(cluster, "counter")[0][1]] in load.said["cached"]
+        assert [event for receiver, *event in load.output["event"] if receiver == watcher] == journal
+        assert [watcher, stored(cluster, "counter")[0][1]] in load.output["cached"]
     tokens = [token for _, token in load.done("fenced")]
     assert tokens == sorted(set(tokens))
 
 
 @soak_only
 @needs_network
-def test_without_request_ids_writes_are_doubled(make_chaos_cluster, record_property):
+def test_without_request_ids_writes_are_duplicated(make_chaos_cluster, record_property):
     cluster = make_chaos_cluster("abc")
-    lost, doubled = lost_and_doubled(cluster, run(cluster, 10, REPEATABLE, unknown_min=100))
-    record_property("figures", f"lost {lost}, doubled {doubled}")
-    assert doubled > 0
+    lost, duplicated = lost_and_duplicated(cluster, run(cluster, 10, REPEATABLE, unknown_min=100))
+    record_property("figures", f"lost {lost}, duplicated {duplicated}")
+    assert duplicated > 0

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""libstrongroom and one node: connections that break, certificates and tokens."""
+"""Tests libstrongroom against one node: broken connections, certificates, and tokens."""
 
 import contextlib
 import os
@@ -59,7 +59,7 @@ def test_a_client_behind_a_load_balancer_leaves_a_node_without_a_leader(cluster)
     lone, *others = cluster.nodes
     cluster.wait_caught_up()
     lone.kill()
-    # It starts again, but no peer link works in either direction.
+    # Restart the node with no working peer link in either direction.
     lone.address_overrides = [{"name": other.name, "peer_address": f"127.0.0.1:{free_port()}"} for other in others]
     config = lone.config()
     config["peer"]["listen"] = f"127.0.0.1:{free_port()}"
@@ -72,9 +72,9 @@ def test_a_client_behind_a_load_balancer_leaves_a_node_without_a_leader(cluster)
         client.put("k", "1")
 
 
-# ---- Connections that break ----
+# ---- Broken connections ----
 
-def test_an_unknown_outcome_stays_unknown_until_somebody_gets_the_answer(single, relay, client):
+def test_an_outcome_stays_unknown_until_a_retry_gets_a_response(single, relay, client):
     relay.spoil = lambda _: b""
     unknown = client.put("once", "1", timeout_ms=200, expect="OUTCOME_UNKNOWN")
     wait_for(lambda: single.get("once") == "1", "the write")
@@ -93,9 +93,9 @@ def test_an_unknown_outcome_stays_unknown_until_somebody_gets_the_answer(single,
 
 @pytest.mark.parametrize("call, code", [("put", "OK"), ("counter_add", "TIMEOUT"),
                                         ("journal_append", "TIMEOUT")])
-def test_an_id_is_good_for_nine_minutes_and_for_many_repeats(client, call, code):
+def test_a_request_id_is_valid_for_nine_minutes_and_many_retries(client, call, code):
     def aged(minutes):
-        """The id of a write that has never arrived."""
+        """Returns a request ID of the given age that the cluster has never received."""
         date = int((time.time() - minutes * 60) * 1000).to_bytes(6, "big")
         return [*date, *client.put("other").request_id[6:]]
 
@@ -110,7 +110,7 @@ def test_an_id_is_good_for_nine_minutes_and_for_many_repeats(client, call, code)
         [1] if code == "OK" else [])
 
 
-def test_a_watch_is_told_of_compaction_and_a_cache_reads_anew(single, relay, client):
+def test_a_watch_reports_compaction_and_a_cache_reloads(single, relay, client):
     client.put("c/gone")
     client.watch("c/", flags=PREFIX)
     client.cache_open("c/")
@@ -123,7 +123,7 @@ def test_a_watch_is_told_of_compaction_and_a_cache_reads_anew(single, relay, cli
     client.cache_get("c/gone", expect="NOT_FOUND")
 
 
-def test_a_holder_that_is_cut_off_is_told_and_fenced(single, relay, client):
+def test_a_disconnected_lock_holder_is_notified_and_fenced(single, relay, client):
     lease = client.acquire("lock", ttl=2).lease
     with cut_off(relay), connect(single) as other:
         other.acquire("lock", ttl=60)
@@ -132,9 +132,9 @@ def test_a_holder_that_is_cut_off_is_told_and_fenced(single, relay, client):
     client.get("fenced", expect="NOT_FOUND")
 
 
-def test_nothing_grows_with_reconnects(relay, client, record_property):
+def test_reconnects_leak_no_resources(relay, client, record_property):
     def after(reconnects):
-        """The least of the last rounds: a connection may be half made in one."""
+        """Returns the minimum usage over the last rounds, because any one round may see a half-open connection."""
         usage = []
         for _ in range(reconnects):
             relay.lead_to(relay.port)
@@ -154,30 +154,30 @@ def test_nothing_grows_with_reconnects(relay, client, record_property):
     assert now[1:] == before[1:]
 
 
-# ---- Who is who ----
+# ---- Certificates, cluster identity, and logins ----
 
-def refusal(client):
-    result = client.put("refused", flags=FAIL_FAST, expect="UNAVAILABLE")
+def connect_error(client):
+    result = client.put("rejected", flags=FAIL_FAST, expect="UNAVAILABLE")
     assert "127.0.0.1" in result.message and result.hint
     return result.message
 
 
-def test_certificates_that_do_not_fit_are_named(single, tmp_path):
+def test_certificate_errors_name_their_cause(single, tmp_path):
     with connect(single, ca=Pki(tmp_path / "other").path("ca.crt")) as client:
-        assert "certificate" in refusal(client)
+        assert "certificate" in connect_error(client)
         assert "certificate" in client.get("k", timeout_ms=100, expect="TIMEOUT").message
     with connect(single, certificate=None, private_key=None) as client:
-        assert "certificate required" in refusal(client)
+        assert "certificate required" in connect_error(client)
     with connect(single, endpoints=f"[::ffff:127.0.0.1]:{single.nodes[0].client_port}") as client:
-        assert "mismatch" in refusal(client)
+        assert "mismatch" in connect_error(client)
 
 
-def test_certificates_are_replaced(single, relay, tmp_path):
+def test_replaced_certificates_are_reloaded(single, relay, tmp_path):
     own = Pki(tmp_path / "own")
     own.client("app")
     with connect(single, **relay.config, **identity(own)) as client:
         for file in ("ca.crt", "app.crt", "app.key"):
-            refusal(client)
+            connect_error(client)
             shutil.copy(single.pki.path(file), own.dir)
         client.put("replaced")
 
@@ -187,7 +187,7 @@ def test_an_address_that_leads_to_another_cluster_is_not_used(single, relay, cli
         shutil.copytree(single.pki.dir, other.pki.dir, dirs_exist_ok=True)
         other.start()
         relay.lead_to(other.nodes[0].client_port)
-        wait_for(lambda: "another cluster" in client.put("astray", timeout_ms=100,
+        wait_for(lambda: "another cluster" in client.put("misrouted", timeout_ms=100,
                                                          expect=None).message, "the reason")
         assert other.revision() == 1
     relay.lead_to(single.nodes[0].client_port)
@@ -195,32 +195,32 @@ def test_an_address_that_leads_to_another_cluster_is_not_used(single, relay, cli
 
 
 @pytest.fixture(scope="module")
-def guarded(tmp_path_factory):
-    with contextlib.closing(Cluster(tmp_path_factory.mktemp("guarded"), 1,
+def with_auth(tmp_path_factory):
+    with contextlib.closing(Cluster(tmp_path_factory.mktemp("auth"), 1,
                                     auth={"token_max_age": "2s", "max_login_attempts": 4})) as cluster:
         cluster.start()
         setup_users(cluster)
         yield cluster
 
 
-def test_tokens_are_renewed(guarded):
-    with connect(guarded, user="writer", password="www") as writer, \
-            connect(guarded, user="reader", password="rrr") as reader:
+def test_tokens_are_renewed(with_auth):
+    with connect(with_auth, user="writer", password="www") as writer, \
+            connect(with_auth, user="reader", password="rrr") as reader:
         reader.watch("care/n")
         lease = writer.lease_grant(ttl=4).lease
         writer.counter_add("care/n")
         writer.lease_wait(id=lease, timeout_ms=4500, expect="TIMEOUT")
         writer.counter_add("care/n")
         assert reader.values(2) == ["1", "2"]
-        guarded.etcdctl(*ROOT, "user", "passwd", "writer", "--interactive=false", stdin="new\n")
+        with_auth.etcdctl(*ROOT, "user", "passwd", "writer", "--interactive=false", stdin="new\n")
         writer.put("care/n", expect="UNAUTHENTICATED")
         writer.set_password(password="new")
         writer.counter_add("care/n")
         assert reader.values(1) == ["3"]
 
 
-def test_a_wrong_password_does_not_lock_its_user_out(guarded):
-    with connect(guarded, user="reader", password="mistaken") as client:
+def test_a_wrong_password_does_not_lock_its_user_out(with_auth):
+    with connect(with_auth, user="reader", password="mistaken") as client:
         for _ in range(50):
             assert "mistaken" not in str(client.get("care/none", expect="UNAUTHENTICATED"))
             time.sleep(0.2 if SOAK else 0.01)

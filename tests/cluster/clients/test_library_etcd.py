@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""libstrongroom and other servers: a real etcd, and some that answer garbage."""
+"""Tests libstrongroom against other servers: a real etcd, and servers that send malformed responses."""
 
 import concurrent.futures
 import os
@@ -49,24 +49,24 @@ def test_etcd_with_and_without_tls_and_users(tmp_path):
     secure = f"https://127.0.0.1:{free_port()}"
     with Etcd(tmp_path / "data", "--cert-file", pki.path("e1.crt"), "--key-file", pki.path("e1.key"),
               "--trusted-ca-file", pki.path("ca.crt"), "--bcrypt-cost", "4", also_at=secure) as etcd:
-        ways = [{"endpoints": url(etcd.port)}, {"endpoints": secure, **identity(pki)}]
-        for way in ways:
-            with Client(**way) as client:
+        configs = [{"endpoints": url(etcd.port)}, {"endpoints": secure, **identity(pki)}]
+        for config in configs:
+            with Client(**config) as client:
                 use_everything(client)
         etcd.etcdctl("user", "add", "root:secret")
         etcd.etcdctl("auth", "enable")
-        for way in ways:
-            with Client(**way, user="root", password="secret") as client:
+        for config in configs:
+            with Client(**config, user="root", password="secret") as client:
                 use_everything(client)
                 for call in (client.put, client.watch):
-                    for turn in ("disable", "enable"):  # which ends all tokens
-                        etcd.etcdctl("--user", "root:secret", "auth", turn)
+                    for action in ("disable", "enable"):  # this invalidates all tokens
+                        etcd.etcdctl("--user", "root:secret", "auth", action)
                     call("k")
 
 
 @pytest.mark.parametrize("flags, code, version", [(0, "OUTCOME_UNKNOWN", 1), (REPEATABLE, "OK", 2)])
-def test_etcd_gets_a_write_again_only_if_that_is_harmless(etcd, flags, code, version):
-    def lose_the_answer(data):
+def test_a_write_to_etcd_is_retried_only_if_it_is_repeatable(etcd, flags, code, version):
+    def drop_response(data):
         if etcd.etcdctl("get", code):
             relay.spoil = None
             raise ConnectionResetError
@@ -74,19 +74,19 @@ def test_etcd_gets_a_write_again_only_if_that_is_harmless(etcd, flags, code, ver
 
     with Relay(etcd.port, "http") as relay, Client(**relay.config, silence_ms=30_000) as client:
         client.status()
-        relay.spoil = lose_the_answer
+        relay.spoil = drop_response
         assert not any(client.put(code, flags=flags, expect=code).request_id)
         assert client.get(code).records[0].version == version
 
 
-def test_etcd_does_not_throw_us_out_for_pings(etcd):
-    """It would after the third that comes within five seconds of another."""
+def test_etcd_does_not_disconnect_the_client_for_too_many_pings(etcd):
+    """etcd closes a connection after the third ping that comes within five seconds of the previous one."""
     with Relay(etcd.port, "http") as relay, Client(**relay.config) as client:
-        answers = []
-        relay.spoil = lambda data: answers.append(data) or data
+        responses = []
+        relay.spoil = lambda data: responses.append(data) or data
         client.watch("quiet")
         client.next(timeout_ms=25_000 if SOAK else 2000, expect="TIMEOUT")
-        assert b"too_many_pings" not in b"".join(answers)
+        assert b"too_many_pings" not in b"".join(responses)
 
 
 @soak_only
@@ -98,24 +98,24 @@ def test_etcd_renews_a_lease(etcd):
 
 
 def test_our_locks_and_those_of_etcdctl_exclude_each_other(etcd, tmp_path):
-    said = tmp_path / "said"
-    with Client(endpoints=url(etcd.port)) as client, said.open("w") as output:
+    output_path = tmp_path / "output"
+    with Client(endpoints=url(etcd.port)) as client, output_path.open("w") as output:
         client.acquire("door", ttl=60)
         with subprocess.Popen(["etcdctl", "--endpoints", url(etcd.port), "lock", "door"],
                               stdout=output, env={**os.environ, "ETCDCTL_API": "3"}) as other:
             try:
-                wait_for(lambda: len(client.get("door/", flags=PREFIX).records) == 2, "its key")
+                wait_for(lambda: len(client.get("door/", flags=PREFIX).records) == 2, "etcdctl to create its lock key")
                 client.put("inside", fence=True)
-                assert not said.read_text()
+                assert not output_path.read_text()
                 client.release()
-                wait_for(said.read_text, "etcdctl to hold the lock")
+                wait_for(output_path.read_text, "etcdctl to hold the lock")
                 client.acquire("door", ttl=60, flags=TRY, expect="UNAVAILABLE")
             finally:
                 other.terminate()
             client.acquire("door", ttl=60)
 
 
-# ---- Garbage ----
+# ---- Malformed responses ----
 
 @pytest.mark.parametrize("garbage", [
     b"", b"HTTP/1.1 400 Bad Request\r\n\r\n", b"\0\0\0\4\0\0\0\0\0" + b"\xff" * 100],
@@ -130,28 +130,28 @@ def test_a_server_that_speaks_no_http2(etcd, garbage):
         client.put("k", flags=REPEATABLE)
 
 
-class Liar(grpc.GenericRpcHandler):
-    """Gives the answers of an etcd, after `spoil` has had them."""
+class CorruptingProxy(grpc.GenericRpcHandler):
+    """Forwards calls to etcd, and passes each response through `spoil`."""
 
     def __init__(self, etcd):
         self.channel = etcd.channel
-        self.spoil = lambda method, answer: [answer]
+        self.spoil = lambda method, response: [response]
 
     def service(self, details):
         def handle(requests, context):
-            answers = self.channel.stream_stream(details.method)(requests)
-            context.add_callback(answers.cancel)
+            responses = self.channel.stream_stream(details.method)(requests)
+            context.add_callback(responses.cancel)
             try:
-                for answer in answers:
-                    yield from self.spoil(details.method, answer)
+                for response in responses:
+                    yield from self.spoil(details.method, response)
             except grpc.RpcError as error:
                 context.abort(error.code(), error.details())
         return grpc.stream_stream_rpc_method_handler(handle)
 
 
 @pytest.fixture
-def liar(etcd):
-    made = Liar(etcd)
+def proxy(etcd):
+    made = CorruptingProxy(etcd)
     server = grpc.server(concurrent.futures.ThreadPoolExecutor(32), [made])
     made.config = {"endpoints": url(server.add_insecure_port("127.0.0.1:0")), "only_endpoints": True}
     server.start()
@@ -160,29 +160,29 @@ def liar(etcd):
 
 
 @pytest.mark.parametrize("garbage", [[b"\xff" * 20], []], ids=["no protobuf", "no message"])
-def test_a_write_with_a_senseless_answer_is_not_said_to_have_failed(liar, garbage):
-    liar.spoil = lambda method, answer: garbage if ".KV/" in method else [answer]
-    with Client(**liar.config) as client:
+def test_a_write_with_a_malformed_response_is_not_reported_as_failed(proxy, garbage):
+    proxy.spoil = lambda method, response: garbage if ".KV/" in method else [response]
+    with Client(**proxy.config) as client:
         client.get("k", expect="PROTOCOL")
         assert client.put("k", expect=None).code in ("OUTCOME_UNKNOWN", "RESPONSE_LOST")
 
 
-def test_spoilt_answers_neither_crash_nor_hang(liar):
+def test_corrupt_responses_cause_no_crash_or_hang(proxy):
     chooser = random.Random(1)
 
-    def spoil(_, answer):
-        at = chooser.randrange(len(answer))
-        header = answer[:2 + answer[1]]
-        return chooser.choice([[answer]] * 8 + [
-            [b""], [header], [header + b"\x10\1"], [answer[len(header):]], [answer, answer],
-            [answer * 2], [answer[:at]], [answer[:at] + chooser.randbytes(1) + answer[at + 1:]]])
+    def spoil(_, response):
+        at = chooser.randrange(len(response))
+        header = response[:2 + response[1]]
+        return chooser.choice([[response]] * 8 + [
+            [b""], [header], [header + b"\x10\1"], [response[len(header):]], [response, response],
+            [response * 2], [response[:at]], [response[:at] + chooser.randbytes(1) + response[at + 1:]]])
 
-    liar.spoil = spoil
+    proxy.spoil = spoil
     codes = set()
     for number in range(100 if SOAK else 4):
-        with Client(**liar.config, timeout_ms=100) as client:
+        with Client(**proxy.config, timeout_ms=100) as client:
             for call in ("status", "members", "watch", "cache_open", "counter_add", "next", "get",
                          "journal_append", "cache_get", "range", "next", "delete", "lease_grant"):
-                codes.add(getattr(client, call)(f"spoilt{number}", ttl=2, expect=None).code)
+                codes.add(getattr(client, call)(f"mangle{number}", ttl=2, expect=None).code)
             client.acquire(f"lock{number}", ttl=2, expect=None)
     assert codes - {"OK"}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""libstrongroom finds the right node, and leaves the wrong one."""
+"""Tests that libstrongroom discovers the members, routes each call to the best one, and fails over."""
 
 import contextlib
 import random
@@ -30,7 +30,7 @@ def cut(node):
     return node.cluster.network.heal
 
 
-def test_from_one_address_to_the_leader_and_the_own_zone(shared):
+def test_one_endpoint_is_enough_to_find_the_leader_and_the_local_zone(shared):
     first, near = shared.followers()
     with connect(shared, [first], zone=near.zone) as client:
         for _ in range(2):
@@ -44,13 +44,13 @@ def test_from_one_address_to_the_leader_and_the_own_zone(shared):
 @pytest.mark.parametrize("fault, leads", [
     (fault, leads) for fault in (pause, part, cut, kill) for leads in (True, False)
     if SOAK or (fault, leads) in ((pause, True), (part, False))])
-def test_calls_and_watches_leave_a_node_and_come_back(zoned, fault, leads):
+def test_calls_and_watches_fail_over_and_back(zoned, fault, leads):
     node = zoned.wait_ready() if leads else zoned.followers()[0]
     with connect(zoned, [node], zone=node.zone) as client, \
             connect(zoned, [node], zone=node.zone) as watcher:
         client.delete("n")
         watcher.wait_reads_at(node)
-        watcher.watch("n")  # it makes no other call, which could tell it of the fault
+        watcher.watch("n")  # this client makes no other call that could reveal the fault
         client.counter_add("n")
         with inject_fault(node, fault):
             assert client.counter_add("n").number == 2
@@ -78,12 +78,12 @@ def test_a_watch_leaves_a_node_whose_disk_hangs(make_chaos_cluster):
 
 
 @soak_only
-def test_a_user_with_few_rights_finds_the_nodes_too(cluster):
+def test_an_unprivileged_user_discovers_the_members(cluster):
     leader, (first, near) = cluster.wait_leader(), cluster.followers()
     setup_users(cluster)
     with connect(cluster, [first], zone=near.zone, user="writer", password="www") as client:
         wait_for(lambda: is_from(client.put("care/k"), leader), "writes at the leader")
-        wait_for(lambda: is_from(client.get("care/k"), near), "reads in the own zone")
+        wait_for(lambda: is_from(client.get("care/k"), near), "reads in the client's zone")
         leader.kill()
         assert client.counter_add("care/n").number == 1
 
@@ -100,7 +100,7 @@ def test_no_call_fails_in_a_rolling_restart(shared):
         assert client.values(count) == [str(i + 1) for i in range(count)]
 
 
-def test_members_come_and_go_and_are_drained(cluster):
+def test_the_client_follows_added_removed_and_drained_members(cluster):
     cluster.wait_caught_up()
     first, *others = cluster.nodes
     with connect(cluster, [first], zone="d") as client:
@@ -116,15 +116,15 @@ def test_members_come_and_go_and_are_drained(cluster):
         client.watch("k")
         with Repeating(lambda: client.get("k")):
             cluster.strongroom("member", "drain", node.name, "--force")
-        wait_for(lambda: not is_from(client.get("k"), node), "reads to leave")
+        wait_for(lambda: not is_from(client.get("k"), node), "reads to move to another node")
         client.put("k", "after")
         assert client.values(1) == ["after"]
 
 
 @pytest.mark.parametrize("limit", [0, 7] if SOAK else [0])
-def test_a_range_goes_on_at_another_node_with_its_revision(shared, limit):
+def test_a_range_resumes_on_another_node_at_the_same_revision(shared, limit):
     node = shared.followers()[0]
-    values = [f"{i:03}" * 7000 for i in range(400)]  # more than a stream holds
+    values = [f"{i:03}" * 7000 for i in range(400)]  # more than a stream buffers
     with connect(shared, zone=node.zone) as client:
         for value in values:
             client.put(f"range/{value[:3]}", value)

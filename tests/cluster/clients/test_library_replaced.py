@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""libstrongroom when another cluster takes over its endpoints."""
+"""Tests libstrongroom when another cluster takes over its endpoints."""
 
 import contextlib
 import shutil
@@ -24,7 +24,7 @@ def successor(cluster, tmp_path):
         yield made
 
 
-def test_everything_of_the_old_cluster_ends(cluster, successor):
+def test_watches_caches_and_leases_of_the_old_cluster_are_invalidated(cluster, successor):
     survivor, *lost = cluster.nodes
     with contextlib.ExitStack() as stack:
         relay = stack.enter_context(Relay(lost[0].client_port))
@@ -52,7 +52,7 @@ def test_everything_of_the_old_cluster_ends(cluster, successor):
             client.next(expect="REPLACED")
             client.cache_get("care/a", flags=STALE, expect="REPLACED")
         staying.get("care/a", flags=STALE, expect="REPLACED")
-        assert "another cluster" in staying.put("care/a", "astray", expect="REPLACED").message
+        assert "another cluster" in staying.put("care/a", "misrouted", expect="REPLACED").message
 
         wait_for(lambda: following.replacements().number == 1, "the callback")
         assert following.get("care/a").records[0].value == "new"

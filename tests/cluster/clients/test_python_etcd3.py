@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Debian's python3-etcd3."""
+"""Tests basic operations with Debian's python3-etcd3."""
 
 import etcd3
 import pytest

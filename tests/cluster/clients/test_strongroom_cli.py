@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The network commands of strongroom, and what they say when something is wrong."""
+"""Tests the network commands of `strongroom` and their error messages."""
 
 import json
 import pathlib
@@ -33,7 +33,7 @@ def test_status(shared):
     assert shared.strongroom("version").stdout.split()[1] == status["version"]
     wait_for(lambda: shared.strongroom("status").stdout.count(f" {status['version']} ") == 3, "all versions")
     wait_for(lambda: f"leader={status['leader']:0>16} " in shared.followers()[0].log(), "the id in the log")
-    # The ids are those that etcdctl knows.
+    # The IDs match those that etcdctl shows.
     listed = shared.etcdctl("member", "list").stdout
     for member in members.values():
         assert member["id"] in listed
@@ -45,7 +45,7 @@ def test_member_list(shared):
     assert [line.split()[0] for line in lines[1:]] == ["n1", "n2", "n3"]
 
 
-def test_endpoints_are_tried_in_turn(shared):
+def test_endpoints_are_tried_in_order(shared):
     dead = f"https://127.0.0.1:{free_port()}"
     endpoints = f"{dead},{shared.nodes[1].endpoint}"
     result = shared.strongroom("status", "--endpoints", endpoints, "--json")
@@ -66,7 +66,7 @@ def test_move_leader(shared):
     wait_for(lambda: shared.leader() is leader, "the old leader")
 
 
-@pytest.mark.parametrize("words, says", [
+@pytest.mark.parametrize("words, message", [
     (["status", "extra"], "too many arguments"),
     (["status", "--timeout", "0"], "not a number of seconds"),
     (["status", "--endpoints", "http://127.0.0.1:1"], "not an https:// address"),
@@ -77,10 +77,10 @@ def test_move_leader(shared):
     (["member", "drain"], "missing argument: NAME|ID"),
     (["cluster", "move-leader", "n1", "--force"], "unknown option: --force"),
 ])
-def test_usage(shared, words, says):
+def test_usage(shared, words, message):
     result = shared.strongroom(*words, check=False)
     assert result.returncode == 2
-    assert says in result.stderr
+    assert message in result.stderr
 
 
 @pytest.mark.parametrize("words", [["status"], ["member", "list"], ["member", "drain"], ["cluster", "move-leader"]])
@@ -90,15 +90,15 @@ def test_help(shared, words):
     assert "--endpoints" in result.stdout and "STRONGROOM_CACERT" in result.stdout
 
 
-def test_who_we_are_is_required(shared, tmp_path):
+def test_a_client_certificate_is_required(shared, tmp_path):
     result = shared.strongroom("status", check=False, env={"STRONGROOM_CERT": ""})
     assert result.returncode == 2 and "STRONGROOM_CERT" in result.stderr
     result = shared.strongroom("status", "--key", tmp_path / "none", check=False)
     assert result.returncode == 2 and "No such file" in result.stderr
 
 
-def test_a_stranger_is_refused(shared, tmp_path):
-    """A certificate of another authority."""
+def test_an_untrusted_certificate_is_rejected(shared, tmp_path):
+    """The certificate is from another CA."""
     other = Pki(tmp_path / "other")
     other.client("app")
     result = shared.strongroom("status", "--cert", other.path("app.crt"), "--key",
@@ -113,7 +113,7 @@ NOT_YET = "strongroom: cluster membership is not initialized yet: try again"
 
 
 class Starting(grpc.GenericRpcHandler):
-    """Says so a few times, as a cluster does that has only just started, and then adds a member."""
+    """Imitates a cluster that has just started: MemberAdd fails with NOT_YET `times` times, and then succeeds."""
 
     def __init__(self, times):
         self.left = times
@@ -125,9 +125,9 @@ class Starting(grpc.GenericRpcHandler):
                 lambda _, context: context.abort(grpc.StatusCode.UNAVAILABLE, "etcdserver: request timed out"))
         if details.method != "/strongroom.v1.Cluster/MemberAdd":
             return None
-        return grpc.unary_unary_rpc_method_handler(self.answer)
+        return grpc.unary_unary_rpc_method_handler(self.add_member)
 
-    def answer(self, request, context):
+    def add_member(self, request, context):
         assert b"n9" in request
         self.calls += 1
         if self.left > 0:
@@ -139,7 +139,7 @@ class Starting(grpc.GenericRpcHandler):
 
 @pytest.fixture
 def starting(tmp_path):
-    """Makes such servers: returns the handler and the endpoint."""
+    """A factory for such servers. It returns the handler and the command's connection options."""
     pki = Pki(tmp_path / "pki")
     pki.node("n1")
     pki.client("app")
@@ -166,14 +166,14 @@ def starting(tmp_path):
 ADD = ("member", "add", "n9", "--zone", "a", "--peer-address", "h:1")
 
 
-def test_a_cluster_that_only_just_starts_is_waited_for(shared, starting):
+def test_a_command_retries_while_the_cluster_starts(shared, starting):
     handler, options = starting(3)
     result = shared.strongroom(*ADD, *options)
     assert "added  n9 (7), zone a" in result.stdout
     assert handler.calls == 4
 
 
-def test_that_wait_ends(shared, starting):
+def test_retries_stop_at_the_timeout(shared, starting):
     handler, options = starting(1000000)
     result = shared.strongroom(*ADD, *options, "--timeout", "1", check=False)
     assert result.returncode == 1
@@ -181,7 +181,7 @@ def test_that_wait_ends(shared, starting):
     assert result.stderr.count(NOT_YET) == 1 and handler.calls > 1
 
 
-def test_nobody_is_called_so(shared):
+def test_an_unknown_member_name_is_reported(shared):
     result = shared.strongroom("member", "remove", "n9", check=False)
     assert result.returncode == 1
     assert "n9: no member has this name or id; there are n" in result.stderr
@@ -202,8 +202,8 @@ def test_drain(cluster):
 
 
 @pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))
-def test_rebuild_where_a_disk_is_mounted(cluster):
-    """It cannot be moved aside, but what is on it can."""
+def test_rebuild_on_a_mount_point(cluster):
+    """A mount point cannot be renamed, so its contents are moved aside instead."""
     cluster.wait_caught_up()
     node = cluster.followers()[0]
     others = [other for other in cluster.nodes if other is not node]
@@ -215,22 +215,22 @@ def test_rebuild_where_a_disk_is_mounted(cluster):
         node.write_config()
         member = cluster.members(others)["members"][node.name]
         wait_for(lambda: not cluster.members(others)["members"][node.name]["up"],
-                 "it to be seen down")
+                 "the node to be reported as down")
         result = cluster.strongroom("node", "rebuild", "--config", node.config_path, nodes=others)
         aside = pathlib.Path(re.search(r"^moved .* to (.*)$", result.stdout, re.M).group(1))
         assert aside.is_relative_to(mounted.mountpoint) and (aside / "format").exists()
         assert cluster.members(others)["members"][node.name]["id"] != member["id"]
         node.start()
         cluster.strongroom("member", "wait", node.name, nodes=others)
-        cluster.wait_ready()  # it applies its own promotion a moment later
+        cluster.wait_ready()  # the node applies its own promotion slightly later
         cluster.still_serves()
     finally:
         cluster.close()
         mounted.close()
 
 
-def test_drain_means_one_member(cluster):
-    """A node that is not the one that was meant refuses."""
+def test_drain_applies_only_to_the_named_member(cluster):
+    """A node rejects a drain request that names another member."""
     first, second = cluster.nodes[:2]
     cluster.wait_leader()
     with second.channel() as channel:
@@ -246,7 +246,7 @@ def test_drain_means_one_member(cluster):
     cluster.check_alive()
 
 
-def test_a_read_that_fails_has_not_happened(shared, starting):
+def test_a_failed_read_is_not_reported_as_an_unknown_outcome(shared, starting):
     result = shared.strongroom("backup", "list", *starting(0)[1], "--timeout", "1", check=False)
     assert result.returncode == 1 and "may have happened" not in result.stderr
 
@@ -285,7 +285,7 @@ def test_a_node_that_has_joined_finds_its_cluster(cluster):
     rebuild = ("node", "rebuild", "--config", node.config_path, "--force")
     sr(*rebuild, **bare)
 
-    # Without its directory, it tries its own client port at the hosts of its peers.
+    # Without its data directory, the command tries the node's client port on the hosts of its peers.
     shutil.rmtree(node.data_dir)
     assert "--endpoints" in sr.fails(1, *rebuild, **bare)
     node.client_port = cluster.nodes[0].client_port

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster is bootstrapped only by all of its initial members, and never next to an existing one."""
+"""Tests that a cluster is bootstrapped only by all of its initial members, and never next to an existing one."""
 
 import shutil
 import signal
@@ -134,7 +134,7 @@ def test_editing_the_member_list_does_not_grow_a_cluster(one_node):
     for node in added:
         wait_blocked(node, cluster_id(first))
 
-    # The advice works from this state.
+    # The command that the hint recommends works in this state.
     assert added[0].stop() == 0
     one_node.strongroom("node", "rebuild", "--config", added[0].config_path, "--force", nodes=[first])
     assert added[0].run_once("--check").returncode == 0
@@ -144,7 +144,7 @@ def test_editing_the_member_list_does_not_grow_a_cluster(one_node):
 
 
 def test_a_member_that_joined_later_is_evidence_too(one_node):
-    """The configuration of the only initial member names no node that it could ask."""
+    """The configuration of the only initial member names no other node that it could query."""
     first = one_node.nodes[0]
     one_node.start()
     existing = cluster_id(first)
@@ -178,7 +178,7 @@ def test_a_node_that_waits_can_be_sealed_and_unsealed(new):
     node.start()
     wait_unready(node, "missing")
     node.process.send_signal(signal.SIGUSR2)
-    wait_for((node.data_dir / "unseal").exists, "the seal")
+    wait_for((node.data_dir / "unseal").exists, "the node to be sealed")
     subprocess.run([STRONGROOM, "node", "unseal", "--config", node.config_path], check=True, timeout=60)
     wait_unready(node, "missing")
     for other in new.nodes[1:]:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What is acknowledged stays, whoever dies."""
+"""Tests that acknowledged writes survive the failure of any node, or of all nodes."""
 
 import os
 import random
@@ -16,13 +16,13 @@ SOAK = os.environ.get("STRONGROOM_SOAK")
 KILL_ROUNDS = int(os.environ.get("STRONGROOM_KILL_ROUNDS", "200" if SOAK else "20"))
 
 
-def test_writes_go_on_after_the_leader_dies(cluster, record_property):
+def test_writes_continue_after_the_leader_dies(cluster, record_property):
     for i in range(20):
         cluster.put(f"before/{i}", str(i))
     leader = cluster.wait_leader()
     leader.kill()
     killed_at = time.monotonic()
-    # One command with all endpoints, as a user would: the dead one among them.
+    # Like a user's command, this one lists all endpoints, including the dead one.
     cluster.put("after", "1", timeout=10)
     seconds = time.monotonic() - killed_at
     record_property("seconds_to_first_write", round(seconds, 3))
@@ -36,7 +36,7 @@ def test_writes_go_on_after_the_leader_dies(cluster, record_property):
     wait_equal(cluster.nodes)
 
 
-def test_a_follower_that_was_away_catches_up(cluster):
+def test_a_restarted_follower_catches_up(cluster):
     follower = cluster.followers()[0]
     cluster.put("catch-up", "0")
     follower.kill()
@@ -48,10 +48,10 @@ def test_a_follower_that_was_away_catches_up(cluster):
     wait_equal(cluster.nodes)
 
 
-def test_without_a_majority_nothing_is_acknowledged(cluster):
+def test_without_a_quorum_nothing_is_acknowledged(cluster):
     cluster.put("minority", "1")
     survivor, *others = cluster.nodes
-    assert cluster.get("minority", nodes=[survivor]) == "1"  # so it has it itself
+    assert cluster.get("minority", nodes=[survivor]) == "1"  # so the survivor has applied it
     for node in others:
         node.kill()
     failed = cluster.etcdctl("put", "minority", "2", "--command-timeout=3s", nodes=[survivor],
@@ -66,7 +66,7 @@ def test_without_a_majority_nothing_is_acknowledged(cluster):
     for node in others:
         node.start()
     cluster.wait_ready()
-    assert cluster.get("minority") in ("1", "2")  # the second was never acknowledged
+    assert cluster.get("minority") in ("1", "2")  # the second put was never acknowledged
     cluster.put("minority", "3")
     assert cluster.get("minority") == "3"
 
@@ -83,7 +83,7 @@ def test_restart_of_all_keeps_everything(cluster):
     cluster.wait_ready()
     wait_equal(cluster.nodes)
     assert everything(cluster.nodes[0]) == (revision, before)
-    for node in cluster.nodes:  # and in good order
+    for node in cluster.nodes:  # again, with a graceful stop
         assert node.stop() == 0, node.log()
     for node in cluster.nodes:
         node.start()
@@ -93,7 +93,7 @@ def test_restart_of_all_keeps_everything(cluster):
     cluster.still_serves()
 
 
-def test_a_stopped_leader_hands_over(cluster):
+def test_a_stopping_leader_transfers_leadership(cluster):
     with Workload(cluster) as workload:
         workload.wait_writes(1)
         leader = cluster.wait_leader()
@@ -106,9 +106,9 @@ def test_a_stopped_leader_hands_over(cluster):
 
 
 def test_a_frozen_leader_serves_nothing_stale(cluster):
-    """A leader that was stopped in the middle of its work, and does not know that time has passed
-    and another one has been elected, must not answer reads out of its old state: neither those of
-    the workload, nor a pile of them that waits for it when it wakes up."""
+    """A paused leader does not know that time has passed and that another leader was elected. When it resumes, it
+    must not serve reads from its old state: neither the workload's reads nor those that queued up during the
+    pause."""
     with Workload(cluster, readers=4, call_timeout_s=1) as workload:
         for _ in range(4):
             frozen = cluster.wait_leader()
@@ -118,10 +118,10 @@ def test_a_frozen_leader_serves_nothing_stale(cluster):
                 frozen.process.send_signal(signal.SIGSTOP)
                 try:
                     workload.wait_writes(6)
-                    pile = [workload.read_later(stub) for _ in range(100)]
+                    queued = [workload.read_later(stub) for _ in range(100)]
                 finally:
                     frozen.process.send_signal(signal.SIGCONT)
-                for check in pile:
+                for check in queued:
                     check()
             workload.wait_writes(20)
             assert workload.violations == []
@@ -132,7 +132,7 @@ def test_a_frozen_leader_serves_nothing_stale(cluster):
 
 
 def kill_round(cluster, workload, chooser, number):
-    """Kill one node, every fifth time all at once; writes go on while a majority is there."""
+    """Kills and restarts one node, or all nodes in every fifth round. Writes must continue while there is a quorum."""
     victims = list(cluster.nodes) if number % 5 == 4 else [chooser.choice(cluster.nodes)]
     for node in victims:
         node.kill()
@@ -154,7 +154,7 @@ def test_kill_rounds_lose_nothing_and_read_nothing_stale(cluster):
         for number in range(KILL_ROUNDS):
             kill_round(cluster, workload, chooser, number)
             assert workload.violations == []
-    print(f"{workload.writes} writes, {workload.indeterminate} in doubt, {workload.reads} reads")
+    print(f"{workload.writes} writes, {workload.indeterminate} with unknown outcome, {workload.reads} reads")
     assert workload.writes > 0 and workload.reads > 0
     cluster.wait_ready()
     for node in cluster.nodes:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The cluster's feature level is the lowest of its members. Level 2 exists only in tests."""
+"""Tests that the cluster's feature level is the lowest that any member supports. Level 2 exists only in tests."""
 
 import pytest
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A member is who it was: not one that has lost its data and begins anew under its old id."""
+"""Tests that a member that has lost its data cannot rejoin under its old ID."""
 
 import shutil
 import time
@@ -12,7 +12,7 @@ from harness.command import cli_json
 from harness.faults.inject import pause
 
 
-def test_a_member_without_its_data_is_refused(cluster):
+def test_a_member_without_its_data_is_rejected(cluster):
     cluster.put("k", "v")
     node = cluster.followers()[0]
     others = [other for other in cluster.nodes if other is not node]
@@ -30,15 +30,15 @@ def test_a_member_without_its_data_is_refused(cluster):
 
 
 @pytest.mark.parametrize("holder_restarts", [False, True])
-def test_a_member_without_its_data_elects_nobody(cluster, holder_restarts):
-    """n3 is away while n1 and n2 acknowledge writes; n2 loses its disk and its supervisor starts it
-    on an empty directory; n3 comes back while n1 pauses."""
+def test_a_member_without_its_data_cannot_help_elect_a_leader(cluster, holder_restarts):
+    """n3 is down while n1 and n2 acknowledge writes. Then n2 loses its disk, and its supervisor starts it on an
+    empty directory. n3 returns while n1 is paused."""
     cluster.put("before", "1")
     cluster.wait_caught_up()
     for node in cluster.nodes:
         applied = metric(node, "applied_index")
         wait_for(lambda node=node, applied=applied:
-                 metric(node, "durable_index") >= applied, "the record to be durable")
+                 metric(node, "durable_index") >= applied, "the membership to be durable")
     holder = cluster.wait_leader()
     lost, away = cluster.followers()
     away.kill()
@@ -49,21 +49,21 @@ def test_a_member_without_its_data_elects_nobody(cluster, holder_restarts):
     if holder_restarts:
         holder.kill()
         holder.start()
-    go_on = pause(holder)
+    resume = pause(holder)
     lost.start()
     away.start()
     wait_for(lambda: "data_dir is empty, but a cluster exists" in lost.log(),
-             "it to learn of the cluster from the member that was away")
-    time.sleep(3)  # many elections' worth
+             "the empty node to learn of the cluster from the member that was down")
+    time.sleep(3)  # long enough for many elections
     for node in (lost, away):
         assert not cluster.can_read(node)
-    go_on()
+    resume()
     rest = [holder, away]
-    wait_for(lambda: all(cluster.can_read(node) for node in rest), "the two to serve")
+    wait_for(lambda: all(cluster.can_read(node) for node in rest), "both intact members to serve")
     for i in range(20):
         assert cluster.get(f"acknowledged/{i}", nodes=rest) == str(i)
 
-    # The way back.
+    # A rebuild returns the member to the cluster.
     assert lost.stop() == 0
     steps = cli_json(cluster, "node", "rebuild", "--config", lost.config_path, nodes=rest)
     assert [step["done"] for step in steps] == ["removed", "added", "moved"]

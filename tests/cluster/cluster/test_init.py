@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What comes before a start: init, check disk and --check."""
+"""Tests the steps before the first start: `cluster init`, `node check-disk`, and `strongroomd --check`."""
 
 import glob
 import json
@@ -41,7 +41,7 @@ def test_init_prints_the_documented_commands():
     assert json.loads(run(*words.split(), "--json").stdout)["commands"] == rest.splitlines()
 
 
-def test_init_prints_what_is_still_off():
+def test_init_lists_disabled_features():
     printed = run(*INIT, "--node=c,c,c", "--subjects=person/*/").stdout
     assert re.findall(r"^# Off: .*?\((--.*?)\)", printed, re.M) == ["--backup", "--audit-reads"]
     made = run(*INIT, "--node=c,c,c", "--out=all", "--json", "--backup=file:///b", "--subjects=person/*/",
@@ -72,16 +72,16 @@ def test_init_with_ipv6_and_backups_passes_the_check(tmp_path):
     subprocess.run([STRONGROOMD, "--config", etc / "here", "--check"], check=True)
 
 
-def test_init_asks_at_a_terminal():
+def test_init_prompts_at_a_terminal():
     keyboard, terminal = os.openpty()
     os.write(keyboard, b"No Name\nr\na,a,a\nb,b,b:1\nb,b,b\nc,c,c\n\n")
     made = subprocess.run([STRONGROOM, "cluster", "init"], stdin=terminal, capture_output=True, text=True, timeout=60)
     os.close(keyboard)
     os.close(terminal)
     assert made.returncode == 0 and made.stderr.count("Name of") == 2 and "not have a port" in made.stderr
-    os.rename("r", "asked")
+    os.rename("r", "prompted")
     assert run(*INIT, "--node=c,c,c").stdout == made.stdout
-    assert pathlib.Path("asked/b/strongroom.yaml").read_text() == pathlib.Path("r/b/strongroom.yaml").read_text()
+    assert pathlib.Path("prompted/b/strongroom.yaml").read_text() == pathlib.Path("r/b/strongroom.yaml").read_text()
 
 
 def test_init_warns():
@@ -118,7 +118,7 @@ def test_check_disk(tmp_path):
     assert not os.listdir(tmp_path)
 
 
-def test_check_tells_all_findings(one_node):
+def test_check_reports_all_findings(one_node):
     node = one_node.nodes[0]
     one_node.start()
     assert node.run_once("--check").returncode == 0
@@ -155,8 +155,8 @@ def test_check_of_a_stopped_node(one_node):
     with socket.create_server(("127.0.0.1", node.peer_port)):
         assert "peer.listen" in findings(node)
     node.data_dir.chmod(0o500)
-    powerless = ["setpriv", "--bounding-set=-dac_override"] if os.getuid() == 0 else []
-    assert "cannot write" in findings(node, *powerless)
+    unprivileged = ["setpriv", "--bounding-set=-dac_override"] if os.getuid() == 0 else []
+    assert "cannot write" in findings(node, *unprivileged)
     node.data_dir.chmod(0o700)
     (node.data_dir / "log/vote").unlink()
     assert "has lost log/vote" in findings(node)
@@ -165,7 +165,7 @@ def test_check_of_a_stopped_node(one_node):
     assert "another cluster" in findings(node)
 
 
-def test_check_of_offsite_files(one_node):
+def test_check_of_backup_files(one_node):
     node = one_node.nodes[0]
     node.backup = {"recovery_keys": ["/no/key"], "targets": [
         {"name": "t", "url": "s3://bucket", "credentials_file": "/no/login", "ca_file": "/no/ca"}]}
@@ -174,8 +174,8 @@ def test_check_of_offsite_files(one_node):
     assert "/no/key" in found and "/no/login" in found and "/no/ca" in found
 
 
-def test_check_takes_no_common_name_for_the_name(one_node):
-    """Nor do the other members."""
+def test_check_does_not_accept_a_common_name_as_the_node_name(one_node):
+    """The other members do not accept a common name either."""
     pki = one_node.pki
     subprocess.run(["openssl", "req", "-x509", "-key", pki.path("n1.key"), "-subj", "/CN=n1", "-out", "cn"], check=True)
     os.replace("cn", pki.path("n1.crt"))
@@ -190,7 +190,7 @@ def test_check_compares_clocks(tmp_path):
         give_clocks(cluster)
         cluster.start()
         set_clock(second, 100)
-        result = first.run_once("--check")  # the third agrees, so the fault is not here
+        result = first.run_once("--check")  # the third node agrees, so this node's clock is not at fault
         assert result.returncode == 0 and f"behind that of {second.peer_address}" in result.stderr
         set_clock(third, -30)
         offset = re.search(rf"([\d.]+) s ahead of that of {third.peer_address}", findings(first))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What passes between a node that wants to come in and the member that it asks, said by hand."""
+"""Tests the join protocol between a new node and a member, with handwritten messages."""
 
 import pathlib
 import signal
@@ -19,27 +19,27 @@ def settled(cluster):
 
 
 @pytest.mark.parametrize("how", ["token", "address"])
-def test_an_answer_that_was_lost_costs_nothing(settled, tmp_path, how):
+def test_a_join_can_be_retried_after_a_lost_response(settled, tmp_path, how):
     cluster = settled
     first, second, _ = cluster.nodes
     node, token = add_member_slot(cluster, how)
     lost = JoinClient(first, node.name, cluster.pki)
     lost.send(node, token)
     lost.close()
-    wait_for(lambda: has_joined(cluster, node), "the place to be taken")
+    wait_for(lambda: has_joined(cluster, node), "the member slot to be claimed")
 
-    # Another node with the same name does not get it, whatever it knows.
-    (tmp_path / "twin").mkdir()
-    twin = Pki.__new__(Pki)
-    twin.dir = tmp_path / "twin"
+    # Another node with the same name cannot claim the slot, even with the token.
+    (tmp_path / "impostor").mkdir()
+    impostor = Pki.__new__(Pki)
+    impostor.dir = tmp_path / "impostor"
     for name in ("ca.crt", "ca.key"):
-        (twin.dir / name).write_bytes(cluster.pki.read(name))
-        (twin.dir / name).chmod(0o600)
-    twin.node(node.name, node.address)
-    wait_for(lambda: is_taken_at(second, cluster, node), "the second to know it")
-    refusal = request_join(second, node, token, twin)
-    assert REJECTION in refusal and not refusal.get(RETRYABLE), refusal
-    # It does itself, from any member, as often as it likes, and always as the same member.
+        (impostor.dir / name).write_bytes(cluster.pki.read(name))
+        (impostor.dir / name).chmod(0o600)
+    impostor.node(node.name, node.address)
+    wait_for(lambda: is_claimed_at(second, cluster, node), "the second member to apply the claim")
+    rejection = request_join(second, node, token, impostor)
+    assert REJECTION in rejection and not rejection.get(RETRYABLE), rejection
+    # The original node can repeat its request at any member, and always gets the same member ID.
     ids = {request_join(member, node, token).get(MEMBER_ID) for member in (second, first, second)}
     assert len(ids) == 1 and ids != {None}, ids
 
@@ -47,20 +47,20 @@ def test_an_answer_that_was_lost_costs_nothing(settled, tmp_path, how):
     cluster.strongroom("member", "wait", node.name)
     cluster.wait_ready()
     assert cluster.members()["members"][node.name]["role"] == "voter"
-    # Now that it is there, nobody gets its identity any more.
-    refusal = request_join(first, node, token)
-    assert REJECTION in refusal and not refusal.get(RETRYABLE), refusal
+    # Once the node has started, every further request for its identity is rejected.
+    rejection = request_join(first, node, token)
+    assert REJECTION in rejection and not rejection.get(RETRYABLE), rejection
     cluster.still_serves()
 
 
-def is_taken_at(member, cluster, node):
+def is_claimed_at(member, cluster, node):
     known = cluster.members([member])["members"].get(node.name)
     return known is not None and known["started"]
 
 
 @pytest.fixture
-def patient(tmp_path):
-    """A leader that has lost all others goes on for a while."""
+def slow_elections(tmp_path):
+    """A cluster with a long election timeout, so that a leader without a quorum stays leader for a while."""
     cluster = Cluster(tmp_path, 3, election_timeout_ms=3000)
     try:
         cluster.start()
@@ -74,7 +74,7 @@ def patient(tmp_path):
 
 
 def freeze(nodes):
-    """Returns when all their threads have stopped: the signal alone takes a moment."""
+    """Pauses the nodes and waits until all of their threads have stopped, because SIGSTOP is asynchronous."""
     def has_stopped(thread):
         return (thread / "stat").read_text().rpartition(")")[2].split()[0] == "T"
 
@@ -83,61 +83,61 @@ def freeze(nodes):
     for node in nodes:
         threads = pathlib.Path(f"/proc/{node.process.pid}/task")
         wait_for(lambda threads=threads: all(has_stopped(one) for one in threads.iterdir()),
-                 f"{node.name} to stand still")
+                 f"{node.name} to be paused")
 
 
-def test_one_claim_does_not_wait_for_another(patient):
-    """A claim that cannot be committed keeps nobody else waiting."""
-    cluster = patient
+def test_one_claim_does_not_wait_for_another(slow_elections):
+    """A claim that cannot be committed does not delay other join requests."""
+    cluster = slow_elections
     leader = cluster.wait_leader()
     others = [node for node in cluster.nodes if node is not leader]
     node, token = add_member_slot(cluster, "token")
-    wait_for(lambda: node.name in cluster.members([leader])["members"], "the leader to know it")
+    wait_for(lambda: node.name in cluster.members([leader])["members"], "the leader to list the new member")
     waiting = JoinClient(leader, node.name, cluster.pki)
     freeze(others)
     waiting.send(node, token)
-    refusal = request_join(leader, node, b"0" * 64)
-    assert b"no member slot matches this token" in refusal[REJECTION], refusal
+    rejection = request_join(leader, node, b"0" * 64)
+    assert b"no member slot matches this token" in rejection[REJECTION], rejection
     assert not waiting.has_reply()
-    # It is told to come again.
-    answer = waiting.reply()
-    assert answer.get(RETRYABLE) == 1, answer
+    # The member responds that the node should retry later.
+    response = waiting.reply()
+    assert response.get(RETRYABLE) == 1, response
     waiting.close()
     for other in others:
         other.process.send_signal(signal.SIGCONT)
     cluster.wait_ready()
     node.start()
     cluster.strongroom("member", "wait", node.name)
-    cluster.wait_ready()  # it applies its own promotion a moment later
+    cluster.wait_ready()  # the node applies its own promotion slightly later
     cluster.still_serves()
 
 
-def test_what_is_no_request_is_refused(settled):
+def test_a_malformed_join_request_is_rejected(settled):
     cluster = settled
     first = cluster.nodes[0]
     node, token = add_member_slot(cluster, "token")
-    asker = JoinClient(first, node.name, cluster.pki)
-    asker.stream.sendall(frame(HELLO, number(4, FORMAT)))
+    client = JoinClient(first, node.name, cluster.pki)
+    client.stream.sendall(frame(HELLO, number(4, FORMAT)))
     with pytest.raises((AssertionError, OSError)):
-        asker.receive()
-    asker.close()
+        client.receive()
+    client.close()
     wait_for(lambda: "expected a join request, but received message type 1" in first.log(),
              "the reason in the log")
     node.name = "n4\" forged=\"yes"
-    asker = JoinClient(first, "n4", cluster.pki)
-    asker.send(node, token)
-    assert b"invalid" in asker.reply()[REJECTION]
-    asker.close()
+    client = JoinClient(first, "n4", cluster.pki)
+    client.send(node, token)
+    assert b"invalid" in client.reply()[REJECTION]
+    client.close()
     assert "forged" not in first.log()
     cluster.still_serves()
 
 
-def test_a_node_may_come_a_moment_before_its_place(settled):
-    """Whom it asks may not have heard of its place yet."""
+def test_a_node_may_start_shortly_before_it_is_added(settled):
+    """The member that the node contacts may not have applied the new member slot yet."""
     cluster = settled
     node = cluster.new_node("n4", "a")
     node.start()
-    wait_for(lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "it to be turned away")
+    wait_for(lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "the join to be rejected")
     etcdctl_add(cluster, node)
     cluster.strongroom("member", "wait", node.name)
     cluster.wait_ready()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Members come and go, through etcdctl and through strongroom, and what is refused."""
+"""Tests membership changes with etcdctl and strongroom, including those that must be rejected."""
 
 import re
 import shutil
@@ -12,46 +12,46 @@ from harness.members import add, etcdctl_add, wait_settled
 
 
 def etcd_members(cluster, **options):
-    """By id, in hexadecimal."""
+    """Returns the members by hexadecimal ID."""
     listed = cluster.etcdctl_json("member", "list", **options)["members"]
     return {f"{member['ID']:x}": member for member in listed}
 
 
 def test_etcdctl(settled):
-    """The life of a member, from the outside: added, started, learning, promoted, moved, removed."""
+    """Follows a member's life cycle: it is added, started as a learner, moved, promoted, and removed."""
     cluster = settled
     for i in range(50):
         cluster.put(f"key/{i}", str(i))
-    founders = list(cluster.nodes)
+    initial_members = list(cluster.nodes)
     node = cluster.new_node("n4", "a")
     member_id = etcdctl_add(cluster, node, "--learner")
     listed = etcd_members(cluster)[member_id]
     assert listed["peerURLs"] == [f"https://{node.peer_address}"] and listed["isLearner"]
-    assert "name" not in listed  # nobody has taken the place yet
+    assert "name" not in listed  # no node has claimed the member slot yet
     result = cluster.etcdctl("member", "promote", member_id, check=False)
     assert result.returncode != 0 and "in sync with leader" in result.stderr
 
     node.start()
-    wait_for(lambda: etcd_members(cluster, nodes=founders)[member_id].get("name") == "n4",
-             "the place to be taken")
+    wait_for(lambda: etcd_members(cluster, nodes=initial_members)[member_id].get("name") == "n4",
+             "the member slot to be claimed")
     assert cli_json(cluster, "member", "wait", "n4") == [{"done": "ready", "name": "n4"}]
     assert cli_json(cluster, "member", "update", "n4", "--peer-address", f"localhost:{node.peer_port}",
-                nodes=founders) == [{"done": "updated", "name": "n4", "id": member_id}]
+                nodes=initial_members) == [{"done": "updated", "name": "n4", "id": member_id}]
     cluster.wait_caught_up()
     local = cluster.etcdctl("get", "key/49", "--consistency=s", "--print-value-only", nodes=[node])
     assert local.stdout == "49\n"
-    cluster.etcdctl("member", "promote", member_id, nodes=founders)
-    assert not etcd_members(cluster, nodes=founders)[member_id].get("isLearner", False)
+    cluster.etcdctl("member", "promote", member_id, nodes=initial_members)
+    assert not etcd_members(cluster, nodes=initial_members)[member_id].get("isLearner", False)
     cluster.wait_ready()
     assert cluster.get("key/49", nodes=[node]) == "49"
-    result = cluster.etcdctl("member", "promote", member_id, nodes=founders, check=False)
+    result = cluster.etcdctl("member", "promote", member_id, nodes=initial_members, check=False)
     assert result.returncode != 0 and "can only promote a learner" in result.stderr
 
-    cluster.etcdctl("member", "remove", member_id, nodes=founders)
+    cluster.etcdctl("member", "remove", member_id, nodes=initial_members)
     assert node.wait_exit() != 0
     assert "removed" in node.log()
-    assert member_id not in etcd_members(cluster, nodes=founders)
-    result = cluster.etcdctl("member", "remove", member_id, nodes=founders, check=False)
+    assert member_id not in etcd_members(cluster, nodes=initial_members)
+    result = cluster.etcdctl("member", "remove", member_id, nodes=initial_members, check=False)
     assert result.returncode != 0 and "not found" in result.stderr
     again = node.run_once()
     assert again.returncode != 0 and "removed" in again.stderr
@@ -59,8 +59,8 @@ def test_etcdctl(settled):
     cluster.still_serves()
 
 
-def test_a_place_that_nobody_has_taken_keeps_nobody_away(settled):
-    """A person with etcdctl makes two places, and starts one node: it knows no name of the other."""
+def test_an_unclaimed_member_slot_does_not_block_another_join(settled):
+    """An operator adds two members and starts only one. The other, added with etcdctl, has no name yet."""
     cluster = settled
     output = cluster.etcdctl("member", "add", "later", "--peer-urls=https://127.0.0.1:1").stdout
     later = re.search(r"Member +([0-9a-f]+) added to cluster", output).group(1)
@@ -72,8 +72,8 @@ def test_a_place_that_nobody_has_taken_keeps_nobody_away(settled):
     cluster.still_serves()
 
 
-def test_a_new_member_catches_up_with_a_leader_that_is_no_founder(settled):
-    """It applies the first record, which lacks the leader, long before it gets the one that has it."""
+def test_a_new_member_catches_up_with_a_leader_that_joined_later(settled):
+    """The new member applies the first membership, which lacks the leader, long before the one that includes it."""
     cluster = settled
     for _ in range(40):
         cluster.etcdctl("put", "large", stdin="x" * 1000000)
@@ -87,8 +87,8 @@ def test_a_new_member_catches_up_with_a_leader_that_is_no_founder(settled):
     cluster.still_serves()
 
 
-def test_a_new_voter_learns_first(settled):
-    """Without --learner it becomes a voter by itself; until it is there nobody waits for it."""
+def test_a_new_voter_starts_as_a_learner(settled):
+    """Without --learner, a member is promoted automatically. It does not count toward the quorum until then."""
     cluster = settled
     node = cluster.new_node("n4", "b", cluster.dir / "token")
     result = add(cluster, node, "--token-file", cluster.dir / "token")
@@ -100,14 +100,14 @@ def test_a_new_voter_learns_first(settled):
     assert (cluster.dir / "token").stat().st_mode & 0o777 == 0o600
     member = cluster.members()["members"]["n4"]
     assert member["desired_role"] == "voter" and member["role"] != "voter" and not member["started"]
-    for i in range(20):  # a majority of those that are there
+    for i in range(20):  # only the existing voters count
         cluster.put("while-waiting", str(i))
     node.start()
     cluster.strongroom("member", "wait", "n4")
     assert cluster.members()["members"]["n4"]["role"] == "voter"
     cluster.wait_ready()
     cluster.still_serves()
-    # Its token has been used up, and the cluster does not hold it.
+    # The token does not appear in any log.
     for other in cluster.nodes:
         assert token not in other.log()
 
@@ -122,29 +122,29 @@ def test_the_leader_can_be_removed(settled):
     cluster.still_serves()
 
 
-def replace(cluster, founder):
-    """By one that the other founders do not know from their configuration."""
-    node = cluster.new_node("n4", founder.zone, cluster.dir / "token")
+def replace(cluster, initial_member):
+    """Replaces an initial member with one that is not in the configuration files of the others."""
+    node = cluster.new_node("n4", initial_member.zone, cluster.dir / "token")
     add(cluster, node, "--token-file", cluster.dir / "token")
     node.start()
     cluster.strongroom("member", "wait", "n4")
-    cluster.strongroom("member", "remove", founder.name, "--force")
-    founder.wait_exit()
-    cluster.untrack(founder)
+    cluster.strongroom("member", "remove", initial_member.name, "--force")
+    initial_member.wait_exit()
+    cluster.untrack(initial_member)
     wait_settled(cluster)
     return node
 
 
-def test_who_restarts_finds_who_has_just_come(settled):
-    """Of three voters one is down, one has joined, and the third had not yet written to its state
-    that it did: the two need each other."""
+def test_a_restarted_node_finds_a_member_that_just_joined(settled):
+    """Of three voters, one is down, one has just joined, and the third has not yet flushed that change to its state.
+    The last two need each other for a quorum."""
     cluster = settled
     first, second, third = cluster.nodes
     assert first.stop() == 0
     shutil.copytree(first.data_dir / "state", cluster.dir / "state")
     first.start()
     cluster.wait_ready()
-    wait_for(lambda: cluster.members([first])["has_progress"], "it to hear of the others")
+    wait_for(lambda: cluster.members([first])["has_progress"], "the node to receive the members' progress")
     replace(cluster, third)
     cluster.put("key", "of three")
     second.kill()
@@ -152,29 +152,29 @@ def test_who_restarts_finds_who_has_just_come(settled):
     shutil.rmtree(first.data_dir / "state")
     shutil.copytree(cluster.dir / "state", first.data_dir / "state")
     first.start()
-    wait_for(lambda: cluster.can_read(first), "the two that are there to go on")
+    wait_for(lambda: cluster.can_read(first), "the two running members to serve")
     assert cluster.get("key", nodes=[first]) == "of three"
     second.start()
     cluster.wait_ready()
     cluster.still_serves()
 
 
-def test_who_restarts_finds_who_is_leaving(settled):
-    """Of three voters one is down and one is being removed, which has to wait for that one. The
-    third knows the one that leaves from the record alone, and cannot lead without it."""
+def test_a_restarted_node_finds_a_member_that_is_being_removed(settled):
+    """Of three voters, one is down, and the removal of another must wait for it. The third knows the departing
+    member only from the replicated membership, and needs its vote to lead."""
     cluster = settled
     first, second, third = cluster.nodes
     leaving = replace(cluster, third)
     second.kill()
     wait_for(lambda: not cluster.members([first])["members"][second.name]["up"],
-             "it to be seen down")
+             "the node to be reported as down")
     cluster.strongroom("member", "remove", "n4", "--force", nodes=[first])
     assert "n4" not in cluster.members([first])["members"]
     cluster.put("key", "while it leaves", nodes=[first])
 
     assert first.stop() == 0
     first.start()
-    wait_for(lambda: cluster.can_read(first), "the two that are there to go on")
+    wait_for(lambda: cluster.can_read(first), "the two running members to serve")
     assert cluster.get("key", nodes=[first]) == "while it leaves"
     assert leaving.is_running()
     second.start()
@@ -183,7 +183,7 @@ def test_who_restarts_finds_who_is_leaving(settled):
     cluster.still_serves()
 
 
-def test_what_would_cost_a_zone_is_refused(settled):
+def test_a_change_that_reduces_zone_tolerance_is_rejected(settled):
     cluster = settled
     first, second, third = cluster.nodes
     result = cluster.strongroom("member", "remove", first.name, check=False)
@@ -195,12 +195,12 @@ def test_what_would_cost_a_zone_is_refused(settled):
     assert len(cluster.members()["members"]) == 3
 
     first.kill()
-    wait_for(lambda: not cluster.members([second])["members"][first.name]["up"], "it to be seen down")
+    wait_for(lambda: not cluster.members([second])["members"][first.name]["up"], "the node to be reported as down")
     for verb in (["member", "drain"], ["member", "remove"]):
         result = cluster.strongroom(*verb, second.name, nodes=[third], check=False)
         assert result.returncode == 1 and "FAILED_PRECONDITION" in result.stderr, result.stderr
     cluster.check_alive()
-    # It can be forced, which is noted with who did it.
+    # The drain can be forced, which is logged with the caller's name.
     assert cli_json(cluster, "member", "drain", second.name, "--force", nodes=[third])[0]["done"] == "draining"
     assert second.wait_exit() == 0
     assert 'actor="app"' in second.log() and "rule overridden" in second.log()
@@ -209,12 +209,12 @@ def test_what_would_cost_a_zone_is_refused(settled):
     cluster.wait_ready()
 
 
-def test_a_stop_is_never_refused_but_noted(settled):
+def test_an_unsafe_stop_is_logged_but_never_rejected(settled):
     cluster = settled
     first, second, third = cluster.nodes
     first.kill()
     wait_for(lambda: not cluster.members([second])["members"][first.name]["up"],
-             "it to be seen down")
+             "the node to be reported as down")
     assert second.stop() == 0
     assert "rule overridden" in second.log()
     first.start()
@@ -237,23 +237,23 @@ def test_names_and_addresses_are_unique(settled):
     cluster.untrack(node)
 
 
-def test_only_whom_it_was_made_for_takes_a_place(settled, tmp_path):
+def test_only_the_intended_node_can_claim_a_member_slot(settled, tmp_path):
     cluster = settled
     token_file = tmp_path / "token"
     node = cluster.new_node("n4", "a", token_file)
-    # Nobody made a place.
+    # There is no member slot yet.
     token_file.write_text("0" * 64 + "\n")
     token_file.chmod(0o600)
     result = node.run_once()
     assert result.returncode != 0 and "rejected by the member" in result.stderr, result.stderr
     token_file.unlink()
     add(cluster, node, "--token-file", token_file)
-    # The wrong token.
+    # The token is wrong.
     right = token_file.read_text()
     token_file.write_text("0" * 64 + "\n")
     result = node.run_once()
     assert result.returncode != 0 and "token" in result.stderr, result.stderr
-    # A certificate of another authority.
+    # The certificate is from another CA.
     token_file.write_text(right)
     other = Pki(tmp_path / "foreign")
     other.node("n4", node.address)
@@ -263,15 +263,15 @@ def test_only_whom_it_was_made_for_takes_a_place(settled, tmp_path):
                              "ca": cluster.pki.path("ca.crt")}
     node.config_path.write_text(to_yaml(config) + "\n")
     node.start()
-    wait_for(lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "it to be turned away")
+    wait_for(lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "the join to be rejected")
     node.kill()
     assert not (node.data_dir / "joined").exists()
     node.write_config()
-    # Itself.
+    # The intended node joins.
     node.start()
     cluster.strongroom("member", "wait", "n4")
     cluster.wait_ready()
-    # The token is used up.
+    # The token cannot be used again.
     thief = cluster.new_node("n5", "a", token_file)
     result = thief.run_once()
     assert result.returncode != 0
@@ -279,7 +279,7 @@ def test_only_whom_it_was_made_for_takes_a_place(settled, tmp_path):
     cluster.still_serves()
 
 
-def test_another_clusters_data_is_refused(settled, tmp_path):
+def test_another_clusters_data_is_rejected(settled, tmp_path):
     cluster = settled
     node = cluster.nodes[0]
     (tmp_path / "other").mkdir()
@@ -290,14 +290,14 @@ def test_another_clusters_data_is_refused(settled, tmp_path):
         assert node.stop() == 0
         node.data_dir.rename(tmp_path / "mine")
         other.nodes[0].data_dir.rename(node.data_dir)
-        kek = node.master_key_path.read_bytes()
+        master_key = node.master_key_path.read_bytes()
         node.master_key_path.chmod(0o600)
         node.master_key_path.write_bytes(other.nodes[0].master_key_path.read_bytes())
         result = node.run_once()
         assert result.returncode == 1 and "cluster" in result.stderr, result.stderr
         node.data_dir.rename(tmp_path / "theirs")
         (tmp_path / "mine").rename(node.data_dir)
-        node.master_key_path.write_bytes(kek)
+        node.master_key_path.write_bytes(master_key)
         node.start()
         cluster.wait_ready()
     finally:
@@ -305,7 +305,7 @@ def test_another_clusters_data_is_refused(settled, tmp_path):
 
 
 def make_expired(pki, name):
-    """A certificate of the authority, as it should be, but for a day too old."""
+    """Returns the path of a certificate that is correct except that it expired a day ago."""
     request = pki.dir / f"{name}.csr"
     extensions = pki.dir / f"{name}.ext"
     extensions.write_text(f"subjectAltName=DNS:{name},IP:127.0.0.1\n"
@@ -318,8 +318,8 @@ def make_expired(pki, name):
     return pki.path(f"{name}-expired.crt")
 
 
-def test_an_expired_certificate_is_refused(settled):
-    """By the others, with a reason that both sides log; the rest goes on."""
+def test_an_expired_certificate_is_rejected(settled):
+    """The other members reject it, the reason is logged, and the cluster keeps serving."""
     cluster = settled
     node = cluster.followers()[0]
     assert node.stop() == 0
@@ -329,7 +329,7 @@ def test_an_expired_certificate_is_refused(settled):
     node.config_path.write_text(to_yaml(config) + "\n")
     node.start()
     others = [other for other in cluster.nodes if other is not node]
-    wait_for(lambda: "expired" in node.log() or not node.is_running(), "it to be told why")
+    wait_for(lambda: "expired" in node.log() or not node.is_running(), "the node to log the reason")
     assert "certificate" in node.log() and "expired" in node.log()
     cluster.put("without-it", "1", nodes=others)
     node.kill()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A rolling upgrade under load: the cluster reaches the next feature level with its last member."""
+"""Tests a rolling upgrade under load. The cluster's feature level rises when its last member is upgraded."""
 
 import pytest
 
@@ -11,7 +11,7 @@ from harness.workload import Workload
 
 @pytest.fixture
 def old(tmp_path):
-    """Three nodes of the version before."""
+    """Three nodes that run the previous version."""
     cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 32, "index_buffer_entries": 64})
     try:
         cluster.start()
@@ -47,11 +47,11 @@ def test_a_rolling_upgrade_under_load(old):
         workload.check_end(each)
     wait_equal(old.nodes)
 
-    # One of the version before is too old now, and the others go on without it.
+    # The previous version can no longer start, and the other members keep serving.
     node = old.followers()[0]
     assert node.stop() == 0
     set_level(node, 1)
-    refused = node.run_once()
-    assert refused.returncode == 1
-    assert "limited to feature level 1, but the cluster's feature level is 2" in refused.stderr
+    result = node.run_once()
+    assert result.returncode == 1
+    assert "limited to feature level 1, but the cluster's feature level is 2" in result.stderr
     old.put("goes-on", "1")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Leadership goes where an operator wants it, and no client fails on the way."""
+"""Tests that an operator can transfer leadership without failing any client request."""
 
 import grpc
 import pytest
@@ -10,7 +10,7 @@ from harness.workload import Workload
 
 
 def member_id(node):
-    return wait_for(node.status, f"{node.name} to tell its status").header.member_id
+    return wait_for(node.status, f"{node.name} to report its status").header.member_id
 
 
 def move(node, target, timeout=20):
@@ -31,8 +31,8 @@ def test_with_etcdctl_under_load(cluster):
         for _ in range(4):
             leader = cluster.wait_leader()
             target = cluster.followers()[0]
-            said = cluster.etcdctl("move-leader", f"{member_id(target):x}").stdout
-            assert "Leadership transferred from" in said
+            output = cluster.etcdctl("move-leader", f"{member_id(target):x}").stdout
+            assert "Leadership transferred from" in output
             assert wait_for(cluster.leader, "all nodes to agree") is target
             assert target is not leader
             workload.wait_writes(10)
@@ -40,7 +40,7 @@ def test_with_etcdctl_under_load(cluster):
     workload.check_end(cluster.nodes[0])
 
 
-def test_what_is_refused(shared):
+def test_invalid_transfers_are_rejected(shared):
     leader = shared.wait_leader()
     follower = shared.followers()[0]
     assert failure(follower, member_id(follower)) == (
@@ -50,7 +50,7 @@ def test_what_is_refused(shared):
     assert failure(leader, 0) == (
         grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: bad leader transferee")
     assert shared.wait_leader() is leader
-    assert not move(leader, member_id(leader)).HasField("header")  # it leads already
+    assert not move(leader, member_id(leader)).HasField("header")  # it is already the leader
 
 
 def test_a_member_that_is_down_does_not_stop_the_leader(cluster):

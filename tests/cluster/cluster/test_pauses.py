@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Machines that stand still for a while, and disks that do not answer: a virtual machine is moved or
-snapshotted, a storage array fails over. Nodes go on where they were."""
+"""Tests that nodes recover from process pauses and disk stalls, which happen when a virtual machine is migrated or
+snapshotted, or when a storage array fails over."""
 
 import signal
 import time
@@ -16,12 +16,12 @@ from harness.faults import disk
 from harness.faults.disk import Disk
 from harness.workload import Workload
 
-PAUSE_S = 32  # after 30 s a node once took its disk for a broken one, and ended
+PAUSE_S = 32  # a node must not treat its disk as failed after 30 s
 
 
 @pytest.fixture
 def disks(tmp_path):
-    """Three nodes, each with a disk of its own that can be frozen."""
+    """Three nodes, each with its own disk that can be frozen."""
     if disk.missing() is not None:
         pytest.skip(disk.missing())
     cluster = Cluster(tmp_path, 3)
@@ -36,7 +36,7 @@ def disks(tmp_path):
         yield cluster
     finally:
         for each in made:
-            each.thaw()  # nobody who waits for it can be killed
+            each.thaw()  # a process that is blocked on a frozen disk cannot be killed
         cluster.close()
         for each in made:
             each.close()
@@ -48,7 +48,7 @@ def signal_all(nodes, number):
 
 
 def check_all(cluster, workload):
-    """Nobody has ended, nothing is lost, and all hold the same."""
+    """Checks that no node has exited, no write is lost, and all nodes have the same state."""
     cluster.wait_ready()
     cluster.check_alive()
     for node in cluster.nodes:
@@ -56,8 +56,8 @@ def check_all(cluster, workload):
     wait_equal(cluster.nodes)
 
 
-def test_nodes_that_stood_still_go_on(cluster):
-    """All at once, under writes."""
+def test_paused_nodes_resume(cluster):
+    """Pauses all nodes at once, under write load."""
     with Workload(cluster) as workload:
         workload.wait_writes(20)
         leader = cluster.wait_leader()
@@ -69,8 +69,8 @@ def test_nodes_that_stood_still_go_on(cluster):
     assert "process pause detected" in leader.log()
 
 
-def test_disks_that_did_not_answer_for_a_while_cost_no_node(disks):
-    """All at once, under writes: as when what is behind them fails over."""
+def test_all_nodes_survive_a_disk_stall(disks):
+    """Freezes all disks at once, under write load, as when shared storage fails over."""
     with Workload(disks) as workload:
         workload.wait_writes(20)
         for node in disks.nodes:
@@ -82,7 +82,7 @@ def test_disks_that_did_not_answer_for_a_while_cost_no_node(disks):
     check_all(disks, workload)
 
 
-def write_is_refused(node):
+def write_is_rejected(node):
     with node.channel() as channel:
         try:
             rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"w", value=b"0"), timeout=10)
@@ -91,8 +91,9 @@ def write_is_refused(node):
     return False
 
 
-def test_a_leader_whose_disk_does_not_answer_makes_way(disks):
-    """The others go on; it says why it does not, still reads what it has, and comes back."""
+def test_a_leader_with_a_stalled_disk_steps_down(disks):
+    """The others keep serving. The old leader reports why it is not ready, still serves serializable reads, and
+    recovers."""
     leader = disks.wait_leader()
     disks.put("read", "locally")
     with Workload(disks) as workload:
@@ -100,15 +101,15 @@ def test_a_leader_whose_disk_does_not_answer_makes_way(disks):
         leader.disk.freeze()
         wait_for(lambda: any(node.status().leader == node.status().header.member_id
                              for node in disks.nodes if node is not leader), "another leader")
-        wait_for(lambda: admin(leader, "/readyz")[0] == 503, "it to say that it is not ready")
+        wait_for(lambda: admin(leader, "/readyz")[0] == 503, "the old leader to report that it is not ready")
         wait_for(lambda: "disk write stalled" in admin(leader, "/readyz")[1], "the reason")
         assert admin(leader, "/livez")[0] == 200
         workload.wait_writes(100)
-        assert write_is_refused(leader)  # at once: the client asks another
+        assert write_is_rejected(leader)  # immediately, so that the client can try another node
         local = disks.etcdctl("get", "read", "--consistency=s", "--print-value-only",
                               nodes=[leader])
         assert local.stdout == "locally\n"
         leader.disk.thaw()
-        wait_for(lambda: admin(leader, "/readyz")[0] == 200, "it to be ready again")
+        wait_for(lambda: admin(leader, "/readyz")[0] == 200, "the old leader to be ready again")
         workload.wait_writes(20)
     check_all(disks, workload)

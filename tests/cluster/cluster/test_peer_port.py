@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who may speak on the peer port, and as whom."""
+"""Tests that the peer port authenticates members and rejects mismatched handshakes."""
 
 
 import pytest
@@ -8,7 +8,7 @@ from harness.peer.wire import hello, ids, exchange
 
 
 @pytest.fixture(autouse=True)
-def goes_on(shared):
+def still_serves(shared):
     yield
     shared.still_serves()
 
@@ -16,28 +16,28 @@ def goes_on(shared):
 @pytest.mark.parametrize("certificate, claim, text", [
     ("n2", "n3", "certificate"),    # a member that claims to be another
     ("app", "n2", "certificate"),   # a client that claims to be a member
-    ("n2", "nobody", "member"),     # not in the configuration
-    ("n1", "n1", "member"),         # itself
+    ("n2", "unknown", "member"),     # not in the configuration
+    ("n1", "n1", "member"),         # the receiving member itself
 ])
-def test_claims_that_the_certificate_does_not_bear(shared, certificate, claim, text):
+def test_an_invalid_member_identity_is_rejected(shared, certificate, claim, text):
     cluster, members = ids(shared)
-    answer = exchange(shared, certificate, hello(cluster, members.get(claim, 4711), members["n1"]))
-    assert text in answer.decode(errors="replace"), answer
+    response = exchange(shared, certificate, hello(cluster, members.get(claim, 4711), members["n1"]))
+    assert text in response.decode(errors="replace"), response
 
 
-def test_another_cluster(shared):
+def test_another_cluster_id_is_rejected(shared):
     cluster, members = ids(shared)
-    answer = exchange(shared, "n2", hello(cluster ^ 1, members["n2"], members["n1"]))
-    assert "cluster" in answer.decode(errors="replace"), answer
+    response = exchange(shared, "n2", hello(cluster ^ 1, members["n2"], members["n1"]))
+    assert "cluster" in response.decode(errors="replace"), response
 
 
-def test_meant_for_another_member(shared):
+def test_a_handshake_for_another_member_is_rejected(shared):
     cluster, members = ids(shared)
-    answer = exchange(shared, "n2", hello(cluster, members["n2"], members["n3"]))
-    assert "member" in answer.decode(errors="replace"), answer
+    response = exchange(shared, "n2", hello(cluster, members["n2"], members["n3"]))
+    assert "member" in response.decode(errors="replace"), response
 
 
-def test_another_format(shared):
+def test_another_protocol_format_is_rejected(shared):
     cluster, members = ids(shared)
-    answer = exchange(shared, "n2", hello(cluster, members["n2"], members["n1"], form=99))
-    assert "format" in answer.decode(errors="replace"), answer
+    response = exchange(shared, "n2", hello(cluster, members["n2"], members["n1"], form=99))
+    assert "format" in response.decode(errors="replace"), response

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Leadership goes to the zone where it is wanted, and stays there."""
+"""Tests that leadership moves to the preferred zone and stays there."""
 
 import pytest
 
@@ -9,7 +9,7 @@ from harness.workload import Workload
 
 @pytest.fixture
 def preferring(tmp_path):
-    """Three nodes, of which none is preferred until the test says so."""
+    """Three nodes, initially without a preferred zone."""
     cluster = Cluster(tmp_path, 3)
     try:
         cluster.start()
@@ -29,7 +29,7 @@ def prefer(cluster, zone):
         cluster.wait_ready()
 
 
-def test_it_goes_there_under_load(preferring):
+def test_leadership_moves_to_the_preferred_zone_under_load(preferring):
     wanted = preferring.followers()[0]
     prefer(preferring, wanted.zone)
     with Workload(preferring) as workload:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A majority is lost for good: what is left becomes a new cluster, and nothing of the old comes
-back into it."""
+"""Tests recovery from a permanent loss of quorum. The remaining data becomes a new cluster, which old members cannot
+join."""
 
 import hashlib
 import socket
@@ -18,15 +18,15 @@ KEYS = 300
 
 
 def fingerprint(directory):
-    """Content and times of all files."""
+    """Returns the hash and modification time of every file."""
     return {str(path.relative_to(directory)):
             (hashlib.sha256(path.read_bytes()).hexdigest(), path.stat().st_mtime_ns)
             for path in sorted(directory.rglob("*")) if path.is_file()}
 
 
 @pytest.fixture
-def ruins(cluster):
-    """Three nodes that were killed after KEYS writes; the last is gone with its disk."""
+def lost_cluster(cluster):
+    """Three nodes that were killed after KEYS writes. The tests treat the last one's disk as lost."""
     with cluster.wait_leader().channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(KEYS):
@@ -40,44 +40,44 @@ def ruins(cluster):
     return cluster
 
 
-def test_a_cluster_is_made_of_what_is_left(ruins):
-    cluster = ruins
+def test_a_new_cluster_is_recovered_from_the_remaining_data(lost_cluster):
+    cluster = lost_cluster
     first, second, _ = cluster.nodes
-    left = [RecoverySource(first), RecoverySource(second)]
-    before = [fingerprint(one.data_dir) for one in left]
+    sources = [RecoverySource(first), RecoverySource(second)]
+    before = [fingerprint(one.data_dir) for one in sources]
     cluster_ids = {first.stored_cluster_id()}
     move(first, "for-a-program")
-    made = findings(recover(cluster, first, left, "--i-know-they-are-gone", "-o", "json"))["created"]
+    made = findings(recover(cluster, first, sources, "--i-know-they-are-gone", "-o", "json"))["created"]
     assert made["revision"] == cluster.before[0]
     cluster_ids.add(first.stored_cluster_id())
     move(first, "recovered")
 
-    result = recover(cluster, first, left, "--report")
+    result = recover(cluster, first, sources, "--report")
     assert result.returncode == 0, result.stderr
-    assert set(findings(recover(cluster, first, left, "--report", "--json"))) == {"source", "best"}
+    assert set(findings(recover(cluster, first, sources, "--report", "--json"))) == {"source", "best"}
     assert "may be lost" in result.stdout and not first.data_dir.exists()
 
-    result = recover(cluster, first, left)
+    result = recover(cluster, first, sources)
     assert result.returncode == 1
     assert "a file was changed in the last minute" in result.stderr, result.stderr
     assert "the old cluster may be running" in result.stderr
     assert not first.data_dir.exists()
 
     first.data_dir.write_text("in the way")
-    result = recover(cluster, first, left, "--i-know-they-are-gone")
+    result = recover(cluster, first, sources, "--i-know-they-are-gone")
     assert result.returncode == 1 and "Not a directory" in result.stderr, result.stderr
     first.data_dir.unlink()
 
-    result = recover(cluster, first, left, "--i-know-they-are-gone")
+    result = recover(cluster, first, sources, "--i-know-they-are-gone")
     assert result.returncode == 0, result.stderr
     assert f"created {first.data_dir}" in result.stdout
     assert len(cluster_ids | {first.stored_cluster_id()}) == 3
-    assert [fingerprint(one.data_dir) for one in left] == before  # only read
+    assert [fingerprint(one.data_dir) for one in sources] == before  # the sources are unchanged
     assert not first.data_dir.with_name("recovered.recovering").exists()
-    result = recover(cluster, first, left, "--i-know-they-are-gone")
+    result = recover(cluster, first, sources, "--i-know-they-are-gone")
     assert result.returncode == 1 and "is not empty" in result.stderr
 
-    # Alone it is a majority, and everything is there, revisions and versions included.
+    # The node is a quorum by itself and has all data, including revisions and versions.
     cluster.nodes = [first]
     first.start()
     cluster.wait_ready()
@@ -87,19 +87,19 @@ def test_a_cluster_is_made_of_what_is_left(ruins):
     assert cluster.get("k/5") == "value 5"
     assert len(cluster.etcdctl_json("member", "list")["members"]) == 1
 
-    # It starts again as what it has become.
+    # It restarts as a member of the new cluster.
     first.kill()
     first.start()
     cluster.wait_ready()
     assert cluster.get("after") == "1"
 
-    # A member of the old cluster is refused.
+    # A member of the old cluster is rejected.
     second.start()
-    wait_for(lambda: 'reason="cluster id' in first.log(), "the old member to be refused")
+    wait_for(lambda: 'reason="cluster id' in first.log(), "the old member to be rejected")
     assert everything(first)[0] == cluster.before[0] + 1
     second.kill()
 
-    # New ones join: what they need is before the new log, so they take an image.
+    # New members need data from before the new log, so they receive a snapshot.
     cluster.wait_caught_up()
     joined = []
     for name, zone in (("n4", "b"), ("n5", "c")):
@@ -114,17 +114,17 @@ def test_a_cluster_is_made_of_what_is_left(ruins):
     assert cluster.get("k/5", nodes=joined) == "value 5"
 
 
-def test_a_member_that_answers_forbids_it(ruins):
-    cluster = ruins
+def test_a_running_member_prevents_recovery(lost_cluster):
+    cluster = lost_cluster
     first, second, third = cluster.nodes
-    left = [RecoverySource(first)]
+    sources = [RecoverySource(first)]
     move(first, "recovered")
     with socket.create_server((third.address, third.peer_port)):
-        result = recover(cluster, first, left)
+        result = recover(cluster, first, sources)
         assert result.returncode == 1
         assert f"member address {third.peer_address} accepts connections" in result.stderr, result.stderr
     second.start()
-    wait_for(lambda: second.log().count('msg="storage open"') == 2, "it to hold its directory")
+    wait_for(lambda: second.log().count('msg="storage open"') == 2, "the node to lock its data directory")
     result = recover(cluster, first, [RecoverySource(second)], "--i-know-they-are-gone")
     assert result.returncode == 1
     assert "in use by a running strongroomd" in result.stderr, result.stderr
@@ -132,7 +132,7 @@ def test_a_member_that_answers_forbids_it(ruins):
     assert not first.data_dir.exists()
 
 
-def test_the_survivor_with_the_most_is_taken(cluster):
+def test_the_most_recent_source_is_used(cluster):
     first, second, third = cluster.nodes
     cluster.put("early", "1")
     wait_equal(cluster.nodes)
@@ -141,9 +141,9 @@ def test_the_survivor_with_the_most_is_taken(cluster):
     cluster.put("late", "2", nodes=[second, third])
     for node in (second, third):
         node.kill()
-    left = [RecoverySource(first), RecoverySource(third)]
+    sources = [RecoverySource(first), RecoverySource(third)]
     move(first, "recovered")
-    result = recover(cluster, first, left, "--i-know-they-are-gone")
+    result = recover(cluster, first, sources, "--i-know-they-are-gone")
     assert result.returncode == 0, result.stderr
     assert f"most recent is {third.data_dir}" in result.stdout
     cluster.nodes = [first]
@@ -153,16 +153,16 @@ def test_the_survivor_with_the_most_is_taken(cluster):
     assert cluster.get("early") == "1"
 
 
-def test_what_cannot_be_read_is_said(ruins):
-    cluster = ruins
+def test_an_unreadable_source_is_reported(lost_cluster):
+    cluster = lost_cluster
     first, second, _ = cluster.nodes
-    left = [RecoverySource(first)]
+    sources = [RecoverySource(first)]
     move(first, "recovered")
     wrong = RecoverySource(second)
-    wrong.data_dir = left[0].data_dir
+    wrong.data_dir = sources[0].data_dir
     result = recover(cluster, first, [wrong], "--i-know-they-are-gone")
     assert result.returncode == 1
-    assert str(left[0].data_dir) in result.stderr
+    assert str(sources[0].data_dir) in result.stderr
     assert not first.data_dir.exists()
     missing = RecoverySource(second)
     missing.data_dir = cluster.dir / "nothing"
@@ -188,7 +188,7 @@ def test_check_reads_everything(cluster):
     assert result.returncode == 0, result.stderr
     assert " KiB read, all authentic" in result.stdout
     assert findings(check(node, "-o", "json"))["checked"]["revision"] == 6
-    # A bit in each page that looks like sealed values: some of them are in use.
+    # Flip a bit in each page that appears to hold encrypted values. Some of these pages are in use.
     path = node.data_dir / "state" / "data.mdb"
     content = bytearray(path.read_bytes())
     for start in range(2 * 4096, len(content), 4096):

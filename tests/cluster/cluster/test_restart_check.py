@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A running node notices that it could not start again, and --check agrees with a start."""
+"""Tests that a running node detects that it could not restart, and that --check agrees with a real start."""
 
 import fcntl
 import shutil
@@ -79,7 +79,7 @@ def test_a_node_warns_while_other_files_would_fail_a_start(node):
     for path in node.master_key_path, node.config_path:
         away = path.rename(node.dir / "away")
         try:
-            wait_for(lambda: metric(node, "restart_check_failed") == 1, "the finding")
+            wait_for(lambda: metric(node, "restart_check_failed") == 1, "the check to fail")
             node.cluster.still_serves()
         finally:
             away.rename(path)
@@ -98,7 +98,7 @@ def test_a_blocked_check_does_not_block_a_stop(node):
 
     node.cluster.start()
     with node.config_path.open() as file:
-        fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # SIGIO would end this process
+        fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # SIGIO would terminate this process
         wait_for(take_lease, "the lease")
         wait_for(is_blocked, "the check to open the file")
         assert node.stop() == 0

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The rollback check (decision 0025) on real nodes: an older copy of a data directory is restored."""
+"""Tests the rollback check (decision 0025) on real nodes, by restoring an older copy of a data directory."""
 
 import shutil
 
@@ -13,7 +13,7 @@ WAITING = "rollback check is waiting for other members"
 
 
 def copy_of(node):
-    """Of its directory, while it is down for a moment."""
+    """Stops the node briefly to copy its data directory. Returns the path of the copy."""
     assert node.stop() == 0
     copy = node.dir / "copy"
     shutil.copytree(node.data_dir, copy)
@@ -31,7 +31,7 @@ def check(cluster, nodes, count=20):
         assert cluster.get(f"acknowledged/{i}", nodes=nodes) == str(i)
 
 
-def test_a_member_that_is_set_back_is_told_and_catches_up(cluster):
+def test_a_rolled_back_member_is_detected_and_catches_up(cluster):
     node = cluster.followers()[0]
     copy = copy_of(node)
     cluster.wait_ready()
@@ -39,11 +39,11 @@ def test_a_member_that_is_set_back_is_told_and_catches_up(cluster):
     node.kill()
     roll_back(node, copy)
     node.start()
-    wait_for(lambda: DETECTED in node.log(), "it to be told")
-    wait_for(lambda: "recovered from the data directory rollback" in node.log(), "it to catch up")
+    wait_for(lambda: DETECTED in node.log(), "the rollback to be detected")
+    wait_for(lambda: "recovered from the data directory rollback" in node.log(), "the node to catch up")
     cluster.wait_ready()
     assert metric(node, "rollbacks_detected_total") == 1
-    # Nothing is written meanwhile that could have helped it.
+    # The node must catch up without any further write.
     cluster.wait_caught_up()
     check(cluster, [node])
     write(cluster, None)

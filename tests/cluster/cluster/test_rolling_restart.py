@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""All nodes are restarted, one after the other, and no client notices for long."""
+"""Tests that a rolling restart fails no client request and interrupts writes only briefly."""
 
 import threading
 
@@ -7,12 +7,12 @@ from harness.cluster import wait_for
 from harness.members import restart
 from harness.stock import Load
 
-# What is promised is 1 s; a machine that is busy with other tests may be slower.
+# The documented bound is 1 s, but a machine that is busy with other tests may be slower.
 GAP_BOUND_S = 5
 
 
 class EtcdctlReads:
-    """etcdctl get, again and again, which retries by itself."""
+    """Runs `etcdctl get` in a loop. etcdctl does its own retries."""
 
     def __init__(self, cluster):
         self.cluster = cluster
@@ -50,7 +50,7 @@ def test_rolling_restart_under_load(cluster, record_property):
             wait_for(lambda done=done: len(load.written) >= done + 50, "writes after a restart")
             gaps.append(load.longest_gap())
     record_property("longest_gap_s", [round(gap, 3) for gap in gaps])
-    print("longest gaps in writes, a restart each:", ", ".join(f"{gap:.3f} s" for gap in gaps),
+    print("longest gap in writes for each restart:", ", ".join(f"{gap:.3f} s" for gap in gaps),
           f"; {load.reads} reads, {etcdctl.count} by etcdctl, {load.retries} retries")
     assert load.failures == []
     assert etcdctl.failures == []
@@ -60,13 +60,13 @@ def test_rolling_restart_under_load(cluster, record_property):
     cluster.still_serves()
 
 
-def test_a_stopped_leader_hands_over_before_it_lets_clients_go(cluster):
+def test_a_stopping_leader_transfers_leadership_before_it_disconnects_clients(cluster):
     leader = cluster.wait_leader()
     assert leader.stop() == 0
     log = leader.log()
     draining = log.index("draining")
-    handed = log.index("transferring leadership", draining)
-    followed = log.index("following new leader", handed)
+    transferring = log.index("transferring leadership", draining)
+    followed = log.index("following new leader", transferring)
     stopped = log.rindex("stopped")
-    assert draining < handed < followed < stopped
+    assert draining < transferring < followed < stopped
     assert cluster.wait_leader() is not leader

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster from `strongroom cluster init` is safe from its first call, and its status page opens as documented."""
+"""Tests that a cluster from `strongroom cluster init` is secure from its first call, and that its status page opens
+as documented."""
 
 import json
 import pathlib
@@ -37,7 +38,7 @@ def test_a_new_cluster_authenticates_and_audits_from_its_first_call(stack):
     assert set_password("only two classes").returncode != 0
     assert set_password("Twelve-ch4rs").returncode == 0 and log_in("Twelve-ch4rs").returncode == 0
 
-    # The page is at the end of the documented tunnel.
+    # The documented SSH tunnel leads to the status page.
     tunnel = re.search(r"ssh -N -L \S+", cluster.made.stdout)[0]
     assert tunnel.endswith(":127.0.0.1:2382") and tunnel in (ROOT / "docs/operations/monitoring.md").read_text()
     for path, part in (("", b"<title>"), ("status", b'"n2"'), ("history", b"[")):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A member that is further behind than the log reaches gets an image, whatever happens meanwhile."""
+"""Tests that a member that lags behind the retained log receives a snapshot, even if nodes fail during the transfer."""
 
 import json
 import random
@@ -15,19 +15,19 @@ from harness.snapshot import lagging  # noqa: F401
 
 
 def read_all(node):
-    """What this node has by itself, without asking the others."""
+    """Returns the node's local records, with a serializable read."""
     with node.channel() as channel:
         response = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(
             key=b"large/", range_end=b"large0", serializable=True), timeout=20)
     return {pair.key: (pair.value, pair.mod_revision, pair.version) for pair in response.kvs}
 
 
-def adopted(node, times=1):
+def installed(node, times=1):
     return node.log().count('msg="stopped; restarting"') >= times
 
 
 def check_equal(cluster, node):
-    """It has what the leader has, and takes part in everything."""
+    """Checks that the node has the leader's data and serves requests."""
     cluster.wait_ready()
     assert read_all(node) == read_all(cluster.wait_leader())
     cluster.still_serves()
@@ -35,10 +35,10 @@ def check_equal(cluster, node):
 
 
 def check_pages(cluster, node):
-    """/status and /metrics of any node tell the same."""
-    def settled():
+    """Checks that /status and /metrics agree that the transfer is complete."""
+    def caught_up():
         return json.loads(page(node, "status"))["zones_survivable"] == 1
-    wait_for(settled, "all to be caught up")
+    wait_for(caught_up, "all to be caught up")
     status = json.loads(page(node, "status"))
     assert status["node"] == node.name and not status["is_leader"] and status["alarms"] == []
     assert status["receiving_snapshot"] is None
@@ -52,22 +52,22 @@ def check_pages(cluster, node):
     assert sent > 1_000_000
 
 
-def test_a_follower_gets_an_image(lagging):
+def test_a_lagging_follower_receives_a_snapshot(lagging):
     cluster, follower = lagging
     follower.start()
-    wait_for(lambda: adopted(follower), "the follower to start from an image")
+    wait_for(lambda: installed(follower), "the follower to install a snapshot")
     check_equal(cluster, follower)
     check_pages(cluster, follower)
     assert 'msg="snapshot sent"' in "".join(node.log() for node in cluster.nodes)
-    # It is a member like the others: when it restarts, it starts from what it has.
+    # After a restart, the follower uses its own data and needs no second snapshot.
     assert follower.stop() == 0
     follower.start()
     check_equal(cluster, follower)
-    assert not adopted(follower, 2)
+    assert not installed(follower, 2)
 
 
 def limit_rate(cluster, bytes_per_second):
-    """Whoever sends an image from now on takes its time, so that there is time to die in."""
+    """Slows snapshot transfers, so that a test has time to kill a node during one."""
     cluster.raft["snapshot_bytes_per_second"] = bytes_per_second
     for node in cluster.nodes:
         node.write_config()
@@ -78,56 +78,56 @@ def limit_rate(cluster, bytes_per_second):
             cluster.wait_leader()
 
 
-def test_killed_at_any_moment(lagging):
-    """kill -9 of the follower, again and again, then of the leader while it sends: old or new,
-    never a mixture."""
+def test_the_receiver_is_killed_at_random_times(lagging):
+    """Kills the follower repeatedly during the transfer, and then the leader. The follower must have the old state
+    or the new one, never a mixture."""
     cluster, follower = lagging
     limit_rate(cluster, 8 << 20)
     follower.start()
     for _ in range(6):
-        wait_for(lambda: 'component=snapshot' in follower.log(), "an image to begin")
+        wait_for(lambda: 'component=snapshot' in follower.log(), "the snapshot transfer to start")
         time.sleep(random.uniform(0, 1.2))
-        if adopted(follower):
+        if installed(follower):
             break
         follower.kill()
         follower.start()
-    if not adopted(follower):
+    if not installed(follower):
         leader = next(node for node in cluster.nodes if node is not follower and
                       f"{node.status().leader:x}" == f"{node.status().header.member_id:x}")
         leader.kill()
         leader.start()
     cluster.wait_leader()
-    wait_for(lambda: adopted(follower), "the follower to start from an image", timeout=120)
+    wait_for(lambda: installed(follower), "the follower to install a snapshot", timeout=120)
     check_equal(cluster, follower)
 
 
 def wait_sender(cluster, follower):
-    """Until a part of an image has come to the follower; who sends it."""
+    """Starts the follower and waits until it has received part of a snapshot. Returns the sender."""
     follower.start()
-    wait_for(lambda: 'component=snapshot' in follower.log(), "an image to begin")
-    wait_for(lambda: 'msg="up"' in follower.log().rpartition('msg="storage open"')[2], "its admin port")
+    wait_for(lambda: 'component=snapshot' in follower.log(), "the snapshot transfer to start")
+    wait_for(lambda: 'msg="up"' in follower.log().rpartition('msg="storage open"')[2], "the follower's admin port")
     wait_for(lambda: metric(follower, "snapshot_received_bytes_total") > 4 << 20,
-             "a part of the image")
+             "part of the snapshot")
     senders = [node for node in cluster.nodes
                if node is not follower and metric(node, "snapshot_sends_in_progress") == 1]
     assert len(senders) == 1
     return senders[0]
 
 
-def ends_equal(cluster, follower):
-    wait_for(lambda: adopted(follower), "the follower to start from an image", timeout=120)
+def wait_installed_and_equal(cluster, follower):
+    wait_for(lambda: installed(follower), "the follower to install a snapshot", timeout=120)
     check_equal(cluster, follower)
 
 
 def test_the_sender_is_killed(lagging):
-    """kill -9 of who sends, midway, and it stays away: whoever leads next sends an image."""
+    """The sender is killed during the transfer and stays down. The next leader sends a snapshot."""
     cluster, follower = lagging
     limit_rate(cluster, 4 << 20)
     sender = wait_sender(cluster, follower)
     other = next(node for node in cluster.nodes if node not in (sender, follower))
     sender.kill()
-    assert not adopted(follower) and 'msg="sending' not in other.log()
-    ends_equal(cluster, follower)
+    assert not installed(follower) and 'msg="sending' not in other.log()
+    wait_installed_and_equal(cluster, follower)
     assert 'msg="snapshot sent"' in other.log() and 'msg="snapshot sent"' not in sender.log()
     sender.start()
     check_equal(cluster, sender)
@@ -135,22 +135,22 @@ def test_the_sender_is_killed(lagging):
 
 
 @pytest.mark.parametrize("how", ["kill", "stop"])
-def test_the_sender_comes_back(lagging, how):
-    """Killed or stopped midway, it is there again at once, and may lead again."""
+def test_the_sender_restarts(lagging, how):
+    """The sender is killed or stopped during the transfer, restarts immediately, and may lead again."""
     cluster, follower = lagging
     limit_rate(cluster, 4 << 20)
     sender = wait_sender(cluster, follower)
     if how == "stop":
-        assert sender.stop() == 0  # it does not wait for the image
+        assert sender.stop() == 0  # it does not wait for the transfer
     else:
         sender.kill()
-    assert not adopted(follower) and 'msg="snapshot sent"' not in sender.log()
+    assert not installed(follower) and 'msg="snapshot sent"' not in sender.log()
     sender.start()
-    ends_equal(cluster, follower)
+    wait_installed_and_equal(cluster, follower)
 
 
-def test_while_everything_goes_on(lagging):
-    """Puts and compactions go on while the image is sent, and arrive too."""
+def test_writes_and_compactions_during_a_transfer(lagging):
+    """Puts and compactions continue during the transfer, and also reach the follower."""
     cluster, follower = lagging
     stop = threading.Event()
     failures = []
@@ -176,7 +176,7 @@ def test_while_everything_goes_on(lagging):
     thread.start()
     try:
         follower.start()
-        wait_for(lambda: adopted(follower), "the follower to start from an image")
+        wait_for(lambda: installed(follower), "the follower to install a snapshot")
     finally:
         stop.set()
         thread.join()

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A node was away while all members that it knew were replaced: it cannot tell the new ones from
-strangers, says so, and is rebuilt."""
+"""Tests a node that was down while all members that it knew were replaced. It does not recognize the new members,
+logs that, and can be rebuilt."""
 
 from harness.cluster import wait_for
 from harness.members import add, wait_settled
 
 
 def replace_all_but(cluster, away):
-    """The others make way for two new ones, while it is away."""
+    """Replaces the other members with two new ones while `away` is down."""
     old = [node for node in cluster.nodes if node is not away]
     for name, zone in (("n4", "a"), ("n5", "b")):
         node = cluster.new_node(name, zone, cluster.dir / f"{name}.token")
@@ -30,9 +30,9 @@ def test_a_stranded_node_is_rebuilt(cluster):
     cluster.put("key", "after", nodes=present)
 
     away.start()
-    wait_for(lambda: "is not a known peer" in away.log(), "it to tell that it is alone")
+    wait_for(lambda: "is not a known peer" in away.log(), "the stranded node to log the unknown peers")
     wait_for(lambda: "is not a known peer" in present[0].log() + present[1].log(),
-             "the others to tell")
+             "the new members to log the rejection")
     assert cluster.etcdctl("get", "key", nodes=[away], check=False).returncode != 0
     assert away.stop() == 0
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Five nodes in three zones, two, two and one: any zone may vanish, and writes go on."""
+"""Tests that writes continue after the loss of any zone, with five nodes in zones of two, two, and one."""
 
 import time
 
@@ -14,8 +14,8 @@ from harness.faults.network import Network
 from harness.linearizability.recorded import RecordedLoad
 
 ROUNDS = 3
-# What we want is 2 s, on a machine that is ours alone; this is for busy ones. The figures are
-# printed, and those of a quiet machine are in docs/testing.md.
+# The goal is 2 s on an idle machine; this bound allows for busy ones. The test prints its measurements, and
+# docs/testing.md has those of an idle machine.
 GAP_MAX_S = 10
 AFTER_S = 2
 
@@ -33,7 +33,7 @@ def five(tmp_path):
 
 
 def lead_from(cluster, zone):
-    """So that the loss of the zone is the loss of the leader."""
+    """Moves leadership to the zone, so that losing the zone also loses the leader."""
     def leads():
         leader = leader_of(cluster)
         if leader.zone == zone:
@@ -49,7 +49,7 @@ def lead_from(cluster, zone):
 
 
 def lose_zone(cluster, load, zone):
-    """Its nodes and its cable, at once; returns the longest time without a write."""
+    """Disconnects the zone and kills its nodes. Returns the longest time without a write, in seconds."""
     nodes = [node for node in cluster.nodes if node.zone == zone]
     lost_ns = time.monotonic_ns()
     cluster.network.cut(zone)
@@ -67,13 +67,13 @@ def lose_zone(cluster, load, zone):
 
 
 @needs_network
-def test_any_zone_may_vanish(five, record_property):
+def test_writes_survive_the_loss_of_any_zone(five, record_property):
     gaps = []
     with RecordedLoad(five, "zones") as load:
         load.wait_writes(50)
         for number in range(ROUNDS):
             for zone in five.network.zones:
-                if number < ROUNDS - 1:  # and once as it comes
+                if number < ROUNDS - 1:  # the last round leaves the leader where it is
                     lead_from(five, zone)
                 leads = leader_of(five).zone == zone
                 gap_s = lose_zone(five, load, zone)
