@@ -83,7 +83,7 @@ def readable(fleet, known=()):
         response = s3.client.call("GET", f"/{s3.bucket}/{key}", query)
         if response.status == 200:
             found.read_object(key, response.body)
-    return [number for number in range(1, 5) if found.opens(b"person/%d/" % number)]
+    return [number for number in range(1, 5) if found.decrypts(b"person/%d/" % number)]
 
 
 def start_with_people(fleet):

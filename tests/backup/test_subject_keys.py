@@ -35,13 +35,13 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     target = node.backup["targets"][0]
     start_with_subjects(cluster)
     revision = fleet.wait_backed_up(max(put(node, b"person/%d/a" % i, b"%d" % i) for i in (1, 2, 3)))
-    assert list(investigate(fleet).opens(b"person/1/")) == [b"1"]
+    assert list(investigate(fleet).decrypts(b"person/1/")) == [b"1"]
     client, bucket = fleet.s3.ceph.client(), fleet.s3.bucket
     [name] = [name for name in client.keys(bucket) if name.endswith(".srk")]
     assert client.call("DELETE", f"/{bucket}/{name}").status == 204  # only adds a delete marker
     assert erase(cluster, "person/1/")["complete"]
     after = investigate(fleet)
-    assert after.opens(b"person/1/") == {} and list(after.opens(b"person/2/")) == [b"2"]
+    assert after.decrypts(b"person/1/") == {} and list(after.decrypts(b"person/2/")) == [b"2"]
 
     # The bucket will lock all objects, so the keys move to a separate location.
     assert node.stop() == 0

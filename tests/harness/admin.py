@@ -16,7 +16,7 @@ def metric(node, name):
 
 
 def wait_unready(node, *texts):
-    """Waits until /readyz gives all texts as its reason. The node must never become ready."""
+    """Waits until /readyz reports a reason that contains all texts. The node must never become ready."""
     def reports():
         node.cluster.check_alive()
         try:
@@ -45,5 +45,5 @@ def admin(node, path):
 
 
 def page(node, path):
-    with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/{path}", timeout=20) as answer:
-        return answer.read().decode()
+    with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/{path}", timeout=20) as response:
+        return response.read().decode()

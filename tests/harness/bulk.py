@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A node with many keys, and requests that look at all of them."""
+"""A node with many keys, and requests that scan all of them."""
 
 import contextlib
 
@@ -20,13 +20,13 @@ def count_op():
 
 
 def first_op(target):
-    """The first of all by target."""
+    """Returns a range request for the first key when all keys are sorted by target."""
     return rpc_pb2.RequestOp(request_range=rpc_pb2.RangeRequest(
         **EVERYTHING, limit=1, sort_order=rpc_pb2.RangeRequest.ASCEND, sort_target=target))
 
 
 def load(kv):
-    """KEYS keys from k000000 on, 128 a transaction."""
+    """Writes KEYS keys, starting at k000000, in transactions of 128."""
     calls = []
     for first in range(0, KEYS, 128):
         ops = [put_op(b"k%06d" % i) for i in range(first, min(first + 128, KEYS))]
@@ -41,7 +41,7 @@ def load(kv):
 
 @contextlib.contextmanager
 def full_node(directory):
-    """One node that has KEYS keys, serves all clients in one loop, and gives consensus little time."""
+    """Yields a single node with KEYS keys, one client thread, and a short request timeout."""
     cluster = Cluster(directory, 1)
     node = cluster.nodes[0]
     config = node.config()

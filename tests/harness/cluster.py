@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster of real strongroomd processes on this machine, and the means to hurt it."""
+"""Runs and controls a cluster of real strongroomd processes on this machine."""
 
 import json
 import os
@@ -36,12 +36,12 @@ def wait_for(condition, what, timeout=WAIT_TIMEOUT_S):
         time.sleep(0.05)
 
 
-_reservations = []  # sockets whose names say which ports are ours while we live
+_reservations = []  # abstract sockets that reserve ports until this process exits
 
 
 def free_port():
-    """A port that nobody listens on, below those that the kernel gives to outgoing connections,
-    so that it is still free when its node starts again; and no other suite on this machine's."""
+    """Returns a free port that no other test process on this machine has reserved. It is below the ephemeral range,
+    so that it is still free when its node restarts."""
     while True:
         port = random.randrange(12000, 32000)
         reservation = socket.socket(socket.AF_UNIX)
@@ -93,7 +93,7 @@ def nested(settings, config=None):
 
 
 def to_yaml(value, indent=0):
-    """Enough YAML for a configuration: mappings, lists, strings and numbers."""
+    """Serializes the YAML subset that a configuration needs: mappings, lists, strings, and numbers."""
     pad = "  " * indent
     lines = []
     if isinstance(value, dict):
@@ -117,12 +117,12 @@ class Node:
 
     def __init__(self, cluster, name, zone):
         self.cluster = cluster
-        self.join = None  # cluster.join, of a node that comes later
+        self.join = None  # cluster.join, for a node that is not an initial member
         self.name = name
         self.zone = zone
         self.address = cluster.network.address(zone) if cluster.network else "127.0.0.1"
-        self.prefix = cluster.network.prefix(zone) if cluster.network else []  # of its command
-        self.environment = {}  # beside ours
+        self.prefix = cluster.network.prefix(zone) if cluster.network else []  # command prefix
+        self.environment = {}  # added to os.environ
         self.dir = cluster.dir / name
         self.dir.mkdir()
         self.client_port = free_port()
@@ -186,7 +186,7 @@ class Node:
         return f"{self.address}:{self.peer_port}"
 
     def cluster_config(self):
-        """All founders, or this node alone and whom it is to ask."""
+        """Returns the cluster section: all initial members, or only this node and its join settings."""
         nodes = [self] if self.join else [node for node in self.cluster.nodes if not node.join]
         members = [{"name": node.name, "zone": node.zone, "peer_address": node.peer_address,
                     "client_urls": [node.endpoint]} for node in nodes]
@@ -201,7 +201,7 @@ class Node:
         self.config_path.write_text(to_yaml(self.config()) + "\n")
 
     def start(self, stderr=None):
-        """stderr: a file for the log, instead of the node's own."""
+        """stderr: a file that receives the log instead of the node's log file."""
         assert self.process is None
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
@@ -216,14 +216,14 @@ class Node:
         self.process = None
 
     def stop(self):
-        """Ask it to stop; returns its exit code."""
+        """Sends SIGTERM and returns the exit code."""
         self.process.send_signal(signal.SIGTERM)
         code = self.process.wait(timeout=WAIT_TIMEOUT_S)
         self.process = None
         return code
 
     def wait_exit(self):
-        """It ends by itself; returns its exit code."""
+        """Waits for the node to exit by itself, and returns the exit code."""
         code = self.process.wait(timeout=WAIT_TIMEOUT_S)
         self.process = None
         return code
@@ -239,7 +239,7 @@ class Node:
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 
     def run_once(self, *arguments, config=None):
-        """Run in the foreground what is expected to fail at once."""
+        """Runs strongroomd in the foreground. It is expected to exit immediately."""
         return subprocess.run([STRONGROOMD, "--config", config or self.config_path, *arguments],
                               capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
 
@@ -257,8 +257,8 @@ class Node:
 
 
 class Cluster:
-    """size nodes in as many zones; or one in each of zones, which may repeat. On a network (of
-    network.py) each zone is a host of its own, otherwise all are on the loopback address."""
+    """Has size nodes in distinct zones, or one node for each element of zones, which may repeat. With a network
+    (faults/network.py) each zone is a separate host; otherwise all nodes use the loopback address."""
 
     def __init__(self, directory, size=0, name="test", election_timeout_ms=300, storage=None,
                  zones=None, network=None, auth=None, client=None):
@@ -273,7 +273,7 @@ class Cluster:
         self.election_timeout_ms = election_timeout_ms
         self.pki = Pki(self.dir / "pki")
         self.pki.client("app")
-        self.caller = "app"  # whose certificate channels and etcdctl show
+        self.caller = "app"  # the client certificate that channels and etcdctl use
         self.nodes = []
         for i, zone in enumerate(zones or "abcdefghi"[:size]):
             self.nodes.append(Node(self, f"n{i + 1}", zone))
@@ -298,7 +298,8 @@ class Cluster:
             node.config_path.write_text(text)
 
     def new_node(self, name, zone, token_file=None):
-        """A node that asks those that run for its place; neither made there nor started here."""
+        """Creates a node that is configured to join through the running nodes. It is neither added as a member nor
+        started."""
         node = Node(self, name, zone)
         node.join = {"peers": [other.peer_address for other in self.nodes if other.is_running()]}
         if token_file is not None:
@@ -308,7 +309,7 @@ class Cluster:
         return node
 
     def untrack(self, node):
-        """It is no part of the cluster any more."""
+        """Removes the node from this object only; the membership does not change."""
         self.nodes.remove(node)
 
     def close(self):
@@ -329,7 +330,7 @@ class Cluster:
             ("grpc.max_reconnect_backoff_ms", 200)])
 
     def leader(self):
-        """The node that it and all other running nodes take for the leader, or None."""
+        """Returns the leader if all running nodes agree on it, otherwise None."""
         self.check_alive()
         leaders = set()
         by_id = {}
@@ -355,7 +356,7 @@ class Cluster:
                 return False
 
     def wait_ready(self):
-        """Until every running node knows the leader and serves linearizable reads."""
+        """Waits until every running node knows the leader and serves linearizable reads."""
         leader = self.wait_leader()
         for node in self.nodes:
             if node.is_running():
@@ -394,13 +395,13 @@ class Cluster:
         assert self.etcdctl("put", key, value, **options).stdout == "OK\n"
 
     def revision(self):
-        """The newest, whichever node is asked: each catches up before it answers such a read."""
+        """Returns the latest revision. The read is linearizable, so any node may serve it."""
         return self.etcdctl_json("get", "none")["header"]["revision"]
 
     # ---- strongroom ----
 
     def environment(self, nodes=None, client="app"):
-        """What the network commands of strongroom and the runbooks take from the environment."""
+        """Returns the environment for strongroom's network commands and the runbooks."""
         return {**os.environ, "ETCDCTL_API": "3",
                 "PATH": f"{STRONGROOM.parent}:{STRONGROOMD.parent}:{os.environ['PATH']}",
                 "STRONGROOM_PROFILES": self.pki.path("no-profiles"),
@@ -418,13 +419,13 @@ class Cluster:
         return result
 
     def members(self, nodes=None):
-        """strongroom status, with the members by name."""
+        """Returns the output of `strongroom status`, with the members keyed by name."""
         status = json.loads(self.strongroom("status", "--json", nodes=nodes).stdout)
         status["members"] = {member["name"]: member for member in status["members"]}
         return status
 
     def wait_caught_up(self):
-        """Until the leader has seen that every member is up and has everything."""
+        """Waits until the leader reports that every member is up and has caught up."""
         def caught_up():
             status = self.members()
             return status["epoch"] and all(member["up"] and member["caught_up"]
@@ -432,12 +433,12 @@ class Cluster:
         wait_for(caught_up, "all members to be caught up")
 
     def check_alive(self):
-        """No node that we started has ended by itself."""
+        """Asserts that no started node has exited unexpectedly."""
         for node in self.nodes:
             assert node.process is None or node.is_running(), f"{node.name} died:\n{node.log()}"
 
     def still_serves(self):
-        """The cluster takes a value through every running node, and gives it back everywhere."""
+        """Asserts that a write through each running node can be read from all of them."""
         self.check_alive()
         running = [node for node in self.nodes if node.is_running()]
         channels = [node.channel() for node in running]

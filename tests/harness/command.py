@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the strongroom command as a script does, and as a person at a terminal does."""
+"""Runs the strongroom command, either with pipes or on a pseudo-terminal."""
 
 import contextlib
 import json
@@ -14,7 +14,7 @@ from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster
 
 
 class Terminal:
-    """A program that has a pseudo-terminal as its controlling one."""
+    """Runs a program with a pseudo-terminal as its controlling terminal."""
 
     def __init__(self, argv, env, cwd=None):
         self.fd, theirs = os.openpty()
@@ -57,7 +57,7 @@ class Terminal:
 
 
 class Command:
-    """Keyword arguments in capitals are for the environment; None unsets one."""
+    """Runs strongroom. Uppercase keyword arguments set environment variables; None unsets one."""
 
     def __init__(self, cluster):
         self.cluster = cluster
@@ -80,7 +80,7 @@ class Command:
         return [json.loads(line) for line in self(*words, "-o", "json", **options).splitlines()]
 
     def fails(self, code, *words, stdin=b"", **env):
-        """The error, which must end with what to do next."""
+        """Expects this exit code and returns stderr, whose last line must be a hint."""
         error = self.run(words, code, stdin, env).stderr.decode()
         assert error.splitlines()[-1].startswith("hint: "), error
         return error
@@ -103,12 +103,12 @@ class Command:
 
 
 def findings(result):
-    """What a command that works on files has printed with -o json, by type."""
+    """Returns the JSON lines that an offline command printed, keyed by type."""
     return {line["type"]: line for line in map(json.loads, result.stdout.splitlines())}
 
 
 def cli_json(cluster, *words, **options):
-    """The lines that a command prints with -o json."""
+    """Runs a command with -o json and returns its parsed lines."""
     return list(map(json.loads, cluster.strongroom(*words, "-o", "json", **options).stdout.splitlines()))
 
 
@@ -119,7 +119,7 @@ def next_line(process):
 
 @pytest.fixture(scope="module")
 def sr(tmp_path_factory):
-    """The command, for one node that the tests of a file share."""
+    """A Command for a single node that the tests of a module share."""
     cluster = Cluster(tmp_path_factory.mktemp("command"), 1)
     try:
         cluster.start()

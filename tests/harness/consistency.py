@@ -15,13 +15,13 @@ def checks(cluster):
 
 
 def lose_entries(checked, node):
-    """In the middle of writes the log has entries that the database does not have yet. Two are
-    lost: of two in a row one is a write."""
+    """Makes the node skip two log entries. It is killed during writes, so that its log has entries that its database
+    lacks. At least one of two consecutive entries is a write."""
     term = str(node.status().raftTerm)
     checked.wait_caught_up()
     for number in range(10):
         checked.put("k", str(number))
-    wait_for(lambda: metric(node, "durable_index") >= 10, "what every cluster begins with")
+    wait_for(lambda: metric(node, "durable_index") >= 10, "the initial entries to be durable")
     with Workload(checked) as workload:
         workload.wait_writes(200)
         node.kill()
@@ -31,7 +31,7 @@ def lose_entries(checked, node):
 
 
 def everything(node):
-    """All that a node has, read locally."""
+    """Returns the node's revision and all its records, from a serializable read."""
     with node.channel() as channel:
         response = rpc_pb2_grpc.KVStub(channel).Range(
             rpc_pb2.RangeRequest(key=b"\0", range_end=b"\0", serializable=True), timeout=30)
@@ -40,8 +40,8 @@ def everything(node):
 
 
 def wait_equal(nodes):
-    """All nodes come to hold the same, revisions and versions included."""
+    """Waits until all nodes have the same records, including revisions and versions."""
     def equal():
         states = [everything(node) for node in nodes]
         return all(state == states[0] for state in states)
-    wait_for(equal, "all nodes to hold the same")
+    wait_for(equal, "all nodes to have the same records")

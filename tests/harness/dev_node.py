@@ -11,7 +11,7 @@ from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM
 
 
 def run(*command, code=0, env=None, **options):
-    """Expects this exit code. env: beside ours."""
+    """Runs a command and expects this exit code. env is added to os.environ."""
     done = subprocess.run(command, capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S, check=False,
                           env={**os.environ, **(env or {})}, **options)
     assert done.returncode == code, f"{command}\n{done.stdout}{done.stderr}"
@@ -20,7 +20,7 @@ def run(*command, code=0, env=None, **options):
 
 @contextlib.contextmanager
 def running(*command, env=None, limit_s=WAIT_TIMEOUT_S):
-    """A process in a group of its own. It is killed after limit_s, so that no read waits for ever."""
+    """Yields a process in its own session. It is killed after limit_s, so that no read blocks forever."""
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, start_new_session=True,
                           env={**os.environ, **(env or {})}) as process:
         limit = threading.Timer(limit_s, process.kill)
@@ -34,7 +34,7 @@ def running(*command, env=None, limit_s=WAIT_TIMEOUT_S):
 
 @contextlib.contextmanager
 def dev_node(directory, port=0, **options):
-    """The process, and what it has printed."""
+    """Yields the process and the JSON that it printed at startup."""
     with running(STRONGROOM, "dev", "--port", str(port), "-o", "json", env={"TMPDIR": directory},
                  **options) as process:
         yield process, json.loads(process.stdout.readline())

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What docs/api.md tells clients of errors, for tests to hold the nodes to it."""
+"""Parses the error table of docs/api.md, so that tests can check nodes against it."""
 
 import pathlib
 import re
@@ -8,7 +8,7 @@ API_MD = pathlib.Path(__file__).resolve().parents[2] / "docs" / "api.md"
 
 
 def _rows():
-    """(codes, texts, did it happen?) of each line of the table, in order."""
+    """Returns (codes, texts, whether the request took effect) for each row of the table, in order."""
     section = API_MD.read_text().split("\n## Errors\n")[1]
     lines = [line.strip("|").split("|") for line in section.splitlines() if line.startswith("| `")]
     return [(set(re.findall(r"`(\w+)`", what)), re.findall(r'"([^"]+)"', what), happened.strip())
@@ -19,11 +19,11 @@ ROWS = _rows()
 
 
 def did_it_happen(code, text):
-    """"yes", "no" or "unknown", as a client would read it there; None: the table does not say."""
+    """Returns "yes", "no", or "unknown" according to the table, or None if it does not list the error."""
     return next((happened for codes, texts, happened in ROWS
                  if code in codes and (not texts or any(part in text for part in texts))), None)
 
 
 def had_no_effect(error):
-    """Whether a write that ended so is certain not to have taken effect, nor ever to do so."""
+    """Returns whether a write that failed with this error has not taken effect and never will."""
     return did_it_happen(error.code().name, error.details()) == "no"

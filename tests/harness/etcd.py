@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A real etcd of one member, beside ours."""
+"""Runs a real single-member etcd."""
 
 import os
 import subprocess
@@ -11,7 +11,7 @@ from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 
 
 class Etcd:
-    """Started at once; `with` ends it."""
+    """Starts etcd immediately, and stops it when the `with` block exits."""
 
     def __init__(self, directory, *arguments, program="etcd", also_at=None):
         self.port = free_port()
@@ -48,7 +48,7 @@ class Etcd:
 
 
 def etcdctl(*arguments):
-    """Without a certificate, or for no server at all."""
+    """Runs etcdctl without TLS options, for a plaintext server or an offline command."""
     result = subprocess.run(["etcdctl", *arguments], capture_output=True, text=True, check=False,
                             timeout=WAIT_TIMEOUT_S, env={**os.environ, "ETCDCTL_API": "3"})
     assert result.returncode == 0, f"etcdctl {arguments}: {result.stderr}"

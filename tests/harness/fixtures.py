@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters for the tests of this directory and of others; their conftest.py names them."""
+"""Cluster fixtures and pytest hooks that all test directories share."""
 
 import os
 
 import pytest
 
-# gRPC for Python looks at its sockets while a call waits, and otherwise this often: a channel whose
-# calls all fail at once would take 5 s for each step of connecting anew. Read when it is loaded.
+# gRPC for Python polls its sockets during a call, and otherwise at this interval. By default, a channel whose calls all
+# fail immediately needs 5 s for each step of reconnecting. The variable is read at import.
 os.environ.setdefault("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "20")
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"  # no test may use the role of the machine that runs it
 
@@ -24,7 +24,7 @@ def pytest_sessionstart():
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item):
-    """What the nodes logged belongs to a failure."""
+    """Attaches the logs of the nodes to a failure."""
     outcome = yield
     report = outcome.get_result()
     if report.failed:
@@ -34,7 +34,7 @@ def pytest_runtest_makereport(item):
 
 
 def pytest_terminal_summary(terminalreporter):
-    """Figures are worth a line of a run that passes, too."""
+    """Prints the measurements that passing tests recorded as "figures"."""
     for report in terminalreporter.stats.get("passed", []):
         for name, value in report.user_properties:
             if name == "figures":
@@ -43,11 +43,11 @@ def pytest_terminal_summary(terminalreporter):
 
 @pytest.fixture(scope="module")
 def shared(tmp_path_factory):
-    """Three nodes that all tests of a file share: leave them as they were."""
+    """Three nodes that all tests of a module share. Tests must leave them as they found them."""
     cluster = Cluster(tmp_path_factory.mktemp("shared"), 3)
     try:
         cluster.start()
-        wait_for(lambda: cluster.members()["epoch"] > 0, "the record of the members")
+        wait_for(lambda: cluster.members()["epoch"] > 0, "the membership")
         yield cluster
     finally:
         cluster.close()
@@ -55,7 +55,7 @@ def shared(tmp_path_factory):
 
 @pytest.fixture
 def cluster(tmp_path):
-    """Three nodes of the test's own, to be broken; so small tables that all files are busy."""
+    """Three nodes for one test. The buffers are tiny, so that even a few writes reach all files."""
     cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 32, "index_buffer_entries": 64})
     try:
         cluster.start()

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Programs in Go: the newest etcd, its client, and the storage tests of Kubernetes. They are built once,
-into the build directory."""
+"""Builds Go programs into the build directory: the latest etcd, its client, and the storage tests of Kubernetes."""
 
 import fcntl
 import os
@@ -13,7 +12,7 @@ import pytest
 from harness.cluster import BUILD
 
 SOURCE = pathlib.Path(__file__).resolve().parents[1] / "peers"
-# Each with its module, and how it is built. Tests need no optimization.
+# PROGRAMS maps a name to (module, go command, package). Tests need no optimization.
 QUICKLY = ["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"]
 PROGRAMS = {
     "client": (".", ["build"], "./client"),
@@ -25,8 +24,8 @@ LARGE = {"etcd", "kubernetes"}  # each takes minutes to build
 
 
 def program(name):
-    """The path of one of PROGRAMS, built. Skips the test where it cannot be: without Go, or without
-    a way to the modules. The LARGE ones are built first where STRONGROOM_PEERS is set."""
+    """Builds one of PROGRAMS and returns its path. Skips the test if Go or the modules are unavailable. A LARGE
+    program is first built only if STRONGROOM_PEERS is set."""
     if shutil.which("go") is None:
         pytest.skip("Go is not installed")
     path = BUILD / "tests" / "peers" / name

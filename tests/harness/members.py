@@ -31,25 +31,25 @@ def add_learner(cluster):
 
 
 def etcdctl_add(cluster, node, *options):
-    """Make its place, as a person with etcdctl does; returns its id."""
+    """Adds the node as a member with etcdctl, and returns its ID."""
     output = cluster.etcdctl("member", "add", node.name,
                              f"--peer-urls=https://{node.peer_address}", *options).stdout
     return re.search(r"Member +([0-9a-f]+) added to cluster", output).group(1)
 
 
 def add(cluster, node, *options):
-    """Make its place by strongroom."""
+    """Adds the node as a member with strongroom."""
     return cluster.strongroom("member", "add", node.name, "--zone", node.zone, "--peer-address",
                               node.peer_address, "--client-url", node.endpoint, *options)
 
 
 def wait_settled(cluster):
-    """Until there is a record, and all are known to have caught up."""
+    """Waits until the membership is stored and all members have caught up."""
     def settled():
         status = cluster.members()
         return (status["epoch"] > 0 and status["has_progress"] and
                 all(member["caught_up"] for member in status["members"].values()))
-    wait_for(settled, "a record, and everybody to be caught up")
+    wait_for(settled, "the membership, and all members to catch up")
 
 
 @pytest.fixture

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""etcd's messages as proto/ describes them, as classes: messages.RangeRequest and so on."""
+"""Generates message classes from proto/, such as messages.RangeRequest."""
 
 import pathlib
 import subprocess
@@ -14,7 +14,7 @@ def _load():
     described = subprocess.run(
         ["protoc-c", "--descriptor_set_out=/dev/stdout", "--include_imports", "-I", ROOT,
          *(ROOT / "proto" / f"{name}.proto" for name in FILES)], check=True, capture_output=True)
-    pool = descriptor_pool.DescriptorPool()  # of our own: python3-etcd3 has the same names
+    pool = descriptor_pool.DescriptorPool()  # separate, because python3-etcd3 defines the same names
     factory = message_factory.MessageFactory(pool)
     for file in descriptor_pb2.FileDescriptorSet.FromString(described.stdout).file:
         pool.Add(file)

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Requests that are as large as they may be, or one too large, in each way that a limit of
-proto/limits.h knows."""
+"""Builds requests that are exactly at, or just over, each limit in proto/limits.h."""
 
 import pathlib
 import re
@@ -38,7 +37,7 @@ def puts(count, prefix=b"limits/ops/"):
 
 
 def nested(depth, innermost=None):
-    """A put inside of depth transactions."""
+    """A put nested in depth transactions."""
     request = innermost or rpc_pb2.TxnRequest(success=[op(put(b"limits/depth", b"%d" % depth))])
     for _ in range(depth - 1):
         request = rpc_pb2.TxnRequest(success=[op(request)])
@@ -50,8 +49,8 @@ def packed(request):
 
 
 def empty_transactions(count):
-    """About count transactions that do nothing, each of which takes 30 times as much memory as
-    bytes, in as few levels as the budget of operations allows; and a put."""
+    """A put and about count empty transactions, nested as shallowly as the operation limit allows. Each takes 30
+    times as much memory as its encoding."""
     width = 25
     leaf = op(rpc_pb2.TxnRequest(success=[op(rpc_pb2.TxnRequest())] * width))
     leaves, most = count // width, width * width
@@ -64,6 +63,6 @@ def empty_transactions(count):
 
 
 def if_absent(key_size):
-    """To go with a transaction, packed: a compare that holds, and takes its key's size in memory."""
+    """A serialized compare to append to a transaction. It is true, and uses key_size bytes of memory."""
     return packed(rpc_pb2.TxnRequest(compare=[rpc_pb2.Compare(
         key=b"-" * key_size, target="VERSION", result="EQUAL", version=0)]))

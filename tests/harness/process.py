@@ -13,7 +13,8 @@ def is_sanitized():
 
 
 def peak_mib(node):
-    """Without mapped files, which the kernel can reclaim. 0 under a sanitizer, which needs more."""
+    """Returns peak memory use without mapped files, which the kernel can reclaim. Returns 0 under a sanitizer, which
+    needs more."""
     process = pathlib.Path(f"/proc/{node.process.pid}")
     if re.search(rb"__[at]san_init", (process / "exe").read_bytes()):
         return 0

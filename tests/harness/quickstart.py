@@ -18,7 +18,7 @@ def is_free(port):
 
 
 def reserve_ports(reservation):
-    """The first of 30 free ports, below those of free_port. The socket's name keeps other tests off them."""
+    """Reserves 30 free ports below the range of free_port by binding the socket, and returns the first."""
     for base in range(10500, 11000, 30):
         with contextlib.suppress(OSError):
             if all(map(is_free, range(base, base + 30))):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the commands of a runbook as they stand in docs/operations."""
+"""Runs the commands of a runbook exactly as they appear in docs/operations."""
 
 import re
 import subprocess
@@ -10,7 +10,7 @@ SYSTEMCTL = re.compile(r"systemctl (start|stop) strongroom")
 
 
 def blocks_of(path, language):
-    """The texts of its fenced blocks in that language, in order."""
+    """Returns the file's fenced code blocks in that language, in order."""
     found = re.findall(rf"^( *)```{language}\n(.*?)^ *```$", path.read_text(), re.M | re.S)
     assert found, f"{path} has no block of {language}"
     return ["\n".join(line[len(indent):] for line in body.splitlines()) for indent, body in found]
@@ -22,7 +22,7 @@ def blocks(name):
 
 
 class Runbook:
-    """One run of a runbook: on whose machine its services are, and its variables."""
+    """One run of a runbook with these variables. Its systemctl commands act on node."""
 
     def __init__(self, cluster, name, node, **variables):
         self.cluster = cluster
@@ -38,7 +38,7 @@ class Runbook:
         elif node.process is not None and node.process.poll() is None:
             assert node.stop() == 0, node.log()
         elif node.process is not None:
-            node.wait_exit()  # it had ended by itself
+            node.wait_exit()  # it has already exited
 
     def shell(self, script):
         result = subprocess.run(["bash", "-euo", "pipefail", "-c", script], check=False,
@@ -62,7 +62,7 @@ class Runbook:
             self.shell(script)
 
     def run(self, between=None):
-        """between(number): called before each block, from 0; what a person does there."""
+        """between(number) is called before each block, counting from 0, to perform manual steps."""
         for number, block in enumerate(blocks(self.name)):
             if between is not None:
                 between(number)

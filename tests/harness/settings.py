@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Changes the configuration of nodes that run."""
+"""Changes the configuration of running nodes."""
 
 import json
 import os
@@ -14,13 +14,13 @@ soak_only = pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK runs it")
 
 
 def configure(node, settings):
-    """Write its usual configuration, with {"client.tls.crl": value} put in."""
-    config = json.loads(json.dumps(node.config(), default=str))  # no two ports share a section
+    """Writes the node's usual configuration with overrides such as {"client.tls.crl": value}."""
+    config = json.loads(json.dumps(node.config(), default=str))  # a deep copy, because the ports share one tls dict
     node.config_path.write_text(to_yaml(nested(settings, config)) + "\n")
 
 
 def reload(node, settings, **options):
-    """What `strongroom cluster reload` says of this node, with these settings."""
+    """Reloads the node with these settings, and returns its result from `strongroom cluster reload`."""
     configure(node, settings)
     [result] = cli_json(node.cluster, "cluster", "reload", "--endpoints-only", nodes=[node], **options)
     return result

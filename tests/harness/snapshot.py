@@ -9,16 +9,16 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness.cluster import Cluster
 
 VALUE_BYTES = 300_000
-# What the leader keeps in memory for those that lag is 16 MiB and a bit: more than that.
+# Enough to exceed the roughly 16 MiB that the leader keeps in memory for lagging followers.
 VALUES = 110
-# Log and tables as small as they can be; a quarter of a second or more for each megabyte.
+# The smallest possible log and buffers. Writing a megabyte takes at least a quarter of a second.
 STORAGE = {"log_segment_bytes": 65536, "log_retention_bytes": 0, "memtable_entries": 32,
            "index_buffer_entries": 64}
 
 
 @pytest.fixture
 def lagging(tmp_path):
-    """Three nodes with a short log, of which the last, a follower, is down and far behind."""
+    """Three nodes with a short log. One follower is down and far behind."""
     cluster = Cluster(tmp_path, 3, storage=STORAGE)
     try:
         cluster.start()

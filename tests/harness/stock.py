@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Load through stock etcd clients that do what etcd's own do: try the next endpoint when one says
-UNAVAILABLE, and nothing else."""
+"""Generates load through unmodified etcd clients. Like etcd's own client, they retry only on UNAVAILABLE, at the
+next endpoint."""
 
 import threading
 import time
@@ -9,7 +9,7 @@ import etcd3
 
 from harness.cluster import wait_for
 
-# A call that is not through after this long, over all endpoints, has failed.
+# The deadline of a call across all endpoints.
 CALL_TIMEOUT_S = 10
 
 
@@ -32,7 +32,7 @@ class RetryingClient:
         self.retries = 0
 
     def call(self, function):
-        """function(client), at whichever endpoint takes it."""
+        """Calls function(client) at the first available endpoint."""
         deadline = time.monotonic() + CALL_TIMEOUT_S
         while True:
             try:
@@ -51,14 +51,14 @@ class RetryingClient:
 
 
 class Load:
-    """Writers and readers that go on until the end; every failure is kept."""
+    """Writers and readers that run until the `with` block exits, and record every failure."""
 
     def __init__(self, nodes, writers=4, readers=2, pause_s=0):
         self.pause_s = pause_s  # between two calls of a client
         self.nodes = nodes
         self.stopping = threading.Event()
         self.failures = []
-        self.stale = set()  # the clients that are to connect anew
+        self.stale = set()  # the clients that must reconnect
         self.written = []  # when each write was acknowledged
         self.reads = 0
         self.retries = 0
@@ -77,9 +77,9 @@ class Load:
             thread.join()
 
     def reconnect(self):
-        """Let each client read its certificates again."""
+        """Makes each client reload its certificates."""
         self.stale.update(range(len(self.threads)))
-        wait_for(lambda: not self.stale, "the clients to connect anew")
+        wait_for(lambda: not self.stale, "the clients to reconnect")
 
     def _run(self, number, writes):
         client = RetryingClient(self.nodes)
@@ -100,12 +100,12 @@ class Load:
                 else:
                     client.call(lambda c: c.get("load/0"))
                     self.reads += 1
-            except Exception as error:  # whatever it is, the application would have seen it
+            except Exception as error:  # an application would see any exception
                 self.failures.append(f"{key}: {error!r}")
         self.retries += client.retries
         client.close()
 
     def longest_gap(self):
-        """Seconds without any write being acknowledged, at most."""
+        """Returns the longest time without an acknowledged write, in seconds."""
         times = sorted(self.written)
         return max((b - a for a, b in zip(times, times[1:])), default=0)

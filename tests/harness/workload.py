@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Writers and readers that know what they may see.
+"""Writers and readers that check for stale reads and lost writes.
 
-Each writer owns its keys and writes 1, 2, 3, ... to one at a time. When it does not learn what
-became of a write, that write may still take effect at any later time, so it goes on with a fresh
-key: of each key at most the last write is in doubt. Then
-  - a linearizable read that began after value v was acknowledged must return at least v;
-  - at the end each key holds its last acknowledged value, or the one in doubt.
+Each writer owns its keys and writes 1, 2, 3, ... to one key at a time. A write with unknown outcome may take
+effect at any later time, so the writer then switches to a new key. Thus only the last write of a key can be
+indeterminate, and:
+  - a linearizable read that starts after value v was acknowledged must return at least v;
+  - finally, each key holds its last acknowledged value or the indeterminate one.
 """
 
 import random
@@ -32,7 +32,7 @@ class Workload:
         self.call_timeout_s = call_timeout_s
         self.stopping = threading.Event()
         self.violations = []
-        self.registers = []  # of all writers, all that ever were
+        self.registers = []  # all registers ever used
         self.current = [None] * writers
         self.writes = 0
         self.reads = 0
@@ -63,7 +63,7 @@ class Workload:
     def _guard(self, function, argument):
         try:
             function(argument)
-        except Exception as error:  # a thread must not die unseen
+        except Exception as error:  # report it instead of dying silently
             self.violations.append(f"{function.__name__}: {error!r}")
 
     def _fresh_register(self, writer):
@@ -94,7 +94,7 @@ class Workload:
                 self.writes += 1
 
     def _check_read(self, register, acknowledged, response):
-        """acknowledged: what was when the read began."""
+        """acknowledged: the last acknowledged value when the read started."""
         value = int(response.kvs[0].value) if response.kvs else 0
         if not acknowledged <= value <= register.attempted:
             self.violations.append(
@@ -117,7 +117,7 @@ class Workload:
             self._check_read(register, acknowledged, response)
 
     def read_later(self, stub):
-        """Begin a read; call what is returned to wait for its end and check what it saw."""
+        """Starts a read, and returns a function that waits for it and checks the result."""
         register = random.choice([r for r in self.registers if r.acknowledged > 0])
         acknowledged = register.acknowledged
         future = stub.Range.future(rpc_pb2.RangeRequest(key=register.key), timeout=20)
@@ -126,12 +126,12 @@ class Workload:
             try:
                 response = future.result()
             except grpc.RpcError:
-                return  # no answer is not a wrong one
+                return  # a failed read is not a violation
             self._check_read(register, acknowledged, response)
         return check
 
     def wait_writes(self, count):
-        """Until count writes more are acknowledged, and at least one that began from now on."""
+        """Waits for count more acknowledged writes, including at least one that starts after this call."""
         goal = self.writes + max(count, len(self.current) + 1)
         try:
             wait_for(lambda: self.writes >= goal or self.violations, "writes to succeed")
@@ -139,7 +139,7 @@ class Workload:
             raise AssertionError(f"{error}: {self.last_errors}") from None
 
     def check_end(self, node):
-        """After the end, through one node: nothing acknowledged is lost, nothing is invented."""
+        """Checks the final state through one node: no acknowledged write is lost, and no unexpected key exists."""
         with node.channel() as channel:
             response = rpc_pb2_grpc.KVStub(channel).Range(
                 rpc_pb2.RangeRequest(key=b"w", range_end=b"x"), timeout=30)
@@ -150,5 +150,5 @@ class Workload:
                 self.violations.append(f"{register.key}: holds {value}, acknowledged "
                                        f"{register.acknowledged}, attempted {register.attempted}")
         for key in values:
-            self.violations.append(f"{key}: nobody wrote it")
+            self.violations.append(f"{key}: was never written")
         assert self.violations == []

@@ -77,7 +77,7 @@ def test_a_year_of_backups_is_noise_for_her_alone(deployment, record_property):
     here = [node for node in cluster.nodes if node is not away]
     assert away.stop() == 0
     before = Investigator(deployment.key).read_target(deployment.target).read_node(away)
-    hers = before.opens(HER)
+    hers = before.decrypts(HER)
     assert len(hers) == 2 * len(states) and all(SECRET in value for value in hers)
     keys = {"her key": hers[SECRET + b" 0"], "epoch key": derive(bytes(32), b"E", before.seed())}
     needles = {**keys, "seed": before.seed(), "her value": SECRET, "unsealed": b"nobody's"}
@@ -99,7 +99,7 @@ def test_a_year_of_backups_is_noise_for_her_alone(deployment, record_property):
         assert not traces or search.in_memory(node.process.pid, keys) == {}
 
     if traces:  # a seal also wipes everybody else's keys, and what lies in freed memory
-        kept = {"a kept key": before.opens(b"person/0/")[b"notes of 0"], "seed": needles["seed"]}
+        kept = {"a kept key": before.decrypts(b"person/0/")[b"notes of 0"], "seed": needles["seed"]}
         assert "a kept key" in search.in_memory(here[0].process.pid, kept)
         here[0].process.send_signal(signal.SIGUSR2)
         wait_sealed(here[0])
@@ -128,9 +128,9 @@ def test_a_year_of_backups_is_noise_for_her_alone(deployment, record_property):
         node = deployment.start()
         assert records(node) == records(node, revision=revision) == others(state)
     audited.verify(cluster)
-    assert after.sealed >= before.sealed
-    assert after.finds(needles) == {"unsealed"} and after.opens(HER) == {}
-    assert len(after.opens(b"person/47110/")) == len(states)
+    assert after.encrypted >= before.encrypted
+    assert after.finds(needles) == {"unsealed"} and after.decrypts(HER) == {}
+    assert len(after.decrypts(b"person/47110/")) == len(states)
     record_property("figures", f"{len(backups) // 2} archives, {len(states)} restored; 0 of her "
                                f"{len(hers)} values open with any of {len(after.keys)} keys")
 
@@ -262,7 +262,7 @@ def test_a_cluster_that_was_set_back_takes_nobodys_key(deployment):
     assert node.stop() == 0
     cluster.start()
     cluster.strongroom("backup", "create")
-    assert Investigator(deployment.key).read_target(deployment.target).opens(b"person/tuesday/")
+    assert Investigator(deployment.key).read_target(deployment.target).decrypts(b"person/tuesday/")
     assert status(node).state.completed == 0
 
 
@@ -288,5 +288,5 @@ def test_erasures_while_keys_change(deployment):
     assert all(len(records(one)) == 11 for one in cluster.nodes)
     cluster.close()
     left = Investigator(deployment.key).read_target(deployment.target).read_node(node)
-    assert [number for number in range(20) if not left.opens(b"person/%d/" % number)] == [*range(9)]
+    assert [number for number in range(20) if not left.decrypts(b"person/%d/" % number)] == [*range(9)]
     assert restore_new_cluster(deployment).returncode == 0 and len(records(deployment.start())) == 11

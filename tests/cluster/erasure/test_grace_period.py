@@ -103,11 +103,11 @@ def test_only_a_second_listed_administrator_confirms(deployment, node):
         cluster.strongroom("user", "grant-role", user, "root")
     cluster.strongroom("auth", "enable")
     assert "other than its requester" in as_client(cluster, "app", "--confirm").stderr
-    assert status(node).state.erasures == 0 and Investigator(deployment.key).read_target(deployment.target).opens(HER.encode())
+    assert status(node).state.erasures == 0 and Investigator(deployment.key).read_target(deployment.target).decrypts(HER.encode())
 
     reload(node, {"cluster.administrators": ["root", "app"]})
     assert "complete." in as_client(cluster, "app", "--confirm").stdout
-    assert records(node) == OTHERS and not Investigator(deployment.key).read_target(deployment.target).opens(HER.encode())
+    assert records(node) == OTHERS and not Investigator(deployment.key).read_target(deployment.target).decrypts(HER.encode())
     assert steps(cluster)[-2:] == [("erasure.confirm", "ok"), ("erasure.complete", "ok")]
     put(node, b"person/1/notes", b"a new record")
 

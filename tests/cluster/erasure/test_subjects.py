@@ -190,7 +190,7 @@ def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
     assert not any("restore test failed" in node.log() for node in cluster.nodes)
     cluster.close()
     left = Investigator(there.key).read_target(there.target).read_node(third)
-    assert left.opens(next(iter(kept))) and not any(map(left.opens, gone[:20]))
+    assert left.decrypts(next(iter(kept))) and not any(map(left.decrypts, gone[:20]))
 
     first.data_dir.rename(first.dir / "old")
     assert there.restore().returncode == 0

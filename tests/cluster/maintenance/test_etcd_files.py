@@ -115,15 +115,15 @@ def test_imported_values_are_encrypted_by_subject(deployment):  # noqa: F811
     deployment.wait_backed_up()
     before = Investigator(deployment.key).read_target(deployment.target)
     assert before.finds({"subject": b"-secret", "other": b"plain-value"}) == {"other"}
-    assert set(before.opens(b"person/1/")) == {b"first-secret", b"second-secret", b"third-secret"}
+    assert set(before.decrypts(b"person/1/")) == {b"first-secret", b"second-secret", b"third-secret"}
 
     assert erase(cluster, "person/1/")["complete"]
     assert records(node, revision=3) == {}
     assert records(node) == {b"person/2/a": b"kept-secret", b"other": b"plain-value"}
     assert node.stop() == 0
     after = Investigator(deployment.key).read_target(deployment.target).read_node(node)
-    assert after.opens(b"person/1/") == {} and not after.finds({"subject": b"-secret"})
-    assert b"kept-secret" in after.opens(b"person/2/")
+    assert after.decrypts(b"person/1/") == {} and not after.finds({"subject": b"-secret"})
+    assert b"kept-secret" in after.decrypts(b"person/2/")
 
 
 def test_users_move_out_without_their_passwords(one_node, tmp_path):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clusters with an audit log, and clients that know which entries they are owed."""
+"""Enables and queries the audit log, and checks its entries under faults."""
 
 import collections
 import concurrent.futures
@@ -30,7 +30,7 @@ def status(cluster, **options):
 
 
 def wait_on(cluster):
-    return wait_for(lambda: status(cluster)["log"], "the audit to begin")
+    return wait_for(lambda: status(cluster)["log"], "the audit log to start")
 
 
 def search(cluster, *words, **options):
@@ -42,7 +42,7 @@ def verify(cluster, *words):
 
 
 class Chaos:
-    """Writes and reads, each of a key of its own, while nodes are killed and frozen."""
+    """Writes and reads distinct keys while nodes are killed and paused, and records which calls succeeded."""
 
     def __init__(self, cluster, rounds):
         self.written = {}  # key: revision
@@ -72,13 +72,13 @@ class Chaos:
         return None
 
     def client(self, number):
-        for turn in itertools.takewhile(lambda _: not self.stopping.is_set(), itertools.count()):
-            key = f"person/{number}/{turn}"
+        for i in itertools.takewhile(lambda _: not self.stopping.is_set(), itertools.count()):
+            key = f"person/{number}/{i}"
             metadata = [("strongroom-request-id", os.urandom(16).hex())]
-            for _ in range(1 + turn % 2):  # as if the answer was lost
-                if answer := self.call("Put", rpc_pb2.PutRequest(key=key.encode()), metadata=metadata):
-                    self.written[key] = answer.header.revision
-            if self.call("Range", rpc_pb2.RangeRequest(key=key.encode(), serializable=turn % 3 == 0)):
+            for _ in range(1 + i % 2):  # retry as if the response were lost
+                if response := self.call("Put", rpc_pb2.PutRequest(key=key.encode()), metadata=metadata):
+                    self.written[key] = response.header.revision
+            if self.call("Range", rpc_pb2.RangeRequest(key=key.encode(), serializable=i % 3 == 0)):
                 self.read.add(key)
 
     def wait_more(self):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Holds the audit log against a history of recorded.py.
+"""Checks the audit log against a history from linearizability/recorded.py.
 
-An entry does not name its call. They are paired by operation, key and revision.
+An entry does not identify its call, so they are matched by operation, key, and revision.
 """
 
 import bisect
@@ -20,7 +20,8 @@ def uses_of(op):
 
 
 def faults_of_writes(ops, entries):
-    """One entry if it was answered, also if it changed nothing. At most one if nobody knows. None if it failed."""
+    """Expects one entry for an acknowledged write, even a no-op; at most one if the outcome is unknown; and none if
+    it failed."""
     left = collections.Counter(
         (entry["operation"], entry["keys"][0]["key"], entry["revision"], tuple(key["use"] for key in entry["keys"]))
         for entry in entries if entry["operation"] != "range" and entry["outcome"] == "ok")
@@ -30,9 +31,9 @@ def faults_of_writes(ops, entries):
         if op.kind in OPERATIONS and op.outcome == UNKNOWN:
             unknown[OPERATIONS[op.kind], op.key] += 1
         elif op.kind in OPERATIONS and op.outcome == OK:
-            its = (OPERATIONS[op.kind], op.key, op.revision, uses_of(op))
-            left[its] -= 1
-            if left[its] < 0:
+            expected = (OPERATIONS[op.kind], op.key, op.revision, uses_of(op))
+            left[expected] -= 1
+            if left[expected] < 0:
                 yield f"no entry: {op.key}: {op}"
     for operation, key, revision, uses in left.elements():
         unknown[operation, key] -= 1
@@ -43,15 +44,16 @@ def faults_of_writes(ops, entries):
 
 
 def faults_of_reads(ops, reads, entries):
-    """Each has an entry of its own: not older than an answer before its call, not newer than what it saw."""
+    """Expects a distinct entry for each read. Its revision must be at least that of any response before the call,
+    and at most the revision that the read returned."""
     free = collections.defaultdict(list)  # key: revisions, in order
     for entry in entries:
         if (entry["operation"], entry["outcome"]) == ("range", "admitted"):
             free[entry["keys"][0]["key"]].append(entry["revision"])
-    answers = sorted((op.ret, op.revision) for op in ops if op.outcome == OK)
-    newest = [0, *itertools.accumulate((revision for _, revision in answers), max)]
+    responses = sorted((op.ret, op.revision) for op in ops if op.outcome == OK)
+    newest = [0, *itertools.accumulate((revision for _, revision in responses), max)]
     for op in sorted(reads, key=lambda op: op.revision):
-        oldest = newest[bisect.bisect_left(answers, (op.call, 0))]
+        oldest = newest[bisect.bisect_left(responses, (op.call, 0))]
         revisions = free[op.key]
         at = bisect.bisect_left(revisions, oldest)
         if at < len(revisions) and revisions[at] <= op.revision:
@@ -65,11 +67,11 @@ def served_reads(ops, prefix):
 
 
 def faults_of(ops, entries, prefix):
-    """entries: all with the keys of ops, in order. Reads are audited under prefix."""
+    """Returns the discrepancies. entries: all entries for the keys of ops, in order. Reads under prefix are audited."""
     return [*faults_of_writes(ops, entries), *faults_of_reads(ops, served_reads(ops, prefix), entries)]
 
 
 def summary(ops, entries, prefix):
     outcomes = collections.Counter(op.outcome for op in ops if op.kind in OPERATIONS)
-    return (f"audit: {len(entries)} entries for {outcomes[OK]} answered writes, {outcomes[UNKNOWN]} unknown ones "
+    return (f"audit: {len(entries)} entries for {outcomes[OK]} acknowledged writes, {outcomes[UNKNOWN]} unknown ones "
             f"and {len(served_reads(ops, prefix))} audited reads")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The page of `strongroom audit report`, for the tests that bring a cluster into a state that it must tell."""
+"""Runs `strongroom audit report` and checks its findings."""
 
 import json
 import struct
@@ -7,7 +7,7 @@ import struct
 from harness.cluster import wait_for
 from harness.faults.inject import CLOCK_SHIFT
 
-VERDICTS = ("ok", "unknown", "attention")  # from good to bad
+RESULTS = ("ok", "unknown", "attention")  # from best to worst
 
 
 class Report:
@@ -16,35 +16,35 @@ class Report:
         assert done.stdout, done.stderr
         self.code = done.returncode
         self.report = json.loads(done.stdout)
-        self.sections = {answer["id"]: answer for answer in self.report["sections"]}
-        self.tables = {table["title"]: table for answer in self.sections.values() for table in answer["tables"]}
-        for answer in self.sections.values():  # each is as bad as its worst finding
-            assert answer["result"] == max(["ok", *(one["result"] for one in answer["findings"])], key=VERDICTS.index)
+        self.sections = {section["id"]: section for section in self.report["sections"]}
+        self.tables = {table["title"]: table for section in self.sections.values() for table in section["tables"]}
+        for section in self.sections.values():  # a section's result is that of its worst finding
+            assert section["result"] == max(["ok", *(one["result"] for one in section["findings"])], key=RESULTS.index)
 
     def __getitem__(self, title):
         return self.tables[title]["rows"]
 
-    def results(self, question, text):
-        """Of the findings that have this text."""
-        return [one["result"] for one in self.sections[question]["findings"] if text in one["text"]]
+    def results(self, section_id, text):
+        """Returns the results of the section's findings that contain text."""
+        return [one["result"] for one in self.sections[section_id]["findings"] if text in one["text"]]
 
-    def expect(self, question, verdict, text):
-        """The answer has this verdict, and so has a finding with this text."""
-        answer = self.sections[question]
-        assert answer["result"] == verdict and verdict in self.results(question, text), answer["findings"]
+    def expect(self, section_id, result, text):
+        """Asserts that both the section and a finding that contains text have this result."""
+        section = self.sections[section_id]
+        assert section["result"] == result and result in self.results(section_id, text), section["findings"]
 
-    def expect_no(self, question, text):
-        assert not self.results(question, text), self.sections[question]["findings"]
+    def expect_no(self, section_id, text):
+        assert not self.results(section_id, text), self.sections[section_id]["findings"]
 
 
-def wait_report(cluster, question, text, *words, **options):
-    """The first page that has this text."""
-    return wait_for(lambda: (page := Report(cluster, *words, **options)).results(question, text) and page,
-                    f'the page to say "{text}"')
+def wait_report(cluster, section_id, text, *words, **options):
+    """Returns the first report with a finding that contains text."""
+    return wait_for(lambda: (report := Report(cluster, *words, **options)).results(section_id, text) and report,
+                    f'the report to contain "{text}"')
 
 
 def report_after_days(days, cluster):
-    """The page, so many days on, of a cluster that has done nothing meanwhile."""
-    clock = cluster.dir / "clock-of-the-page"
+    """Returns the report with the command's clock advanced by days, as if the cluster had been idle."""
+    clock = cluster.dir / "report-clock"
     clock.write_bytes(struct.pack("q", int(days * 86400e9)))
     return Report(cluster, env={"LD_PRELOAD": str(CLOCK_SHIFT), "STRONGROOM_CLOCK_SHIFT": str(clock)})

@@ -14,7 +14,7 @@ from harness.erasure import cluster as erasing
 from harness.settings import reload
 
 RECORD = "person/1/<script>'$(x)"
-VALUE = "a diagnosis that nobody may see"
+VALUE = "a strictly confidential finding"
 
 
 def add_users(cluster):
@@ -38,7 +38,7 @@ def change_master_key(node):
 
 @pytest.fixture(scope="module")
 def deployment(tmp_path_factory):
-    made = BackedUpCluster(tmp_path_factory.mktemp("evidence"))
+    made = BackedUpCluster(tmp_path_factory.mktemp("report"))
     cluster = made.cluster
     cluster.election_timeout_ms = 1000
     cluster.storage["log_segment_bytes"] = 1 << 20

@@ -22,7 +22,7 @@ ROOT = {"root"}
 
 
 def field(number, value):
-    """A number or a text, as protobuf has it."""
+    """Encodes a protobuf field that holds a small integer or a short string."""
     if isinstance(value, int):
         assert 0 <= value < 128
         return bytes([number << 3, value])
@@ -41,8 +41,8 @@ def txn(success=(), failure=()):
 
 
 NESTED = etcdrpc.RequestOp(request_txn=etcdrpc.TxnRequest(failure=[PUT]))
-# (method, request, who may). Who may call a method gets an answer, or an error that is about the request:
-# these ask for what is harmless, or not there.
+# (method, request, allowed callers). An allowed caller gets a response, or an error about the request itself. The
+# requests are harmless or name objects that do not exist.
 METHODS = [
     ("etcdserverpb.KV/Range", KEY, READERS),
     ("etcdserverpb.KV/Range", field(1, "care/") + field(2, "care0"), READERS),
@@ -97,23 +97,23 @@ METHODS = [
     ("etcdserverpb.Auth/UserGet", field(1, "root"), ROOT),
     ("etcdserverpb.Auth/UserGet", field(1, "reader"), {"reader", "root"}),
     ("etcdserverpb.Auth/UserList", b"", ROOT),
-    ("etcdserverpb.Auth/UserDelete", field(1, "nobody"), ROOT),
-    ("etcdserverpb.Auth/UserChangePassword", field(1, "nobody") + field(2, "x"), ROOT),
-    ("etcdserverpb.Auth/UserGrantRole", field(1, "nobody") + field(2, "root"), ROOT),
-    ("etcdserverpb.Auth/UserRevokeRole", field(1, "nobody") + field(2, "root"), ROOT),
+    ("etcdserverpb.Auth/UserDelete", field(1, "absent"), ROOT),
+    ("etcdserverpb.Auth/UserChangePassword", field(1, "absent") + field(2, "x"), ROOT),
+    ("etcdserverpb.Auth/UserGrantRole", field(1, "absent") + field(2, "root"), ROOT),
+    ("etcdserverpb.Auth/UserRevokeRole", field(1, "absent") + field(2, "root"), ROOT),
     ("etcdserverpb.Auth/RoleAdd", field(1, "reader"), ROOT),
     ("etcdserverpb.Auth/RoleGet", field(1, "reader"), {"reader", "root"}),
     ("etcdserverpb.Auth/RoleList", b"", ROOT),
-    ("etcdserverpb.Auth/RoleDelete", field(1, "nobody"), ROOT),
-    ("etcdserverpb.Auth/RoleGrantPermission", field(1, "nobody") + field(2, field(2, "a")), ROOT),
-    ("etcdserverpb.Auth/RoleRevokePermission", field(1, "nobody") + field(2, "a"), ROOT),
+    ("etcdserverpb.Auth/RoleDelete", field(1, "absent"), ROOT),
+    ("etcdserverpb.Auth/RoleGrantPermission", field(1, "absent") + field(2, field(2, "a")), ROOT),
+    ("etcdserverpb.Auth/RoleRevokePermission", field(1, "absent") + field(2, "a"), ROOT),
     ("etcdserverpb.Auth/Authenticate", field(1, "writer") + field(2, "writer"), ALL),
     ("strongroom.v1.Audit/Status", b"", ROOT),
     ("strongroom.v1.Audit/Read", b"", ROOT),
     ("strongroom.v1.Audit/ApplyPolicy", b"", ROOT),
     ("strongroom.v1.Node/TlsStatus", b"", ROOT),
     ("strongroom.v1.Node/Reload", b"", ROOT),
-    ("strongroom.v1.Node/Seal", b"", ALL),  # users do not count, and this certificate is refused
+    ("strongroom.v1.Node/Seal", b"", ALL),  # users are ignored, and this certificate is denied
     ("strongroom.v1.Cluster/MemberStatus", b"", USERS),
     ("strongroom.v1.Cluster/MemberAdd", b"", ROOT),
     ("strongroom.v1.Cluster/MemberRemove", field(1, 1), ROOT),
@@ -126,26 +126,26 @@ METHODS = [
     ("strongroom.v1.Backup/Status", b"", USERS),
     ("strongroom.v1.Backup/Create", b"", ROOT),
     ("strongroom.v1.Backup/RemoveTarget", field(1, "none"), ROOT),
-    ("strongroom.v1.Auth/UserUnlock", field(1, "nobody"), ROOT),
+    ("strongroom.v1.Auth/UserUnlock", field(1, "absent"), ROOT),
     ("strongroom.v1.Erasure/Erase", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Cancel", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Confirm", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Status", b"", ROOT),
     ("grpc.health.v1.Health/Check", b"", ALL),
     ("grpc.health.v1.Health/Watch", b"", ALL),
-    ("etcdserverpb.Auth/AuthDisable", b"", ROOT),  # the last one: it ends all tokens
+    ("etcdserverpb.Auth/AuthDisable", b"", ROOT),  # must be last: it invalidates all tokens
 ]
 
 
 class Client:
-    """Calls with a certificate, and perhaps with a token."""
+    """Makes calls with a certificate and an optional token."""
 
     def __init__(self, node, token=None, **certificate):
         self.channel = node.cluster.channel(node.client_port, **certificate)
         self.metadata = [("token", token)] if token else []
 
     def call(self, method, request):
-        """The first answer, or the error. A watch has its errors in the answer."""
+        """Returns the first response, or the error. A watch reports its errors in the response."""
         call = self.channel.unary_stream(f"/{method}", None, None)(
             request, metadata=self.metadata, timeout=WAIT_TIMEOUT_S)
         try:
@@ -156,7 +156,7 @@ class Client:
             call.cancel()
 
     def login(self, name, password=None):
-        answer = self.call("etcdserverpb.Auth/Authenticate",
+        response = self.call("etcdserverpb.Auth/Authenticate",
                            field(1, name) + field(2, password or name))
-        assert isinstance(answer, bytes), answer
-        return etcdrpc.AuthenticateResponse.FromString(answer).token
+        assert isinstance(response, bytes), response
+        return etcdrpc.AuthenticateResponse.FromString(response).token

@@ -11,7 +11,7 @@ from harness.cluster import WAIT_TIMEOUT_S
 
 
 def can_call(node):
-    """On a new connection."""
+    """Returns whether a call succeeds on a new connection."""
     with node.channel() as channel:
         try:
             rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k", serializable=True),
@@ -22,7 +22,7 @@ def can_call(node):
 
 
 def connect(context, port, session=None):
-    """A connection on which a request was answered, or None."""
+    """Returns a connection on which a request succeeded, or None."""
     with suppress(OSError):
         tls = context.wrap_socket(socket.create_connection(("127.0.0.1", port), WAIT_TIMEOUT_S),
                                   server_hostname="127.0.0.1", session=session)
@@ -32,9 +32,9 @@ def connect(context, port, session=None):
 
 
 def is_served(tls):
-    answer = b""
+    response = b""
     with suppress(OSError):
         tls.sendall(b"GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n")
-        while not answer.partition(b"\r\n\r\n")[2] and (piece := tls.recv(4096)):
-            answer += piece
-    return answer.startswith(b"HTTP/1.1 200")
+        while not response.partition(b"\r\n\r\n")[2] and (piece := tls.recv(4096)):
+            response += piece
+    return response.startswith(b"HTTP/1.1 200")

@@ -8,7 +8,7 @@ ROOT = ("--user", "root:open sesame")
 
 
 def setup_users(cluster):
-    """root, a reader and a writer of care/, and one without a role. Authentication is enabled."""
+    """Creates root, a reader and a writer of care/, and a user without a role. Then enables authentication."""
     for name in ("reader", "writer"):
         cluster.etcdctl("role", "add", name)
     cluster.etcdctl("role", "grant-permission", "reader", "read", "care/", "--prefix=true")

@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""A real S3 server for the tests: Ceph's radosgw over a monitor and a disk in memory, on loopback.
+"""Runs a real S3 server on loopback: Ceph's radosgw with one monitor and one in-memory OSD.
 
     ceph = Ceph(directory); ceph.start() ... ceph.close()
 
-All three are children of this process in the foreground, and end with it. By hand:
+All three daemons are children of this process, and exit with it. For manual use,
 
     tests/harness/backup/ceph.py DIRECTORY
 
-starts one, prints how to reach it, and runs until it is interrupted.
+starts a server, prints its endpoint and credentials, and runs until it is interrupted.
 """
 import ctypes
 import glob
@@ -26,7 +26,7 @@ from harness.backup.s3 import Client
 ACCESS_KEY = "STRONGROOMTESTACCESS"
 SECRET_KEY = "test/secret+key0123456789abcdefghijklmnop"
 STS_KEY = "0123456789abcdef"
-REGION = "default"  # what it calls itself
+REGION = "default"  # the region that radosgw reports
 
 CONFIGURATION = """\
 [global]
@@ -47,7 +47,7 @@ osd crush chooseleaf type = 0
 mon allow pool size one = true
 mon data avail warn = 1
 mon data avail crit = 1
-# A monitor of one has nobody to wait for.
+# A single monitor need not wait for others.
 paxos propose interval = 0.02
 paxos min wait = 0.01
 run dir = {dir}/run
@@ -72,7 +72,7 @@ rgw thread pool size = 16
 rgw rados pool pg num min = 1
 rgw dynamic resharding = false
 rgw enable usage log = false
-# What works in the background has no part in the tests, and takes its time to stop.
+# The tests do not need background threads, which delay shutdown.
 rgw enable gc threads = false
 rgw enable lc threads = false
 rgw enable quota threads = false
@@ -92,7 +92,7 @@ def exit_with_parent():
 
 
 def make_certificates(directory):
-    """A CA, and a server's certificate by it."""
+    """Creates a CA and a server certificate."""
     def openssl(*args):
         subprocess.run(["openssl", *args], cwd=directory, check=True, capture_output=True)
 
@@ -141,21 +141,21 @@ class Ceph:
         self._start_disk()
         self.start_gateway()
         self.add_user("strongroom", ACCESS_KEY, SECRET_KEY, "--caps=roles=*;user-policy=*")
-        self._wait(self._responds, "the gateway does not answer")
+        self._wait(self._responds, "the gateway does not respond")
 
     def close(self):
         for name in ("past", "rgw", "osd", "mon"):
-            self._end(name)
+            self._kill(name)
 
     def start_gateway(self):
         self._spawn("rgw", "radosgw", "-f", "-n", "client.rgw.a")
 
     def expired_session(self, role):
-        """Temporary credentials that were good until half an hour ago, by a second gateway over the
-        same data that lives in the past: (access key, secret key, session token)."""
+        """Returns temporary credentials that expired 30 minutes ago: (access key, secret key, session token). A
+        second gateway, whose clock is in the past, issues them."""
         port = free_port()
         then = time.time() - 2700
-        # Not by the command faketime: that is a parent, and would be killed alone.
+        # The faketime command forks, so killing it would leave the gateway running.
         clock = {"FAKETIME": "-2700s", "LD_PRELOAD": glob.glob(
             "/usr/lib/*/faketime/libfaketime.so.1")[0]}
         self._spawn("past", "radosgw", "-f", "-n", "client.rgw.a",
@@ -163,25 +163,25 @@ class Ceph:
                     f"{self.dir}/server.pem ssl_private_key={self.dir}/server.key",
                     f"--admin-socket={self.dir}/run/past.asok", environment=clock)
         client = self.client(port=port)
-        self._wait(lambda: responds(client, when=then), "the gateway in the past does not answer")
+        self._wait(lambda: responds(client, when=then), "the gateway in the past does not respond")
         keys = client.assume_role(role, 900, when=then)
-        # It says goodbye: for half a minute the other gateway would wait for one that is killed.
+        # Stop it gracefully. After a kill, the other gateway would wait for it for 30 seconds.
         self.children["past"].terminate()
         self.children.pop("past").wait(timeout=60)
         return keys
 
     def kill_gateway(self):
-        self._end("rgw")
+        self._kill("rgw")
 
     def wait_gateway(self):
-        self._wait(self._responds, "the gateway does not answer")
+        self._wait(self._responds, "the gateway does not respond")
 
     def add_user(self, name, access_key, secret_key, *more):
         self._run("radosgw-admin", "user", "create", f"--uid={name}", f"--display-name={name}",
                   f"--access-key={access_key}", f"--secret-key={secret_key}", *more)
 
     def set_quota(self, name, bytes_max):
-        """0: none."""
+        """A bytes_max of 0 removes the quota."""
         self._run("radosgw-admin", "quota", "set", "--quota-scope=user", f"--uid={name}",
                   f"--max-size={bytes_max or -1}")
         self._run("radosgw-admin", "quota", "enable" if bytes_max else "disable",
@@ -226,8 +226,8 @@ class Ceph:
                 command, env={**self._environment(), **(environment or {})},
                 stdin=subprocess.DEVNULL, stdout=out, stderr=out, preexec_fn=exit_with_parent)
 
-    def _end(self, name):
-        """Nothing of it is needed again: its disk is memory."""
+    def _kill(self, name):
+        """Kills a daemon. Its storage is in memory, so there is nothing to preserve."""
         child = self.children.pop(name, None)
         if child is not None:
             child.kill()
@@ -236,12 +236,12 @@ class Ceph:
     def _responds(self):
         return responds(self.client())
 
-    def _wait(self, condition, sentence, seconds=60):
+    def _wait(self, condition, message, seconds=60):
         deadline = time.monotonic() + seconds
         while not condition():
             for name, child in self.children.items():
-                assert child.poll() is None, f"{name} ended: {self.log(name)}"
-            assert time.monotonic() < deadline, f"{sentence}: {self.log('rgw')}"
+                assert child.poll() is None, f"{name} exited: {self.log(name)}"
+            assert time.monotonic() < deadline, f"{message}: {self.log('rgw')}"
             time.sleep(0.05)
 
     def log(self, name):
@@ -253,7 +253,7 @@ def main():
     begun = time.monotonic()
     try:
         ceph.start()
-        print(f"{ceph.endpoint} answers after {time.monotonic() - begun:.1f} s\n"
+        print(f"{ceph.endpoint} is ready after {time.monotonic() - begun:.1f} s\n"
               f"CA: {ceph.ca}\nAWS_ACCESS_KEY_ID={ACCESS_KEY} AWS_SECRET_ACCESS_KEY={SECRET_KEY}",
               flush=True)
         signal.pause()

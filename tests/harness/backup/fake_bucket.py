@@ -9,7 +9,7 @@ import urllib.parse
 
 
 class Bucket:
-    """Keeps objects, with the right answers; @refuses: (method, query) -> status or None."""
+    """Stores objects and responds as S3 does. rejects(method, query) returns an error status or None."""
 
     def __init__(self, rejects=lambda method, query: None):
         self.objects, self.rejects, self.seen = {}, rejects, []
@@ -31,25 +31,25 @@ class Bucket:
 
 
 @contextlib.contextmanager
-def serving(answer):
+def serving(respond):
     class Handler(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
 
         def handle_one(self):
             parts = urllib.parse.urlsplit(self.path)
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-            more = [self.headers] if len(inspect.signature(answer).parameters) == 5 else []
-            status, headers, content = answer(self.command, parts.path, parts.query, body, *more)
+            more = [self.headers] if len(inspect.signature(respond).parameters) == 5 else []
+            status, headers, content = respond(self.command, parts.path, parts.query, body, *more)
             self.send_response_only(status)
             self.send_header("Date", headers.pop("Date", self.date_time_string()))
             for name, value in headers.items():
                 self.send_header(name, value)
-            whole = isinstance(content, bytes)
-            self.send_header(*(("Content-Length", str(len(content))) if whole
+            is_complete = isinstance(content, bytes)
+            self.send_header(*(("Content-Length", str(len(content))) if is_complete
                                else ("Connection", "close")))
             self.end_headers()
-            with contextlib.suppress(OSError):  # who is kept waiting may go
-                for piece in [content] if whole else content:
+            with contextlib.suppress(OSError):  # a client may disconnect while it waits
+                for piece in [content] if is_complete else content:
                     if self.command != "HEAD":
                         self.wfile.write(piece)
 

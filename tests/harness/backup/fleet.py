@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Three nodes that ship to a bucket, writers that keep a journal of what they were promised, and
-the end of all three."""
+"""A three-node cluster that backs up to an S3 bucket, and writers that record their acknowledged writes. Used to
+test the loss of all nodes."""
 import base64
 import hashlib
 import json
@@ -18,12 +18,14 @@ from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY
 from harness.cluster import STRONGROOM, Cluster, wait_for
 
 DAY_MS = 24 * 3600 * 1000
-NAMES_OF_A_WRITER = 40
+KEYS_PER_WRITER = 40
 
 
 class Fleet:
-    """@s3: of conftest.py; the target "far". @section: of offsite, beside ours. It ships a snapshot
-    at its start, and changes all the time."""
+    """Makes a full backup at startup, and incremental backups continuously.
+
+    s3: the fixture from conftest.py, used as the target "far". section: additional backup settings.
+    """
 
     def __init__(self, s3, path, election_timeout_ms=300, **section):
         self.s3, self.path = s3, pathlib.Path(path)
@@ -45,7 +47,7 @@ class Fleet:
             node.write_config()
 
     def secret(self, name, text):
-        """A file with it."""
+        """Writes text to a private file and returns its path."""
         path = self.path / name
         path.touch(0o600)
         path.write_text(text)
@@ -53,10 +55,10 @@ class Fleet:
 
     def start(self):
         self.cluster.start()
-        wait_for(lambda: self.status()["full"].get("revision"), "the first snapshot")
+        wait_for(lambda: self.status()["full"].get("revision"), "the first full backup")
 
     def status(self):
-        """Of the target, as people are told."""
+        """Returns the target's status from `backup status`."""
         text = self.cluster.strongroom("backup", "status", "--json").stdout
         return json.loads(text)["targets"][0]
 
@@ -66,17 +68,17 @@ class Fleet:
 
     def wait_backed_up(self, revision):
         return wait_for(lambda: (found := self.backed_up_revision()) >= revision and found,
-                        f"revision {revision} to be shipped", timeout=120)
+                        f"revision {revision} to be backed up", timeout=120)
 
     def objects(self):
-        """Name and content of everything in the bucket that stays: nodes that run probe it."""
+        """Returns {name: content} for the bucket. Probe objects that vanish meanwhile are skipped."""
         client = self.s3.ceph.client()
         found = {key: client.read_if_there(self.s3.bucket, key)
                  for key in client.keys(self.s3.bucket)}
         return {key: content for key, content in found.items() if content is not None}
 
     def destroy(self):
-        """All zones at once."""
+        """Kills all nodes at once and deletes their data."""
         for node in self.cluster.nodes:
             node.process.kill()
         for node in self.cluster.nodes:
@@ -86,13 +88,13 @@ class Fleet:
 
 
 class Journal:
-    """Writers that put and delete, each its own names, one call at a time and none twice; it ends
-    with the first call that fails. What was promised is kept with the revision that was told."""
+    """Writers that put and delete their own keys, one call at a time and without retries. A writer stops at its
+    first failure. Acknowledged writes are recorded with their revisions."""
 
     def __init__(self, nodes):
-        self.acknowledged = []  # (revision, name, value; None: deleted)
-        self.indeterminate = []  # (name, value): may have happened, or not
-        self.acknowledged_at = {}  # by revision, when it was promised
+        self.acknowledged = []  # (revision, name, value); the value of a delete is None
+        self.indeterminate = []  # (name, value) of writes with unknown outcome
+        self.acknowledged_at = {}  # revision: time of the acknowledgment
         self.lock = threading.Lock()
         self.stopping = threading.Event()
         self.threads = [threading.Thread(target=self._run, args=(node, number))
@@ -112,19 +114,19 @@ class Journal:
             thread.join()
 
     def wait_more(self, count):
-        """Until so many more are promised; returns the revision of the last one."""
+        """Waits for count more acknowledged writes, and returns the latest revision."""
         goal = len(self.acknowledged) + count
         wait_for(lambda: len(self.acknowledged) >= goal, f"{count} more writes")
         return max(revision for revision, _, _ in self.acknowledged)
 
     def _run(self, node, number):
-        turn = 0
+        i = 0
         with node.channel() as channel:
             stub = rpc_pb2_grpc.KVStub(channel)
             while not self.stopping.is_set():
-                turn += 1
-                name = f"k/{number}/{turn % NAMES_OF_A_WRITER}".encode()
-                value = f"{number}-{turn}".encode() if turn % 7 else None
+                i += 1
+                name = f"k/{number}/{i % KEYS_PER_WRITER}".encode()
+                value = f"{number}-{i}".encode() if i % 7 else None
                 try:
                     revision = self._write(stub, name, value)
                 except grpc.RpcError:
@@ -140,11 +142,11 @@ class Journal:
     def _write(stub, name, value):
         if value is not None:
             return stub.Put(rpc_pb2.PutRequest(key=name, value=value), timeout=30).header.revision
-        answer = stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=name), timeout=30)
-        return answer.header.revision if answer.deleted else 0
+        response = stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=name), timeout=30)
+        return response.header.revision if response.deleted else 0
 
     def expected(self, revision):
-        """{name: (revision, value)} of what is promised up to @revision."""
+        """Returns {name: (revision, value)} for the writes acknowledged up to revision."""
         state = {}
         for entry in sorted(self.acknowledged):
             if entry[0] <= revision:
@@ -152,29 +154,29 @@ class Journal:
         return state
 
     def compare(self, revision, records):
-        """@records, {name: (revision, value)}, are what is promised up to @revision: nothing else,
-        but for what was in doubt."""
+        """Asserts that records, {name: (revision, value)}, match the writes acknowledged up to revision. Only writes
+        with unknown outcome may cause a difference."""
         state = self.expected(revision)
         for name in {*state, *records}:
-            promised, value = state.get(name, (0, None))
-            found_at, found = records.get(name, (promised, None))
-            if (found_at, found) != (promised, value):
-                assert (name, found) in self.indeterminate and found_at >= promised, \
-                    f"{name}: holds {found} of {found_at}, and {value} of {promised} was promised"
+            acknowledged, value = state.get(name, (0, None))
+            found_at, found = records.get(name, (acknowledged, None))
+            if (found_at, found) != (acknowledged, value):
+                assert (name, found) in self.indeterminate and found_at >= acknowledged, \
+                    f"{name}: holds {found} of {found_at}, and {value} of {acknowledged} was acknowledged"
 
 
 def records_of(node):
-    """(revision of the store, {name: (revision, value)}) under k/."""
+    """Returns (store revision, {name: (revision, value)}) for the keys under k/."""
     with node.channel() as channel:
-        answer = rpc_pb2_grpc.KVStub(channel).Range(
+        response = rpc_pb2_grpc.KVStub(channel).Range(
             rpc_pb2.RangeRequest(key=b"k/", range_end=b"k0"), timeout=30)
-    return answer.header.revision, {kv.key: (kv.mod_revision, kv.value) for kv in answer.kvs}
+    return response.header.revision, {kv.key: (kv.mod_revision, kv.value) for kv in response.kvs}
 
 
 def lock_by_default(fleet):
     body = (b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"
             b"<DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>"
             b"</ObjectLockConfiguration>")
-    answer = fleet.s3.ceph.client().call("PUT", f"/{fleet.s3.bucket}", {"object-lock": ""}, body, {
+    response = fleet.s3.ceph.client().call("PUT", f"/{fleet.s3.bucket}", {"object-lock": ""}, body, {
         "content-md5": base64.b64encode(hashlib.md5(body).digest()).decode()})
-    assert answer.status == 200, answer.body
+    assert response.status == 200, response.body

@@ -13,7 +13,7 @@ DAY_MS = 86400000
 
 
 class BackupCluster:
-    """A cluster of three that ships to a directory."""
+    """A three-node cluster that backs up to a directory."""
 
     def __init__(self, path, **section):
         self.target = path / "target"
@@ -52,24 +52,24 @@ class BackupCluster:
         return status["targets"][0]
 
     def objects(self, kind):
-        """Names of the archives of a kind that have a manifest, and of all that have none."""
+        """Returns the names of the archives of this kind with a manifest, and of those without one."""
         names = {path.name for path in self.target.glob(f"*/{kind}/*")}
-        whole = {name[:-4] for name in names if name.endswith(".srm")}
+        complete = {name[:-4] for name in names if name.endswith(".srm")}
         archives = {name[:-4] for name in names if name.endswith(".sra")}
-        assert whole <= archives
-        return sorted(whole), sorted(archives - whole)
+        assert complete <= archives
+        return sorted(complete), sorted(archives - complete)
 
     def wait_snapshots(self, count):
         return wait_for(lambda: len(found := self.list()) >= count and found,
-                        f"{count} snapshots", timeout=120)
+                        f"{count} full backups", timeout=120)
 
     def member(self, node):
         return self.cluster.members(nodes=self.running())["members"][node.name]["id"]
 
     def page(self, node, path):
         url = f"http://127.0.0.1:{node.admin_port}/{path}"
-        with urllib.request.urlopen(url, timeout=20) as answer:
-            return answer.read().decode()
+        with urllib.request.urlopen(url, timeout=20) as response:
+            return response.read().decode()
 
 
 @pytest.fixture

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A bad network and a bad day of the server, between a client and a real S3 server.
+"""A proxy that injects network and server faults between a client and a real S3 server.
 
-It ends TLS with the server's own certificate, reads one request, asks the test what is to become
-of it, and passes it on unchanged, so that signatures hold. One request a connection.
+It terminates TLS with the server's certificate, reads a request, and calls the test's plan to choose a fault.
+Requests are forwarded unchanged, so that signatures stay valid. Each connection carries one request.
 """
 import dataclasses
 import socket
@@ -13,18 +13,18 @@ import time
 
 @dataclasses.dataclass
 class Fault:
-    response: tuple = None          # (status, headers, body), and nothing is passed on
-    cut_request_at: int = None    # after so many bytes of its body; nothing more is passed on
+    response: tuple = None          # reply with (status, headers, body) instead of forwarding
+    cut_request_at: int = None    # disconnect after this many bytes of the request body
     flip_at: int = None           # alter this byte of the request's body
-    drop_response: bool = False     # the server gets all of it, the client hears nothing
-    cut_response_at: int = None     # after so many bytes of the answer's body
-    stall: bool = False           # answer nothing until close()
-    bytes_per_second: int = None  # of the request's body
+    drop_response: bool = False     # forward the request, but drop the response
+    cut_response_at: int = None     # disconnect after this many bytes of the response body
+    stall: bool = False           # do not respond until close()
+    bytes_per_second: int = None  # rate limit for the request body
 
 
 @dataclasses.dataclass
 class Request:
-    number: int  # of all, from 1
+    number: int  # sequence number, from 1
     method: str
     path: str
     query: str
@@ -39,8 +39,8 @@ def error(status, code, **headers):
 
 
 class Faults:
-    """@ceph: the server behind. @plan: Request -> Fault or None; called on many threads, one at a
-    time. @seen: all requests so far. @port: of one that was closed, to take its place."""
+    """ceph: the upstream server. plan: maps a Request to a Fault or None; calls are serialized. port: that of a
+    closed proxy, to replace it. The attribute seen lists all requests so far."""
 
     def __init__(self, ceph, plan=lambda request: None, port=0):
         self.ceph, self.plan = ceph, plan
@@ -65,7 +65,7 @@ class Faults:
         if self._closed.is_set():
             return
         self._closed.set()
-        # A listener that is only closed keeps its thread in accept, and its port.
+        # Without a shutdown, the thread would stay in accept() and keep the port.
         self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
 
@@ -82,7 +82,7 @@ class Faults:
             with self._server.wrap_socket(raw, server_side=True) as client:
                 self._one(client)
         except (OSError, ValueError):
-            pass  # whoever is cut hears of it
+            pass  # the client sees the disconnect
         finally:
             raw.close()
 
@@ -92,7 +92,7 @@ class Faults:
         head, rest = read_head(client)
         if head is None:
             return
-        request = self._note(head)
+        request = self._record(head)
         fault = self._decide(request)
         if "100-continue" in request.headers.get("expect", "") and fault.response is None:
             client.sendall(b"HTTP/1.1 100 Continue\r\n\r\n")
@@ -100,11 +100,11 @@ class Faults:
             self._closed.wait()
         elif fault.response is not None:
             drain(client, request.size - len(rest))
-            client.sendall(make_answer(*fault.response))
+            client.sendall(make_response(*fault.response))
         else:
-            self._pass_on(client, head, rest, request, fault)
+            self._forward(client, head, rest, request, fault)
 
-    def _note(self, head):
+    def _record(self, head):
         lines = head.decode("latin-1").split("\r\n")
         method, target, _ = lines[0].split(" ")
         headers = {name.strip().lower(): value.strip()
@@ -120,21 +120,21 @@ class Faults:
         with self._lock:
             return self.plan(request) or Fault()
 
-    def _pass_on(self, client, head, rest, request, fault):
+    def _forward(self, client, head, rest, request, fault):
         raw = socket.create_connection(("127.0.0.1", self.ceph.port), timeout=30)
         with self._client.wrap_socket(raw, server_hostname="localhost") as server:
             lines = [line for line in head.split(b"\r\n") if line and
                      not line.lower().startswith((b"expect:", b"connection:"))]
             server.sendall(b"\r\n".join(lines) + b"\r\nConnection: close\r\n\r\n")
-            if not self._pass_body(client, server, rest, request.size, fault):
+            if not self._forward_body(client, server, rest, request.size, fault):
                 return
             if fault.drop_response:
                 read_head(server)
                 return
-            pass_answer(server, client, fault.cut_response_at)
+            forward_response(server, client, fault.cut_response_at)
 
-    def _pass_body(self, client, server, piece, size, fault):
-        """False when it is cut."""
+    def _forward_body(self, client, server, piece, size, fault):
+        """Returns False if the body was cut off."""
         done = 0
         while True:
             if fault.flip_at is not None and done <= fault.flip_at < done + len(piece):
@@ -155,7 +155,7 @@ class Faults:
 
 
 def read_head(peer):
-    """(head without the empty line, what came behind it); (None, b"") at the end."""
+    """Returns (header without the blank line, bytes after it), or (None, b"") at EOF."""
     data = b""
     while b"\r\n\r\n" not in data:
         more = peer.recv(65536)
@@ -174,13 +174,13 @@ def drain(peer, size):
         size -= len(more)
 
 
-def make_answer(status, headers, body):
+def make_response(status, headers, body):
     lines = [f"HTTP/1.1 {status} Planned", f"Content-Length: {len(body)}", "Connection: close",
              *(f"{name}: {value}" for name, value in headers.items())]
     return "\r\n".join(lines).encode() + b"\r\n\r\n" + body
 
 
-def pass_answer(server, client, cut_at):
+def forward_response(server, client, cut_at):
     head, piece = read_head(server)
     if head is None:
         return

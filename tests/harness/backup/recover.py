@@ -19,7 +19,7 @@ def recover(cluster, node, survivors, *options):
 
 
 def move(node, name):
-    """The node gets a new data directory, in the same configuration."""
+    """Configures a new data directory for the node, and returns the old one."""
     old = node.data_dir
     node.data_dir = node.dir / name
     node.write_config()
@@ -27,7 +27,7 @@ def move(node, name):
 
 
 class RecoverySource:
-    """What is left of a member: its directory and its key."""
+    """The data directory and master key of a former member."""
 
     def __init__(self, node):
         self.data_dir = node.data_dir

@@ -20,7 +20,7 @@ def listing(directory):
 
 
 class BackedUpCluster:
-    """What a cluster of three has shipped to a directory before its end."""
+    """A three-node cluster that backs up to a directory, and can be destroyed and restored."""
 
     def __init__(self, path):
         self.path = path
@@ -51,7 +51,7 @@ class BackedUpCluster:
         return everything(self.cluster.wait_leader())[0]
 
     def wait_backed_up(self):
-        """All that was written so far is at the target."""
+        """Waits until all writes so far are backed up, and returns their revision."""
         revision = self.revision()
 
         def reached():
@@ -59,7 +59,7 @@ class BackedUpCluster:
             target = json.loads(text)["targets"][0]
             return max(target[kind].get("revision", 0)
                        for kind in ("full", "incremental")) >= revision
-        wait_for(reached, f"revision {revision} to be shipped", timeout=120)
+        wait_for(reached, f"revision {revision} to be backed up", timeout=120)
         return revision
 
     def end(self):
@@ -79,7 +79,7 @@ class BackedUpCluster:
                               timeout=WAIT_TIMEOUT_S, check=False)
 
     def start(self, backup=None):
-        """Start the first node, alone, on what was restored."""
+        """Starts only the first node, on the restored data directory."""
         node = self.cluster.nodes[0]
         node.backup = backup
         node.write_config()

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""As much of S3 as the tests need to prepare buckets and to look at what arrived: requests signed
-by the book (AWS Signature Version 4), independent of what the nodes use."""
+"""A minimal S3 client for preparing and inspecting buckets. It implements AWS Signature Version 4 independently of
+the product."""
 import hashlib
 import hmac
 import http.client
@@ -14,13 +14,13 @@ def quote(text):
     return urllib.parse.quote(text, safe="-_.~")
 
 
-class Answer:
+class Response:
     def __init__(self, status, headers, body):
         self.status, self.headers, self.body = status, headers, body
 
     @property
     def code(self):
-        """Of an error: NoSuchKey ..."""
+        """The error code, such as NoSuchKey."""
         found = re.search(rb"<Code>([^<]*)</Code>", self.body)
         return found.group(1).decode() if found else ""
 
@@ -38,7 +38,7 @@ class Client:
         self.region = region
 
     def call(self, method, path, query=None, body=b"", headers=None, service="s3", when=None):
-        """@when: seconds since 1970, when it is not now."""
+        """when: the signing time in Unix seconds; the default is now."""
         moment = time.gmtime(when)
         stamp = time.strftime("%Y%m%dT%H%M%SZ", moment)
         digest = hashlib.sha256(body).hexdigest()
@@ -67,48 +67,48 @@ class Client:
         try:
             return self._exchange(method, target, body, signed)
         except (http.client.HTTPException, OSError):
-            self.connection.close()  # one that was kept may have ended
+            self.connection.close()  # the server may have closed an idle connection
             return self._exchange(method, target, body, signed)
 
     def _exchange(self, method, target, body, headers):
         self.connection.request(method, target, body, headers)
-        answer = self.connection.getresponse()
-        return Answer(answer.status, answer.headers, answer.read())
+        response = self.connection.getresponse()
+        return Response(response.status, response.headers, response.read())
 
     def make_bucket(self, name, lock=False):
         headers = {"x-amz-bucket-object-lock-enabled": "true"} if lock else {}
-        answer = self.call("PUT", f"/{name}", headers=headers)
-        assert answer.status == 200, answer.body
+        response = self.call("PUT", f"/{name}", headers=headers)
+        assert response.status == 200, response.body
 
     def keys(self, bucket, prefix=""):
-        answer = self.call("GET", f"/{bucket}", {"list-type": 2, "prefix": prefix})
-        assert answer.status == 200, answer.body
-        return answer.values("Key")
+        response = self.call("GET", f"/{bucket}", {"list-type": 2, "prefix": prefix})
+        assert response.status == 200, response.body
+        return response.values("Key")
 
     def uploads(self, bucket):
         """Keys of unfinished multipart uploads."""
-        answer = self.call("GET", f"/{bucket}", {"uploads": ""})
-        assert answer.status == 200, answer.body
-        return answer.values("Key")
+        response = self.call("GET", f"/{bucket}", {"uploads": ""})
+        assert response.status == 200, response.body
+        return response.values("Key")
 
     def read(self, bucket, key):
-        answer = self.call("GET", f"/{bucket}/{key}")
-        assert answer.status == 200, answer.body
-        return answer.body
+        response = self.call("GET", f"/{bucket}/{key}")
+        assert response.status == 200, response.body
+        return response.body
 
     def read_if_there(self, bucket, key):
-        """None: it is gone."""
-        answer = self.call("GET", f"/{bucket}/{key}")
-        assert answer.status in (200, 404), answer.body
-        return answer.body if answer.status == 200 else None
+        """Returns None if the object does not exist."""
+        response = self.call("GET", f"/{bucket}/{key}")
+        assert response.status in (200, 404), response.body
+        return response.body if response.status == 200 else None
 
     def assume_role(self, role, seconds=900, when=None):
         """Temporary credentials: (access key, secret key, session token)."""
         body = urllib.parse.urlencode({
             "Action": "AssumeRole", "RoleArn": f"arn:aws:iam:::role/{role}",
             "RoleSessionName": "test", "DurationSeconds": seconds}).encode()
-        answer = self.call("POST", "/", body=body, service="sts", when=when,
+        response = self.call("POST", "/", body=body, service="sts", when=when,
                            headers={"content-type": "application/x-www-form-urlencoded"})
-        assert answer.status == 200, answer.body
-        return tuple(answer.values(tag)[0]
+        assert response.status == 200, response.body
+        return tuple(response.values(tag)[0]
                      for tag in ("AccessKeyId", "SecretAccessKey", "SessionToken"))

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""A second S3 server for the tests, which shares nothing with the first: OpenStack Swift with s3api,
-one disk and one replica, on loopback. To be used as Ceph of ceph.py."""
+"""Runs OpenStack Swift with s3api on loopback, with one disk and one replica. It shares no code with Ceph, and has
+the interface of Ceph in ceph.py."""
 import getpass
 import pathlib
 import subprocess
@@ -93,8 +93,8 @@ class Swift:
         deadline = time.monotonic() + 120
         while not responds(self.client()):
             for name, child in self.children.items():
-                assert child.poll() is None, f"{name} ended: {self.log(name)}"
-            assert time.monotonic() < deadline, f"swift does not answer: {self.log('proxy')}"
+                assert child.poll() is None, f"{name} exited: {self.log(name)}"
+            assert time.monotonic() < deadline, f"swift does not respond: {self.log('proxy')}"
             time.sleep(0.1)
 
     def close(self):

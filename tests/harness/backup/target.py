@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""storage/target/target.h from the outside: target_tool, and what it says."""
+"""Runs target_tool, which exposes storage/target/target.h, and parses its output."""
 import dataclasses
 import os
 import pathlib
@@ -96,7 +96,7 @@ class S3Target:
         return f"{PREFIX}/{name}"
 
     def stored(self, name):
-        """As the independent client sees it."""
+        """Reads the object with the independent S3 client."""
         return self.client.read(self.bucket, self.key(name))
 
     def s3cmd(self, *arguments):

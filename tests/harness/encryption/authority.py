@@ -43,7 +43,7 @@ class Certificate:
         self.pem = self.x509.public_bytes(PEM)
 
     def chain(self):
-        """With the intermediates, and without the root."""
+        """Returns the PEM chain, with intermediates but without the root."""
         return self.pem + self.issuer.chain() if self.issuer else b""
 
     def write(self, stem):
@@ -80,7 +80,7 @@ class Authority(Certificate):
 
 
 def install(cluster, ca):
-    """Makes ca the only anchor of a cluster that has not started, and the issuer of its certificates."""
+    """Makes ca the only trust anchor of a cluster that has not started, and reissues its certificates."""
     (cluster.pki.dir / "ca.crt").write_bytes(ca.pem)
     ca.client("app").write(cluster.pki.path("app"))
     for node in cluster.nodes:

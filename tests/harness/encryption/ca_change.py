@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Replaces the CA of a running cluster, by the commands of its runbook."""
+"""Replaces the CA of a running cluster by following the runbook."""
 
 import shutil
 import tempfile
@@ -8,8 +8,8 @@ from harness.runbook import Runbook, blocks
 
 
 def change_ca(cluster, reconnect=lambda: None, clients=("app",)):
-    """All files of cluster.pki get new content. reconnect() is called when clients must read theirs
-    again; libstrongroom does that by itself."""
+    """Replaces all files of cluster.pki. Calls reconnect() when clients must reload their certificates;
+    libstrongroom does that automatically."""
     make, trust_both, reload, for_node, for_client, drop_old = blocks("change-ca")
     new = tempfile.mkdtemp(prefix="ca-", dir=cluster.dir)
     path = cluster.pki.path

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Changes the keys of a cluster, for tests and benchmarks."""
+"""Rotates the keys of a cluster, for tests and benchmarks."""
 
 import json
 
@@ -8,13 +8,13 @@ from harness.runbook import Runbook
 
 
 def keys(cluster, kind, *nodes):
-    """What `key list` tells of this kind; nothing of a node that does not answer."""
+    """Returns the keys of this kind from `key list`. Nodes that do not respond are omitted."""
     listed = cluster.strongroom("key", "list", *(node.name for node in nodes), "--json", check=False)
     return [key for key in map(json.loads, listed.stdout.splitlines()) if key["kind"] == kind]
 
 
 def start(cluster):
-    """Start it, and wait until its nodes have the membership."""
+    """Starts the cluster and waits until all nodes have the membership."""
     for node in cluster.nodes:
         node.write_config()
     cluster.start()
@@ -29,7 +29,8 @@ def change_master_key(node, between=None):
 
 
 def wait_destroyed(cluster):
-    assert "refused" not in cluster.strongroom("key", "wait", "--wait-timeout", str(WAIT_TIMEOUT_S - 5)).stdout
+    output = cluster.strongroom("key", "wait", "--wait-timeout", str(WAIT_TIMEOUT_S - 5)).stdout
+    assert "connection refused" not in output.lower()  # a planned restart is not reported as an error
 
 
 def change_data_keys(cluster):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the tests of erasure do with a cluster."""
+"""Requests, commands, and fixtures for tests of erasure."""
 
 import itertools
 import json
@@ -17,8 +17,8 @@ PATTERN = "person/*/"
 
 
 def method(channel, path, request):
-    answer = getattr(messages, request.DESCRIPTOR.name.replace("Request", "Response"))
-    return channel.unary_unary(path, type(request).SerializeToString, answer.FromString)
+    response = getattr(messages, request.DESCRIPTOR.name.replace("Request", "Response"))
+    return channel.unary_unary(path, type(request).SerializeToString, response.FromString)
 
 
 def call(channel, request, **options):
@@ -38,15 +38,15 @@ def put(node, key, value):
 
 
 def records(node, **options):
-    answer = send(node, messages.RangeRequest(key=b"\0", range_end=b"\0", **options))
-    assert answer.count == len(answer.kvs)
-    return {kv.key: kv.value for kv in answer.kvs}
+    response = send(node, messages.RangeRequest(key=b"\0", range_end=b"\0", **options))
+    assert response.count == len(response.kvs)
+    return {kv.key: kv.value for kv in response.kvs}
 
 
 def rejection(node, request, **options):
-    with pytest.raises(grpc.RpcError) as refused:
+    with pytest.raises(grpc.RpcError) as rejected:
         send(node, request, **options)
-    return refused.value.details()
+    return rejected.value.details()
 
 
 def status(node):
@@ -74,7 +74,7 @@ def start_with_subjects(cluster):
 
 @pytest.fixture
 def deployment(tmp_path):
-    """Three nodes that will ship to a directory; not started."""
+    """Three nodes that are configured to back up to a directory, not yet started."""
     made = BackedUpCluster(tmp_path)
     made.cluster.storage["log_segment_bytes"] = 1 << 20
     made.cluster.election_timeout_ms = 1000

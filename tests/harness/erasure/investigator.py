@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Somebody who has every disk, every master key, the target and the recovery key, and wants a record
-back. Archives and the subjects' keys are opened by the documented formats, without our code."""
+"""Tries to recover records with every disk, every master key, the backup target, and the recovery key. Archives and
+subject keys are decrypted according to the documented formats, without the product's code."""
 
 import base64
 import contextlib
@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from harness import search
 from harness.cluster import BUILD
 
-SEALED = 1 << 30
+ENCRYPTED = 1 << 30
 
 
 def sha256(data):
@@ -29,8 +29,8 @@ def derive(key, purpose, info):
     return sha256(b"\0\0\0\1" + key + purpose + info)
 
 
-def unseal(key, domain, sealed, beside=b""):
-    return AESGCM(key).decrypt(struct.pack(">IQ", domain, 0), sealed, beside)
+def decrypt(key, domain, ciphertext, associated=b""):
+    return AESGCM(key).decrypt(struct.pack(">IQ", domain, 0), ciphertext, associated)
 
 
 def u32(data, at=0):
@@ -42,17 +42,17 @@ class Investigator:
         root = base64.b64decode(recovery_key.read_text().split()[1])[:32]
         self.private = X25519PrivateKey.from_private_bytes(
             search.hkdf(root, "strongroom recovery x25519"))
-        self.texts = []  # all that was opened
-        self.sealed = set()  # (name, value)
-        self.keys = set()  # of epochs and of subjects
-        self.entries = []  # of logs
+        self.texts = []  # everything read or decrypted
+        self.encrypted = set()  # (name, value) of records encrypted with a subject key
+        self.keys = set()  # epoch keys and subject keys
+        self.entries = []  # Raft log entries
 
     def unwrap(self, entry, context):
         public = self.private.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw)
         shared = self.private.exchange(X25519PublicKey.from_public_bytes(entry[9:41]))
         key = hmac.digest(hmac.digest(entry[9:41] + public, shared, "sha256"),
                           b"strongroom recovery 1" + sha256(context) + b"\1", "sha256")
-        return unseal(key, 10, entry[41:89], entry[:9])
+        return decrypt(key, 10, entry[41:89], entry[:9])
 
     def take_table(self, piece):
         self.texts.append(piece)
@@ -68,16 +68,16 @@ class Investigator:
             while chunk[:1] == b"V" and at < size:
                 name_size, word = struct.unpack_from(">8xH28xI", chunk, at)
                 name, value = at + 42, at + 42 + name_size
-                at = value + word % SEALED
-                if word & SEALED:
-                    self.sealed.add((chunk[name:value], chunk[value:at]))
+                at = value + word % ENCRYPTED
+                if word & ENCRYPTED:
+                    self.encrypted.add((chunk[name:value], chunk[value:at]))
 
     def read_archive(self, file):
-        """One of a single piece, for the cluster and one recovery key."""
+        """Reads an archive that has a single piece and is encrypted for the cluster and one recovery key."""
         end = 116 + u32(file, 112)
         key = search.hkdf(self.unwrap(file[end - 89:end], file[:112]), "strongroom archive pieces",
                           file[80:112])
-        frame = unseal(key, 9, file[end + 4:], sha256(file[:end]) + bytes(8) + file[end:end + 4])
+        frame = decrypt(key, 9, file[end + 4:], sha256(file[:end]) + bytes(8) + file[end:end + 4])
         out = ctypes.create_string_buffer(4 << 20)
         size = ctypes.CDLL("libzstd.so.1").ZSTD_decompress(
             out, ctypes.c_size_t(len(out)), frame, ctypes.c_size_t(len(frame)))
@@ -88,27 +88,27 @@ class Investigator:
         if name.endswith(".sra"):
             self.read_archive(file)
         elif name.endswith(".srk") and b"SRSIGNED" in file:
-            sealed = file[:-4 - u32(file, len(file) - 4)]
-            wrapped = file.index(sha256(sealed)) + 32 + 3
+            ciphertext = file[:-4 - u32(file, len(file) - 4)]
+            wrapped = file.index(sha256(ciphertext)) + 32 + 3
             key = self.unwrap(file[wrapped + 89:], name[name.index("subjects/"):].encode())
-            plain = unseal(key, 17, sealed)
+            plain = decrypt(key, 17, ciphertext)
             self.take_table(plain[4 + u32(plain):])
         self.texts.append(file)
 
     def read_target(self, directory):
         for path in directory.rglob("*.sr?"):
-            with contextlib.suppress(FileNotFoundError):  # its cluster runs
+            with contextlib.suppress(FileNotFoundError):  # the cluster may be running
                 self.read_object(str(path), path.read_bytes())
         return self
 
     def read_node(self, node):
-        """It must not run. Its files come first, since opening its state tidies them."""
+        """Reads a stopped node. The subject key files come first, because opening the state cleans them up."""
         for path in node.data_dir.rglob("subjects.*"):
             file, at = path.read_bytes(), 0
             while at < len(file):
-                size, dek, salt = struct.unpack_from(">II32s", file, at)
-                key = search.hkdf(search.data_keys(node)[dek], "subjects", salt)
-                self.take_table(unseal(key, 16, file[at + 40:at + 56 + size],
+                size, key_id, salt = struct.unpack_from(">II32s", file, at)
+                key = search.hkdf(search.data_keys(node)[key_id], "subjects", salt)
+                self.take_table(decrypt(key, 16, file[at + 40:at + 56 + size],
                                        struct.pack(">QQ", int(path.suffix[1:]), at)))
                 at += (size + 56 + 511) // 512 * 512
         self.take_chunks(subprocess.run([BUILD / "tests" / "harness" / "programs" / "dump_datadir",
@@ -119,15 +119,15 @@ class Investigator:
         return {name for name, needle in needles.items() if any(needle in text for text in self.texts)}
 
     def seed(self):
-        """The 32 bytes of a log that the first epoch key comes from."""
+        """Returns the 32 bytes of the Raft log from which the first epoch key is derived."""
         windows = (entry[at:at + 32] for entry in self.entries for at in range(len(entry)))
         return next(seed for seed in windows if derive(bytes(32), b"E", seed) in self.keys)
 
-    def opens(self, subject):
-        """{value: key} of all that any key opens, or any that follows from one."""
+    def decrypts(self, subject):
+        """Returns {value: key} for the subject's values that any known or derivable key decrypts."""
         keys = self.keys | {derive(key, b"S", sha256(subject)[:16]) for key in self.keys}
         found = {}
-        for name, value in self.sealed:
+        for name, value in self.encrypted:
             for key in keys if name.startswith(subject) else ():
                 with contextlib.suppress(InvalidTag):
                     found[AESGCM(key).decrypt(value[-18:-6], value[:-18], name)] = key

@@ -16,7 +16,7 @@ from harness.linearizability.history import History
 
 SOAK = os.environ.get("STRONGROOM_SOAK")
 MINUTES = float(os.environ.get("STRONGROOM_CHAOS_MINUTES") or (60 if SOAK else 0.75))
-LONG_MINUTES = 5  # runs of so many have the faults that last for long
+LONG_MINUTES = 5  # runs of at least this length include the long faults
 ALL_FAULTS = [*faults.PROCESS_FAULTS, *faults.NETWORK_FAULTS, *faults.MEMORY_FAULTS,
               faults.flood_connections, faults.jump_clocks, *faults.DISK_FAULTS,
               faults.move_leader, faults.add_member, faults.leave_behind,
@@ -36,7 +36,7 @@ def seed_of_run():
 
 
 class ChaosEnvironment:
-    """A cluster on a network of its own, with clocks and disks that can be hurt."""
+    """A cluster on its own network, with clocks and disks that faults can manipulate."""
 
     def __init__(self, directory, zones, audit):
         self.network = Network(zones)
@@ -70,19 +70,19 @@ class ChaosEnvironment:
 
 @pytest.fixture
 def make_chaos_cluster(tmp_path):
-    places = []
+    environments = []
 
     def make(zones, audit=False):
-        places.append(ChaosEnvironment(tmp_path, zones, audit))
-        make.nodes += places[-1].cluster.nodes
-        places[-1].cluster.start()
+        environments.append(ChaosEnvironment(tmp_path, zones, audit))
+        make.nodes += environments[-1].cluster.nodes
+        environments[-1].cluster.start()
         if audit:
-            audited.wait_on(places[-1].cluster)
-        return places[-1].cluster
-    make.nodes = []  # whose logs belong to a failure
+            audited.wait_on(environments[-1].cluster)
+        return environments[-1].cluster
+    make.nodes = []  # their logs are attached to a failure
     yield make
-    for place in places:
-        place.close()
+    for environment in environments:
+        environment.close()
 
 
 def keep(name, ops):
@@ -93,16 +93,16 @@ def keep(name, ops):
 
 
 def check_run(name, ops, record_property):
-    """Fails when ops are not linearizable, and keeps them then."""
-    verdict = check(ops)
-    print(verdict.summary())
-    record_property("figures", verdict.summary())
-    if not verdict.good:
-        pytest.fail(f"{verdict.text()}\nall of it: {keep(name, ops)}")
+    """Fails the test and saves the history if ops are not linearizable."""
+    result = check(ops)
+    print(result.summary())
+    record_property("figures", result.summary())
+    if not result.good:
+        pytest.fail(f"{result.text()}\nfull history: {keep(name, ops)}")
 
 
 def shuffled_forever(chooser, items):
-    """Each as often as the others, in random order."""
+    """Yields the items forever, equally often and in random order."""
     while True:
         items = list(items)
         chooser.shuffle(items)
@@ -110,15 +110,15 @@ def shuffled_forever(chooser, items):
 
 
 def one_fault(cluster, load, chooser, fault, begun):
-    """Harm, wait, cure, and wait until writes are answered again."""
-    hurt_ns = time.monotonic_ns()
-    what, cure = fault(cluster, chooser)
+    """Injects a fault, waits, heals it, and waits until writes succeed again."""
+    injected_ns = time.monotonic_ns()
+    what, heal = fault(cluster, chooser)
     print(f"{time.monotonic() - begun:7.1f} s  {what}: ", end="", flush=True)
     try:
         time.sleep(faults.LASTS_S.get(fault) or chooser.uniform(0.5, 4))
     finally:
-        cure()
+        heal()
     load.wait_writes(1)
     time.sleep(chooser.uniform(0, 1.5))
-    print(f"no write for {load.longest_gap_s(hurt_ns, time.monotonic_ns()):.2f} s", flush=True)
+    print(f"no write for {load.longest_gap_s(injected_ns, time.monotonic_ns()):.2f} s", flush=True)
     cluster.check_alive()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A disk of a node's own: a small ext4 in a loop device, that can be filled and emptied."""
+"""A small ext4 file system on a loop device that can be filled, emptied, and frozen."""
 
 import os
 import subprocess
@@ -15,7 +15,7 @@ def run_as_root(*words):
 
 
 def missing():
-    """Why there can be no such disk here, or None."""
+    """Returns why such a disk cannot be created here, or None."""
     if run_as_root("true").returncode != 0:
         return "needs root to mount a disk"
     if run_as_root("losetup", "--find").returncode != 0:
@@ -24,7 +24,7 @@ def missing():
 
 
 class Disk:
-    """Mounted at @mountpoint, owned by whoever runs the tests."""
+    """A disk mounted at mountpoint and owned by the current user."""
 
     def __init__(self, mountpoint, size=64 * MIB, sector=512):
         self.mountpoint = mountpoint
@@ -42,7 +42,7 @@ class Disk:
             try:
                 self._run("mount", device, str(self.mountpoint))
             finally:
-                self._run("losetup", "--detach", device)  # once it is unmounted
+                self._run("losetup", "--detach", device)  # takes effect at unmount
         self._run("chown", f"{os.getuid()}:{os.getgid()}", str(self.mountpoint))
 
     @staticmethod
@@ -56,8 +56,8 @@ class Disk:
         return info.f_bavail * info.f_frsize
 
     def fill(self, leave=0):
-        """Take what is free but for about @leave bytes; again and again until it is so, since
-        others take and give at the same time."""
+        """Fills the disk until about `leave` bytes are free. It loops because other processes allocate and free
+        space concurrently."""
         with open(self.ballast, "ab") as ballast:
             while self.free() > leave:
                 step = max(min(self.free() - leave, 8 * MIB), 4096)
@@ -74,11 +74,11 @@ class Disk:
         self.ballast.unlink(missing_ok=True)
 
     def freeze(self):
-        """Whoever writes waits, as for a storage array that fails over."""
+        """Blocks all writes, as during the failover of a storage array."""
         self._run("fsfreeze", "--freeze", str(self.mountpoint))
 
     def thaw(self):
-        """Also when it is not frozen."""
+        """Does nothing if the disk is not frozen."""
         run_as_root("fsfreeze", "--unfreeze", str(self.mountpoint))
 
     def close(self):

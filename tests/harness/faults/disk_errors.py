@@ -9,7 +9,7 @@ import pytest
 
 @pytest.fixture(scope="module")
 def faults(tmp_path_factory):
-    """The library."""
+    """The path of the library."""
     library = tmp_path_factory.mktemp("faults") / "faults.so"
     source = pathlib.Path(__file__).resolve().parents[1] / "programs" / "faults.c"
     subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-O1", "-Wall", "-Wextra", "-Werror",

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ways to hurt a cluster on a network (network.py), each with its cure.
+"""Faults for a cluster on a network (network.py).
 
-A fault is a function of (cluster, chooser); it does the harm and returns (what it did, cure). One that
-is to last for a certain time has it as LASTS_S[fault].
+A fault is a function of (cluster, chooser). It injects the fault and returns (description, heal function). A
+fault with a fixed duration is listed in LASTS_S.
 """
 
 import fcntl
@@ -23,7 +23,7 @@ CLOCK_SHIFT = BUILD / "tests" / "harness" / "programs" / "libclock_shift.so"
 
 
 def leader_of(cluster):
-    """The node that most running nodes take for the leader, or any that runs."""
+    """Returns the leader according to most running nodes, or any running node."""
     votes, by_id = {}, {}
     for node in cluster.nodes:
         status = node.status(timeout=1) if node.is_running() else None
@@ -47,10 +47,10 @@ def _kill(nodes, who):
     for node in nodes:
         node.kill()
 
-    def cure():
+    def heal():
         for node in nodes:
             node.start()
-    return f"kill -9 of {who} ({', '.join(node.name for node in nodes)})", cure
+    return f"kill -9 of {who} ({', '.join(node.name for node in nodes)})", heal
 
 
 def kill_leader(cluster, _):
@@ -68,16 +68,16 @@ def kill_all(cluster, _):
 def _stop(nodes, who):
     processes = [node.process for node in nodes]
 
-    def cure():
+    def heal():
         for process in processes:
             process.send_signal(signal.SIGCONT)
     for process in processes:
         process.send_signal(signal.SIGSTOP)
-    return f"SIGSTOP of {who} ({', '.join(node.name for node in nodes)})", cure
+    return f"SIGSTOP of {who} ({', '.join(node.name for node in nodes)})", heal
 
 
 def pause(node):
-    """Returns what lets it go on."""
+    """Pauses the node and returns a function that resumes it."""
     return _stop([node], "a node")[1]
 
 
@@ -90,12 +90,12 @@ def stop_follower(cluster, chooser):
 
 
 def stop_all(cluster, _):
-    """As when all virtual machines are snapshotted together."""
+    """Pauses all nodes, as a snapshot of all virtual machines does."""
     return _stop(list(cluster.nodes), "all")
 
 
 def stop_one_for_long(cluster, chooser):
-    """Longer than any timeout."""
+    """Pauses a node for longer than any timeout."""
     return _stop([chooser.choice(cluster.nodes)], "a node, for long")
 
 
@@ -104,34 +104,34 @@ def stop_all_for_long(cluster, _):
 
 
 def unread_log(cluster, chooser):
-    """A node whose standard error is a pipe that is full, from its start on."""
+    """Restarts a node with a full pipe as its standard error."""
     node = chooser.choice(cluster.nodes)
     reader, writer = os.pipe()
     fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, 4096)
     os.write(writer, b"." * 4095 + b"\n")
     node.kill()
     node.start(writer)
-    os.close(writer)  # the node's is the last one
+    os.close(writer)  # the node now has the only write end
 
     def copy():
         with open(reader, "rb") as pipe, open(node.log_path, "ab", buffering=0) as log:
             while data := pipe.read1(65536):
                 log.write(data)
 
-    def cure():
+    def heal():
         threading.Thread(target=copy, daemon=True).start()
-    return f"nobody reads the log of {node.name}, started anew", cure
+    return f"{node.name} restarted with a blocked log pipe", heal
 
 
 def roll_back(node, copy=None):
-    """Of a node that is down: an older copy of its directory is put back, or an empty one."""
+    """Replaces the data directory of a stopped node with an older copy, or deletes it."""
     shutil.rmtree(node.data_dir)
     if copy is not None:
         shutil.copytree(copy, node.data_dir)
 
 
 def _disturb(cluster, chooser, but):
-    """Another one restarts, or pauses for as long as the fault lasts."""
+    """Restarts another node, or pauses it for the duration of the fault."""
     other = chooser.choice([node for node in cluster.nodes if node is not but])
     if chooser.random() < 0.5:
         return f"SIGSTOP of {other.name}", pause(other)
@@ -141,41 +141,41 @@ def _disturb(cluster, chooser, but):
 
 
 def put_old_copy_back(cluster, chooser):
-    """It is always the same member, and its copy some faults old."""
+    """Saves a copy of the last node's data directory, or rolls the node back to the saved copy."""
     node, copy = cluster.nodes[-1], cluster.dir / "copy"
     if not copy.exists():
         node.kill()
         shutil.copytree(node.data_dir, copy)
         return f"{node.name} copied", node.start
     node.kill()
-    what, go_on = _disturb(cluster, chooser, node)
+    what, resume = _disturb(cluster, chooser, node)
     roll_back(node, copy)
     node.start()
     if chooser.random() < 0.5:
         shutil.rmtree(copy)
-    return f"{node.name} set back, {what}", go_on
+    return f"{node.name} rolled back, {what}", resume
 
 
 def lose_disk(cluster, chooser):
-    """Its supervisor starts it on the empty one; an operator rebuilds it."""
+    """Restarts a node with an empty disk, as its supervisor would. Healing rebuilds the node."""
     node = cluster.nodes[-1]
     node.kill()
-    what, go_on = _disturb(cluster, chooser, node)
+    what, resume = _disturb(cluster, chooser, node)
     roll_back(node)
-    shutil.rmtree(cluster.dir / "copy", ignore_errors=True)  # of a member that is no more
+    shutil.rmtree(cluster.dir / "copy", ignore_errors=True)  # it belongs to the lost member
     node.start()
 
-    def cure():
-        go_on()
+    def heal():
+        resume()
         others = [other for other in cluster.nodes if other is not node]
         node.kill()
         wait_for(lambda: cluster.strongroom("node", "rebuild", "--config", node.config_path, "--force",
                                             nodes=others, check=False).returncode == 0,
-                 "it to be rebuilt")
+                 "the node to be rebuilt")
         node.start()
         wait_for(lambda: cluster.strongroom("member", "wait", node.name, nodes=others,
-                                            check=False).returncode == 0, "it to vote")
-    return f"disk of {node.name} lost, {what}", cure
+                                            check=False).returncode == 0, "the node to become a voter")
+    return f"disk of {node.name} lost, {what}", heal
 
 
 # ---- Network ----
@@ -184,46 +184,46 @@ def _other_zones(cluster, zone):
     return [other for other in cluster.network.zones if other != zone]
 
 
-def part_leader(cluster, _):
-    """The zone of the leader hears no other and the other way round; clients reach all. With one
-    node in it the leader is alone, with two it keeps a minority."""
+def partition_leader(cluster, _):
+    """Partitions the leader's zone from the others; clients still reach all zones. The leader is left alone or with
+    a minority."""
     leader = leader_of(cluster)
     cluster.network.partition(leader.zone, _other_zones(cluster, leader.zone))
-    return f"zone {leader.zone} of the leader {leader.name} parted", cluster.network.heal
+    return f"zone {leader.zone} of the leader {leader.name} partitioned", cluster.network.heal
 
 
-def part_two_zones(cluster, chooser):
-    """Two zones hear each other no more, all hear the third: nobody has lost the majority."""
+def partition_two_zones(cluster, chooser):
+    """Partitions two zones from each other. Both still reach the third, so each can form a quorum."""
     zone, other = chooser.sample(cluster.network.zones, 2)
     cluster.network.partition(zone, [other])
-    return f"zones {zone} and {other} parted from each other", cluster.network.heal
+    return f"zones {zone} and {other} partitioned from each other", cluster.network.heal
 
 
 def deafen_leader(cluster, _):
-    """It is heard and hears nothing."""
+    """Drops traffic from the other zones to the leader's zone."""
     leader = leader_of(cluster)
     for other in _other_zones(cluster, leader.zone):
         cluster.network.deafen(leader.zone, other)
-    return f"zone {leader.zone} of the leader {leader.name} deaf", cluster.network.heal
+    return f"zone {leader.zone} of the leader {leader.name} cannot receive", cluster.network.heal
 
 
 def mute_leader(cluster, _):
-    """It hears and is not heard."""
+    """Drops traffic from the leader's zone to the other zones."""
     leader = leader_of(cluster)
     for other in _other_zones(cluster, leader.zone):
         cluster.network.deafen(other, leader.zone)
-    return f"zone {leader.zone} of the leader {leader.name} mute", cluster.network.heal
+    return f"zone {leader.zone} of the leader {leader.name} cannot send", cluster.network.heal
 
 
 def deafen_follower(cluster, chooser):
     node = follower_of(cluster, chooser)
     for other in _other_zones(cluster, node.zone):
         cluster.network.deafen(node.zone, other)
-    return f"zone {node.zone} of the follower {node.name} deaf", cluster.network.heal
+    return f"zone {node.zone} of the follower {node.name} cannot receive", cluster.network.heal
 
 
 def cut_zone(cluster, chooser):
-    """A zone that nobody reaches, clients neither."""
+    """Disconnects a zone from the other zones and from clients."""
     zone = chooser.choice(cluster.network.zones)
     cluster.network.cut(zone)
     return f"zone {zone} cut off", cluster.network.heal
@@ -233,7 +233,7 @@ FLOOD_CONNECTIONS = 300  # to each port of a node
 
 
 def flood_connections(cluster, chooser):
-    """Connections to the leader that say nothing, on the client port and on the peer port."""
+    """Opens idle connections to the client port and the peer port of a node."""
     node = leader_of(cluster) if chooser.random() < 0.5 else follower_of(cluster, chooser)
     made = []
     for port in [node.client_port, node.peer_port] * FLOOD_CONNECTIONS:
@@ -242,18 +242,18 @@ def flood_connections(cluster, chooser):
         silent.connect_ex((node.address, port))
         made.append(silent)
 
-    def cure():
+    def heal():
         for silent in made:
             silent.close()
-    return f"{len(made)} silent connections to {node.name}", cure
+    return f"{len(made)} silent connections to {node.name}", heal
 
 
 # ---- Clocks ----
 
 def give_clocks(cluster):
-    """Before the start: wall clocks that can be set, one a node."""
+    """Gives each node an adjustable wall clock. Call it before the cluster starts."""
     for node in cluster.nodes:
-        node.encryption = {"data_key.max_age": "0"}  # or it starts anew with other keys when a year passes
+        node.encryption = {"data_key.max_age": "0"}  # otherwise a jump of a year causes a key rotation and a restart
         node.write_config()
         node.clock_path = node.dir / "clock-shift"
         node.clock_path.write_bytes(struct.pack("q", 0))
@@ -267,21 +267,21 @@ def set_clock(node, seconds):
 
 
 def jump_clocks(cluster, chooser):
-    """Each wall clock to a time of its own, and back."""
+    """Shifts each node's wall clock by a random offset."""
     shifts = {node: chooser.choice((-600, -30, 0, 5, 600, 86400)) for node in cluster.nodes}
     for node, seconds in shifts.items():
         set_clock(node, seconds)
 
-    def cure():
+    def heal():
         for node in cluster.nodes:
             set_clock(node, 0)
-    return "clocks off by " + ", ".join(f"{n.name} {s} s" for n, s in shifts.items()), cure
+    return "clocks off by " + ", ".join(f"{n.name} {s} s" for n, s in shifts.items()), heal
 
 
 # ---- Disks ----
 
 class SmallDisks:
-    """An ext4 of its own under the data directory of each node, so small that it can be filled."""
+    """Puts each node's data directory on its own ext4 file system, small enough to fill."""
 
     def __init__(self, cluster, size_bytes):
         self.mounted = []
@@ -307,7 +307,7 @@ class SmallDisks:
         node.write_config()
 
     def thaw(self):
-        """Those that are frozen: nobody can be killed who waits for one."""
+        """Unfreezes the disks. A process that is blocked on a frozen disk cannot be killed."""
         for disk in self.mounted:
             subprocess.run(["fsfreeze", "--unfreeze", disk], check=False, capture_output=True)
 
@@ -318,7 +318,7 @@ class SmallDisks:
 
 
 def fill_disk(cluster, chooser):
-    """Not a byte left."""
+    """Fills a node's disk completely."""
     node = leader_of(cluster) if chooser.random() < 0.5 else follower_of(cluster, chooser)
     balloon = node.disk / "balloon"
     with open(balloon, "wb") as file:
@@ -333,20 +333,20 @@ def fill_disk(cluster, chooser):
 
 
 def _freeze(nodes, who):
-    def cure():
+    def heal():
         for node in nodes:
             subprocess.run(["fsfreeze", "--unfreeze", node.disk], check=False, capture_output=True)
     try:
         for node in nodes:
             subprocess.run(["fsfreeze", "--freeze", node.disk], check=True, capture_output=True)
     except subprocess.CalledProcessError:
-        cure()
+        heal()
         raise
-    return f"disk of {who} frozen ({', '.join(node.name for node in nodes)})", cure
+    return f"disk of {who} frozen ({', '.join(node.name for node in nodes)})", heal
 
 
 def freeze_leader(cluster, _):
-    """Whoever writes there waits, and does not fail."""
+    """Makes the leader's disk writes block without failing."""
     return _freeze([leader_of(cluster)], "the leader")
 
 
@@ -355,11 +355,11 @@ def freeze_follower(cluster, chooser):
 
 
 def freeze_all_for_long(cluster, _):
-    """The storage behind all of them fails over."""
+    """Freezes all disks, as the failover of shared storage does."""
     return _freeze(list(cluster.nodes), "all")
 
 
-# ---- In good order ----
+# ---- Planned operations ----
 
 def move_leader(cluster, chooser):
     leader = leader_of(cluster)
@@ -373,7 +373,7 @@ def move_leader(cluster, chooser):
 
 
 def _member_call(cluster, call):
-    """Of any node that does it, until one does; what it answered."""
+    """Tries the call on each running node until it succeeds, and returns its result."""
     errors = []
 
     def done():
@@ -392,12 +392,12 @@ def _member_call(cluster, call):
 
 
 def add_member(cluster, chooser):
-    """One that never comes: it has no vote until it has caught up. Removed again afterwards."""
+    """Adds a member that never starts, and so never becomes a voter. Healing removes it."""
     url = f"https://{cluster.network.subnet}.200:{chooser.randrange(1, 65536)}"
 
     def add(stub):
         listed = stub.MemberList(rpc_pb2.MemberListRequest(), timeout=2)
-        for member in listed.members:  # the answer of an attempt before was lost
+        for member in listed.members:  # the response to an earlier attempt may have been lost
             if url in member.peerURLs:
                 return member.ID
         return stub.MemberAdd(rpc_pb2.MemberAddRequest(peerURLs=[url]), timeout=5).member.ID
@@ -418,7 +418,7 @@ FILLER_VALUES = 70
 
 
 def leave_behind(cluster, chooser):
-    """A follower is away while more is written than the log keeps: it needs an image."""
+    """Kills a follower and writes more than the log retains, so that the follower needs a snapshot."""
     node = follower_of(cluster, chooser)
     node.kill()
     with leader_of(cluster).channel() as channel:
@@ -429,12 +429,12 @@ def leave_behind(cluster, chooser):
     return f"{node.name} killed and left behind", node.start
 
 
-NETWORK_FAULTS = [part_leader, part_two_zones, deafen_leader, mute_leader, deafen_follower,
+NETWORK_FAULTS = [partition_leader, partition_two_zones, deafen_leader, mute_leader, deafen_follower,
                   cut_zone]
 PROCESS_FAULTS = [kill_leader, kill_follower, kill_all, stop_leader, stop_follower, stop_all,
                   unread_log]
 DISK_FAULTS = [fill_disk, freeze_leader, freeze_follower]
-LONG_FAULTS = [stop_one_for_long, stop_all_for_long, freeze_all_for_long]  # for soaks
+LONG_FAULTS = [stop_one_for_long, stop_all_for_long, freeze_all_for_long]  # for soak tests
 LASTS_S = {**dict.fromkeys([stop_leader, stop_follower, freeze_leader], 5),
            **dict.fromkeys(LONG_FAULTS, 40)}
 MEMORY_FAULTS = [put_old_copy_back, lose_disk]

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Zones as hosts of their own: a network namespace each, joined by a bridge, on which we are too.
+"""Simulates zones as separate hosts: one network namespace each, joined by a bridge.
 
-    us ── bridge ─┬─ zone a     what a zone does not want to hear, its own nftables drop; a zone
-                  ├─ zone b     that is cut off has no cable
-                  └─ zone c
+    tests ── bridge ─┬─ zone a     A partition is an nftables rule in the receiving zone.
+                     ├─ zone b     A zone is cut off by taking its link down.
+                     └─ zone c
 
-Clients run with us, outside of all zones: they reach a node that no other node reaches.
+Clients run outside all zones, so they can reach a node that is partitioned from its peers.
 """
 
 import os
@@ -22,7 +22,7 @@ def run(*command):
 
 
 def why_not():
-    """Why there can be no such network here, or None."""
+    """Returns why such a network cannot be created here, or None."""
     if os.geteuid() != 0:
         return "it needs root"
     for tool in ("ip", "nft", "nsenter"):
@@ -37,7 +37,7 @@ def why_not():
 
 
 class Network:
-    """zones: their names, of one letter."""
+    """zones: one-letter zone names."""
 
     def __init__(self, zones):
         self.zones = list(dict.fromkeys(zones))
@@ -53,7 +53,7 @@ class Network:
             raise
 
     def _reserve(self):
-        """A number that no other suite on this machine uses."""
+        """Reserves a network number that no other test process on this machine uses."""
         while True:
             number = random.randrange(256)
             self.reservation = socket.socket(socket.AF_UNIX)
@@ -64,7 +64,7 @@ class Network:
                 self.reservation.close()
         self.name = f"srt{number}"
         self.subnet = f"10.231.{number}"
-        self._remove_all()  # of a suite that was killed
+        self._remove_all()  # leftovers of a killed test run
 
     def _add(self, zone):
         space, cable = self.space(zone), self.cable(zone)
@@ -102,23 +102,23 @@ class Network:
         return f"{self.subnet}.{self.zones.index(zone) + 1}"
 
     def prefix(self, zone):
-        """In front of a command that is to run there; it becomes that command's process."""
+        """Returns the prefix that runs a command in the zone, without an extra process."""
         return ["nsenter", f"--net=/run/netns/{self.space(zone)}"]
 
-    # ---- Trouble ----
+    # ---- Faults ----
 
     def deafen(self, zone, to):
-        """zone hears nothing any more of the zone to, which hears it still."""
+        """Drops traffic from the zone `to` to `zone`, in that direction only."""
         self._nft(zone, f"add rule inet f i ip saddr {self.address(to)} drop")
 
     def partition(self, zone, others):
-        """zone and each of others hear nothing of each other."""
+        """Drops all traffic between zone and each of others."""
         for other in others:
             self.deafen(zone, other)
             self.deafen(other, zone)
 
     def cut(self, zone):
-        """Nobody reaches zone, clients neither."""
+        """Disconnects the zone from the other zones and from clients."""
         run("ip", "link", "set", self.cable(zone), "down")
 
     def heal(self):

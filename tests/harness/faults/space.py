@@ -8,7 +8,7 @@ EXCEEDED = "etcdserver: mvcc: database space exceeded"
 
 
 def put(node, key, value=b"x" * 1000, timeout=10):
-    """The error of a put through @node, or None."""
+    """Returns the error of a put through the node, or None."""
     with node.channel() as channel:
         try:
             rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=key.encode(), value=value),

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""libstrongroom for tests, through library_remote.c.
+"""Calls libstrongroom from tests, through programs/library_remote.c.
 
-  STRONGROOM_LIBRARY_BUILD=DIR   take the clients from another build than the nodes: build/asan
+  STRONGROOM_LIBRARY_BUILD=DIR   use another build for the clients than for the nodes, such as build/asan
 """
 
 import contextlib
@@ -39,13 +39,13 @@ def connect(cluster, nodes=None, **config):
 
 
 class Client(contextlib.AbstractContextManager):
-    """client.put("k", "v", timeout_ms=5) is that call. It must end with the code `expect`; None
-    takes any. The events of a watch come as records."""
+    """Forwards calls such as client.put("k", "v", timeout_ms=5). A call must return the code `expect`; None accepts
+    any. Watch events are returned as records."""
 
-    nodes = ()  # no call: fixtures.py asks each fixture for these
+    nodes = ()  # not a library call: fixtures.py reads this attribute of every fixture
 
     def __init__(self, **config):
-        # What malloc keeps in the caches of threads would count as heap in use.
+        # Memory in malloc's thread caches would count as heap in use.
         env = {**os.environ, "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
         self.process = subprocess.Popen([PROGRAMS / "library_remote"], text=True, env=env,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -64,16 +64,16 @@ class Client(contextlib.AbstractContextManager):
     def _call(self, name, key="", value="", expect="OK", **more):
         print(json.dumps({"call": name, "key": key, "value": value, **more}),
               file=self.process.stdin, flush=True)
-        answer = select.poll()
-        answer.register(self.process.stdout, select.POLLIN)
-        assert answer.poll(WAIT_TIMEOUT_S * 1000), f"{name} hangs"
+        poller = select.poll()
+        poller.register(self.process.stdout, select.POLLIN)
+        assert poller.poll(WAIT_TIMEOUT_S * 1000), f"{name} hangs"
         result = json.loads(self.process.stdout.readline(),
                             object_hook=lambda fields: types.SimpleNamespace(**fields))
         assert expect in (None, result.code), f"{name}: {result}"
         return result
 
     def values(self, count):
-        """Of the stream, until there are at least so many."""
+        """Reads the stream until it has returned at least count values."""
         values = []
         while len(values) < count:
             values += [record.value for record in self.next().records]
@@ -89,10 +89,10 @@ def is_from(result, node):
 
 
 class Repeating:
-    """Calls a function again and again, on a thread. What it raises fails the `with`."""
+    """Calls a function repeatedly on a thread. An exception is raised again when the `with` block exits."""
 
     def __init__(self, function, pause_s=0.01):
-        self.times = []  # when each call ended
+        self.times = []  # when each call returned
         self.failure = None
         self.stopping = threading.Event()
         self.thread = threading.Thread(target=self._run, args=(function, pause_s))

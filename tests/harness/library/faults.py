@@ -13,9 +13,9 @@ def kill(node):
 
 
 def pause(node):
-    cure = faults.pause(node)
-    os.waitid(os.P_PID, node.process.pid, os.WSTOPPED)  # its threads run on for a moment
-    return cure
+    heal = faults.pause(node)
+    os.waitid(os.P_PID, node.process.pid, os.WSTOPPED)  # its threads do not stop immediately
+    return heal
 
 
 def part(node):
@@ -25,9 +25,9 @@ def part(node):
 
 @contextlib.contextmanager
 def inject_fault(node, fault):
-    cure = fault(node)
+    heal = fault(node)
     try:
         yield
     finally:
-        cure()
+        heal()
         node.cluster.wait_ready()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A TCP relay between a client and one server, which breaks connections and spoils answers."""
+"""A TCP relay between a client and one server that can break connections and corrupt responses."""
 
 import contextlib
 import socket
@@ -14,8 +14,8 @@ def _shut(*sockets):
 
 class Relay(contextlib.AbstractContextManager):
     def __init__(self, port, scheme="https"):
-        self.port = port  # where new connections lead; None: nowhere
-        self.spoil = None  # makes other bytes of the server's
+        self.port = port  # the destination of new connections; None: they fail
+        self.spoil = None  # a function that transforms the server's bytes
         self.accepted = 0
         self.open = set()
         self.listener = socket.create_server(("127.0.0.1", 0))
@@ -27,7 +27,7 @@ class Relay(contextlib.AbstractContextManager):
         _shut(self.listener, *self.open)
 
     def lead_to(self, port):
-        """Also breaks all connections."""
+        """Changes the destination and breaks all connections."""
         self.port = port
         _shut(*self.open)
 
@@ -48,10 +48,10 @@ class Relay(contextlib.AbstractContextManager):
             requests.join()
         self.open.discard(client)
 
-    def _copy(self, source, sink, answers):
+    def _copy(self, source, sink, from_server):
         with contextlib.suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(65536):
-                spoil = answers and self.spoil
+                spoil = from_server and self.spoil
                 sink.sendall(spoil(data) if spoil else data)
         _shut(source, sink)

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Is what clients saw explained by operations that took effect one after another, each at one
-moment between its call and its return?
+"""A linearizability checker. It tests whether the results that clients saw fit a sequential order in which each
+operation takes effect between its call and its return.
 
-  history.py    what clients did and saw, in memory and in files
-  model.py      what one key does, one operation after another
-  search.py     Wing & Gong's search with Lowe's memory, for one key
-  minimize.py   the smallest part of a failing history that still fails
-  revisions.py  a second opinion over all keys at once, from the revisions in the answers
-  check.py      all of it for a whole history
-  generate.py   histories of a store that is right, or wrong in a way of our choosing
+  history.py    recorded operations, in memory and in files
+  model.py      the sequential specification of one key
+  search.py     Wing & Gong's search with Lowe's memoization, for one key
+  minimize.py   shrinks a failing history
+  revisions.py  an independent check across all keys, based on the revisions in responses
+  check.py      runs all checks on a history
+  generate.py   generates histories of a correct store, or of one with a chosen fault
 """

@@ -1,9 +1,9 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Judges a whole history: tests/harness/linearizability/check.py HISTORY.jsonl
+"""Checks a history for linearizability: tests/harness/linearizability/check.py HISTORY.jsonl
 
-Prints what was judged and what is wrong, of the keys that fail the one with the smallest history.
-Exit code 0: linearizable; 1: not, or undecided.
+Prints a summary, the violations, and the smallest failing history of any key. Exits with 0 if the history is
+linearizable, and with 1 if it is not or the search is undecided.
 """
 
 import collections
@@ -25,8 +25,8 @@ from harness.linearizability.model import ANYTHING
 SHOWN_MAX = 10
 
 
-class Verdict:
-    """What came out: good, and a text for people."""
+class Result:
+    """The outcome of a check, with a readable explanation."""
 
     def __init__(self, ops):
         self.counts = collections.Counter(op.outcome for op in ops)
@@ -43,7 +43,7 @@ class Verdict:
     def summary(self):
         return (f"{sum(self.counts.values())} operations on {self.keys} keys "
                 f"({self.counts[OK]} ok, {self.counts[FAILED]} failed, "
-                f"{self.counts[UNKNOWN]} unknown) judged in {self.seconds:.1f} s: "
+                f"{self.counts[UNKNOWN]} unknown) checked in {self.seconds:.1f} s: "
                 + ("linearizable" if self.good else
                    f"{len(self.failing)} keys not linearizable, {len(self.undecided)} undecided, "
                    f"{len(self.revisions)} revisions wrong"))
@@ -66,30 +66,30 @@ class Verdict:
 
 
 def check(ops, steps_max=search.STEPS_MAX):
-    """The verdict over operations of any number of keys."""
+    """Checks operations on any number of keys, and returns a Result."""
     ops = list(ops)
-    verdict = Verdict(ops)
+    result = Result(ops)
     begun = time.monotonic()
     keys = History(ops).by_key()
-    verdict.keys = len(keys)
+    result.keys = len(keys)
     for key, own in keys.items():
         try:
             if not search.is_linearizable(own, steps_max=steps_max):
-                verdict.failing[key] = own
+                result.failing[key] = own
         except search.Undecided as why:
-            verdict.undecided[key] = why
-    verdict.revisions = revisions.violations(ops)
-    verdict.seconds = time.monotonic() - begun
-    return verdict
+            result.undecided[key] = why
+    result.revisions = revisions.violations(ops)
+    result.seconds = time.monotonic() - begun
+    return result
 
 
 def main():
     if len(sys.argv) != 2 or sys.argv[1].startswith("-"):
         print(__doc__.strip(), file=sys.stderr)
         return 2
-    verdict = check(History.load(sys.argv[1]).ops)
-    print(verdict.text())
-    return 0 if verdict.good else 1
+    result = check(History.load(sys.argv[1]).ops)
+    print(result.text())
+    return 0 if result.good else 1
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Histories of a store that is right, or wrong once in a way of our choosing.
+"""Generates histories of a correct store, or of a store that makes one chosen mistake.
 
-Clients call at random; each call takes effect at a random moment before it returns, or, when its
-answer is lost, at a random later one, or never. Time is a number, so that a seed is a history.
+Clients make random calls. Each takes effect at a random time before it returns. If its response is lost, it takes
+effect at a random later time or never. Time is simulated, so a seed determines the history.
 """
 
 import heapq
@@ -12,16 +12,16 @@ from .history import CAS, DELETE, FAILED, GET, LOCAL_GET, NEVER, OK, PUT, UNKNOW
 
 MS = 1_000_000
 
-# Wrong in these ways, once, at about the middle:
+# Each fault happens once, near the middle of the history.
 FAULTS = (
-    "stale read",           # a read sees what the key was before it was called
+    "stale read",           # a read sees a value that was overwritten before its call
     "lost update",          # a write is acknowledged and never happens
     "double apply",         # a write happens again, later
     "double apply at once",  # a write happens twice, and nothing in between
-    "seen before written",  # a read sees what is called only after it has returned
+    "seen before written",  # a read sees a write that is called after the read returned
     "failed write happens",
-    "two winners",          # a compare-and-swap does not look
-    "wrong loser",          # a compare-and-swap fails though all was as expected
+    "two winners",          # a compare-and-swap ignores its condition
+    "wrong loser",          # a compare-and-swap fails although its condition holds
     "lost delete",
     "dirty read",           # a read sees a write that then never happens
 )
@@ -31,7 +31,7 @@ class _Store:
     def __init__(self):
         self.revision = 1
         self.keys = {}          # key: (value, version, mod)
-        self.before = {}  # key: [(until when it was so, state)]
+        self.before = {}  # key: [(time it was overwritten, state)]
 
     def get(self, key):
         return self.keys.get(key, (None, 0, 0))
@@ -53,7 +53,7 @@ class _Generator:
         self.store = _Store()
         self.ops, self.known = [], {}
         self.events, self.serial = [], 0
-        self.fault_done = None  # the key that it hit
+        self.fault_done = None  # the key that the fault affected
         for i in range(clients):
             self.at(self.random.uniform(0, 5), self.call, f"c{i}")
 
@@ -66,9 +66,9 @@ class _Generator:
             now, _, function, arguments = heapq.heappop(self.events)
             function(now, *arguments)
         end = max((op.ret for op in self.ops if op.ret < NEVER), default=0)
-        for i, key in enumerate(self.keys):  # what it all has come to
+        for i, key in enumerate(self.keys):  # read the final state
             op = Op("end", GET, key, end + MS * (2 * i + 1), end + MS * (2 * i + 2))
-            self.answer(op, op.ret / MS)
+            self.execute(op, op.ret / MS)
             self.ops.append(op)
         return self.ops
 
@@ -78,7 +78,7 @@ class _Generator:
         if len(self.ops) >= self.count:
             return
         key = self.random.choice(self.keys)
-        # Beside a delete, which begins versions anew, other faults may leave no trace.
+        # A delete resets the version, which could hide the other faults.
         deletes = 7 if self.fault in (None, "lost delete") else 0
         kind = self.random.choices((GET, PUT, CAS, DELETE, LOCAL_GET), (40, 25, 25, deletes, 3))[0]
         op = Op(client, kind, key, call=int(now * MS))
@@ -92,7 +92,7 @@ class _Generator:
         effect = now + self.random.expovariate(1 / 3)
         may_be_lost = op.kind != LOCAL_GET and (op.kind != DELETE or self.fault is None)
         if self.fault == "double apply at once":
-            may_be_lost = op.key != self.keys[0]  # where it could be the second one
+            may_be_lost = op.key != self.keys[0]  # a lost write could explain the duplicate
         if may_be_lost and self.random.random() < self.lost:
             op.note = "lost"
             if self.random.random() < 0.6:
@@ -111,7 +111,7 @@ class _Generator:
         self.at(now + 1, self.call, op.client)
 
     def take_effect(self, now, op):
-        self.answer(op, now)
+        self.execute(op, now)
         if op.note == "lost":
             op.outcome, op.ret, op.revision = UNKNOWN, NEVER, None
             op.seen = op.mod = op.version = op.succeeded = op.deleted = None
@@ -125,7 +125,7 @@ class _Generator:
             self.known[op.key] = (op.seen, op.version, op.mod)
         self.call(now, op.client)
 
-    # ---- What the store does, rightly or not ----
+    # ---- Store behavior, correct or faulty ----
 
     def is_hit(self, fault, possible, op):
         if (self.fault != fault or not possible or self.fault_done is not None
@@ -137,11 +137,11 @@ class _Generator:
     def see(self, op, state):
         op.seen, op.version, op.mod = state
 
-    def answer(self, op, now):
+    def execute(self, op, now):
         op.outcome = OK
         store, state = self.store, self.store.get(op.key)
         if op.kind in (GET, LOCAL_GET):
-            self.see(op, self.wrong_sight(op) or state)
+            self.see(op, self.faulty_read(op) or state)
         elif op.kind == PUT:
             self.put(op, now)
         elif op.kind == DELETE:
@@ -174,26 +174,26 @@ class _Generator:
         else:
             self.see(op, state)
 
-    def wrong_sight(self, op):
-        """What a get must not see, at the time of the fault."""
+    def faulty_read(self, op):
+        """Returns an incorrect state for a get if the fault is due, otherwise None."""
         if op.kind != GET:
             return None
         if self.fault == "stale read" and self.fault_done is None:
             older = [state for until, state in self.store.before.get(op.key, ())
-                     if (until + 40) * MS < op.call]  # its end has been acknowledged by now
+                     if (until + 40) * MS < op.call]  # the overwrite was acknowledged before the call
             return older[-1] if self.is_hit("stale read", older, op) else None
         state = self.store.get(op.key)
         if self.is_hit("dirty read", True, op):
             return (f"dirty{op.call}", state[1] + 1, self.store.revision + 1)
         if self.is_hit("seen before written", True, op):
             later = f"v{len(self.ops) + 50}"
-            self.keys = [op.key]  # so that somebody does write it, here
+            self.keys = [op.key]  # so that the later write goes to this key
             return (later, state[1] + 1, self.store.revision + 1)
         return None
 
 
 def generate(seed, clients=8, keys=4, count=1000, fault=None, lost=0.02, revisions=True):
-    """(operations, key that the fault hit or None). Without revisions, only values are seen."""
+    """Returns (operations, key that the fault affected or None). Without revisions, only values are recorded."""
     assert fault is None or fault in FAULTS
     generator = _Generator(seed, clients, keys, count, fault, lost, revisions)
     ops = generator.run()

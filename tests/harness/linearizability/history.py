@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What clients did and saw.
+"""Records the operations of clients and their results.
 
-An operation is on one key. Its outcome is
-  ok       it was answered: it took effect between call and return, and the answer is what it saw;
-  failed   it is certain that it had no effect, and will have none;
-  unknown  it may have taken effect at any time after its call, or may yet, or never will.
+An operation is on one key. Its outcome is one of:
+  ok       it got a response, and took effect between call and return;
+  failed   it had no effect and never will;
+  unknown  it may take effect at any time after its call, or never.
 
-Values are unique: no two operations of a history write the same one, so that a value that is read
-says who wrote it. Times are of CLOCK_MONOTONIC, in nanoseconds.
+No two operations of a history write the same value, so a value identifies its write. Times are CLOCK_MONOTONIC
+nanoseconds.
 """
 
 import json
@@ -17,27 +17,27 @@ import time
 OK, FAILED, UNKNOWN = "ok", "failed", "unknown"
 
 GET = "get"          # linearizable; saw (value, mod, version), or (None, 0, 0)
-LOCAL_GET = "sget"   # serializable: may be old, but is a state that there was
+LOCAL_GET = "sget"   # serializable: may be stale, but must be a state that existed
 PUT = "put"          # writes value
 DELETE = "delete"    # deleted: how many keys there were, 0 or 1
-CAS = "cas"          # writes value if the key is as expected, otherwise sees what it is
+CAS = "cas"          # writes value if the key is as expected, otherwise reads it
 
-NEVER = 1 << 62      # when what is unknown returns
+NEVER = 1 << 62      # the return time of an operation with unknown outcome
 
 FIELDS = ("client", "kind", "key", "call", "ret", "outcome", "value", "expect", "succeeded",
           "deleted", "seen", "mod", "version", "revision", "note")
 
 
 class Op:
-    """One call. Which fields mean something depends on kind and outcome:
+    """One call. Which fields are set depends on kind and outcome:
 
-    value      PUT, CAS: what it writes
-    expect     CAS: ("mod", revision), 0 for a key that is not there, or ("value", value)
-    succeeded  CAS, ok: whether the key was as expected
-    deleted    DELETE, ok
-    seen, mod, version   GET, LOCAL_GET and CAS that did not succeed, ok: the key as it was
-    revision   ok: the store's revision in the answer's header, or None if not recorded
-    note       for people: what error there was, which node was asked
+     value      PUT, CAS: the value to write
+     expect     CAS: ("mod", revision), with 0 for an absent key, or ("value", value)
+     succeeded  CAS, ok: whether the key was as expected
+     deleted    DELETE, ok
+     seen, mod, version   GET, LOCAL_GET, and unsuccessful CAS, ok: the state that was read
+     revision   ok: the revision in the response header, or None if not recorded
+     note       for diagnosis: the error and the node
     """
 
     __slots__ = FIELDS
@@ -51,7 +51,7 @@ class Op:
 
     @property
     def writes(self):
-        """It has changed the key, or, unknown, may have."""
+        """Whether it changed the key, or may have if its outcome is unknown."""
         if self.outcome == FAILED:
             return False
         if self.outcome == UNKNOWN:
@@ -61,7 +61,7 @@ class Op:
 
     @property
     def reads(self):
-        """It has been told what the key was."""
+        """Whether it returned the key's state."""
         return self.outcome == OK and (self.kind in (GET, LOCAL_GET)
                                        or (self.kind == CAS and not self.succeeded))
 
@@ -84,7 +84,7 @@ class Op:
 
 
 class History:
-    """Operations of many threads. Each thread calls begin() and one of the ends, in turn."""
+    """Operations of many threads. Each thread calls begin(), and then ok(), failed(), or unknown()."""
 
     def __init__(self, ops=()):
         self.ops = list(ops)
@@ -97,12 +97,12 @@ class History:
         return op
 
     @staticmethod
-    def ok(op, **answer):
-        """op was answered just now."""
+    def ok(op, **response):
+        """Records the response that op has just received."""
         ret = time.monotonic_ns()
-        for name, value in answer.items():
+        for name, value in response.items():
             setattr(op, name, value)
-        # Outcome last: who looks on meanwhile sees an unknown one, or all of it.
+        # Set the outcome last, so that another thread never sees an incomplete ok operation.
         op.ret, op.outcome = ret, OK
 
     @staticmethod
@@ -139,7 +139,7 @@ class History:
 
 
 def describe(ops):
-    """A table for people: times in ms since the first call, one operation a line."""
+    """Formats a table with one operation per line, and times in ms since the first call."""
     ops = sorted(ops, key=lambda op: op.call)
     start = ops[0].call if ops else 0
     lines = [f"{'call':>10} {'return':>10}  client"]

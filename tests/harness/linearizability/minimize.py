@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The smallest part of a failing history that still fails.
+"""Shrinks a failing history to a small one that still fails.
 
-Each step only ever forgets something that was known, so that what is left over fails because the
-whole does: a part that fails for want of what was cut off would prove nothing. Forgotten may be
-  - the end: what has not returned by then is unknown;
-  - the beginning: what had returned by then is gone, and the key may be in any state;
+Each step only removes constraints, so the remainder fails for the same reason as the original, and not because
+something that it needs was removed. The steps drop:
+  - a suffix: operations that have not returned by then become unknown;
+  - a prefix: operations that have returned by then are removed, and the key may be in any state;
   - single reads.
 """
 
@@ -28,18 +28,18 @@ def _as_unknown(op):
 
 
 def until(ops, end):
-    """What was known at the time end."""
+    """Returns the history as it was known at the time `end`."""
     return search.relevant(op if op.outcome != OK or op.ret <= end else _as_unknown(op)
                            for op in ops if op.call <= end)
 
 
 def since(ops, begin):
-    """Without what had returned before begin."""
+    """Drops the operations that returned before `begin`."""
     return [op for op in ops if op.outcome != OK or op.ret >= begin]
 
 
 def _first(candidates, fails):
-    """The first of candidates that fails, when all behind it do so too; the last does."""
+    """Finds the first failing candidate by bisection. All later ones must fail too, and the last one does."""
     low, high = 0, len(candidates) - 1
     while low < high:
         middle = (low + high) // 2
@@ -51,7 +51,7 @@ def _first(candidates, fails):
 
 
 def minimize(ops):
-    """(initial state, operations): ops, all of one key, fail, and so do these."""
+    """Returns (initial state, operations) that still fail. ops must fail, and be on one key."""
     ops = search.relevant(ops)
     returns = sorted(op.ret for op in ops if op.outcome == OK)
     ops = until(ops, _first(returns, lambda end: _fails(until(ops, end), INITIAL)))
@@ -61,7 +61,7 @@ def minimize(ops):
         initial = ANYTHING
         ops = since(ops, _first(begins, lambda begin: _fails(since(ops, begin), ANYTHING)))
     for op in list(ops):
-        # What is unknown and not needed is noise as well, but its absence would prove nothing.
+        # Unknown writes must stay, because removing one could cause a false failure.
         if op.reads:
             rest = [other for other in ops if other is not op]
             if _fails(rest, initial):

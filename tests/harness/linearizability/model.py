@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What one key does, one operation after another: etcd's, with its revisions and versions.
+"""The sequential specification of one key, with etcd's revisions and versions.
 
 A state is (value, version, mod, floor):
-  value    None: the key is not there. ANY: nothing is known of it, and the first who looks says.
-  version  how often it was written since it was made, 0 when it is not there; None: not known
-  mod      the revision of its last write, 0 when it is not there; None: not known, because the
-           answer was lost; who sees it first says
-  floor    a revision that the store is known to have reached: later writes have a greater one
+  value    None: the key is absent. ANY: unknown until the first read
+  version  the number of writes since creation; 0 if absent; None if unknown
+  mod      the revision of the last write; 0 if absent; None if that write's response was lost,
+           until the first read
+  floor    a revision that the store is known to have reached; later writes have a greater one
 
-The version is what tells a write that took effect twice from one that did so once.
+The version distinguishes a write that took effect twice from one that took effect once.
 """
 
 from .history import CAS, DELETE, OK, PUT
@@ -34,7 +34,7 @@ def _write(state, value, revision):
 
 
 def _see(state, op):
-    """The state after op has seen the key as it says it has, or None if it cannot have."""
+    """Returns the state after the read op, or None if its result is impossible in this state."""
     value, version, mod, floor = state
     if value is not ANY and value != op.seen:
         return None
@@ -42,7 +42,7 @@ def _see(state, op):
         return None
     if op.mod is not None:
         if mod is None:
-            # The last write's answer was lost, so all we know is that it came after the floor.
+            # The last write's response was lost, so its revision is only known to be above the floor.
             if value is not ANY and op.mod <= floor:
                 return None
         elif mod != op.mod:
@@ -60,7 +60,7 @@ def _see(state, op):
 def _delete(state, op):
     value, _, _, floor = state
     if op.outcome != OK:
-        # Where there was nothing it did nothing: as good as never.
+        # Deleting an absent key is equivalent to never taking effect.
         return None if value is None else (None, 0, 0, floor)
     if op.deleted:
         if value is None or (op.revision is not None and op.revision <= floor):
@@ -72,7 +72,7 @@ def _delete(state, op):
 
 
 def _is_as_expected(state, expect):
-    """True, False, or None: it may be."""
+    """Returns True, False, or None if the state does not determine it."""
     value, _, mod, floor = state
     what, expected = expect
     if value is ANY:
@@ -99,10 +99,10 @@ def _cas(state, op):
 
 
 def step(state, op):
-    """The state after op, or None when op cannot happen in this state.
+    """Returns the state after op, or None if op cannot happen in this state.
 
-    What is unknown is asked for its effect; where it would have none there is no need for it, and
-    it cannot happen either.
+    An operation with unknown outcome is assumed to take effect. Where it would have no effect, the search does
+    not need it, so the result is None too.
     """
     if op.kind == PUT:
         return _write(state, op.value, op.revision)

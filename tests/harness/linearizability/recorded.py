@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Many clients at once through stock etcd stubs, whose every call is recorded and then judged."""
+"""A concurrent workload over standard etcd stubs that records every call for the checker."""
 
 import random
 import threading
@@ -12,13 +12,13 @@ from harness.cluster import wait_for
 from harness.errors import had_no_effect
 from harness.linearizability.history import CAS, DELETE, GET, LOCAL_GET, PUT, History
 
-# A key with many writes of unknown outcome is hard to judge, and a long one slow: take another.
+# A key is replaced at these limits, because long histories and unknown writes make the search slow.
 KEY_OPS_MAX = 400
 KEY_UNKNOWN_MAX = 6
 
 
 class _Key:
-    """One key that clients share, and what the last of them who looked saw there."""
+    """A key that clients share, and its last observed state."""
 
     def __init__(self, name):
         self.name = name
@@ -28,13 +28,13 @@ class _Key:
 
 
 class RecordedLoad:
-    """As a context: runs until it is left. Call history.ops then, not before."""
+    """A context manager that runs the workload. Read history.ops only after it has exited."""
 
     def __init__(self, cluster, name="h", clients=16, keys=8, call_timeout_s=2.0, seed=0,
                  kinds=((GET, 38), (PUT, 24), (CAS, 24), (DELETE, 5), (LOCAL_GET, 9)),
                  lie=False, prefixes=("",)):
-        """lie: take serializable answers for linearizable ones, which they are not.
-        prefixes: keys get them in turn, before the name."""
+        """lie: record serializable reads as linearizable, to provoke violations. prefixes: prepended to the key
+        names in rotation."""
         self.history = History()
         self.lie = lie
         self.name = name
@@ -42,16 +42,16 @@ class RecordedLoad:
         self.call_timeout_s = call_timeout_s
         self.kinds, self.weights = zip(*kinds)
         self.stopping = threading.Event()
-        self.broken = []  # what ended a thread
+        self.broken = []  # exceptions from threads
         self.lock = threading.Lock()
         self.made = 0
         self.keys = [self._fresh() for _ in range(keys)]
         self.names = [node.name for node in cluster.nodes]
-        # A connection is shared by some clients, as in real life.
+        # Several clients share a connection, as in real applications.
         self.channels = [[node.channel() for node in cluster.nodes]
                          for _ in range(max(1, clients // 8))]
         self.last_errors = {}
-        self.write_times = []  # in ns, when which were answered
+        self.write_times = []  # when writes were acknowledged, in ns
         self.threads = [threading.Thread(target=self._run, args=(i, seed)) for i in range(clients)]
 
     def __enter__(self):
@@ -89,8 +89,8 @@ class RecordedLoad:
         stubs = [rpc_pb2_grpc.KVStub(channel)
                  for channel in self.channels[number % len(self.channels)]]
         home = at = number % len(stubs)
-        # Every second one keeps to its own node while that answers: otherwise all would soon wait
-        # for one that does not, and a gap in writes would be theirs.
+        # Half of the clients stay with their own node while it responds. Otherwise all would soon be blocked on an
+        # unresponsive node, and gaps in writes would be caused by the clients.
         wanders = number // len(stubs) % 2 == 1
         try:
             while not self.stopping.is_set():
@@ -99,11 +99,11 @@ class RecordedLoad:
                 if not self._call(f"c{number}", chooser, stubs[at], self.names[at]):
                     at = (at + 1) % len(stubs)
                     time.sleep(0.02)
-        except Exception as error:  # a thread must not die unseen
+        except Exception as error:  # report it instead of dying silently
             self.broken.append(f"client {number}: {error!r}")
 
     def _call(self, client, chooser, stub, node):
-        """One call; false when it failed."""
+        """Makes one call, and returns False if it failed."""
         key = self._pick(chooser)
         kind = chooser.choices(self.kinds, self.weights)[0]
         fields = {}
@@ -114,7 +114,7 @@ class RecordedLoad:
             fields["expect"] = ("value", key.seen) if by_value else ("mod", key.mod)
         op = self.history.begin(client, kind, key.name, **fields)
         try:
-            self._ask(stub, op)
+            self._send(stub, op)
         except grpc.RpcError as error:
             note = f"{node}: {error.code().name} {error.details()}"
             self.last_errors[client] = note
@@ -132,41 +132,41 @@ class RecordedLoad:
             self.write_times.append(op.ret)
         return True
 
-    def _ask(self, stub, op):
-        """Make the call and record its answer."""
+    def _send(self, stub, op):
+        """Makes the call and records its response."""
         name = op.key.encode()
         if op.kind in (GET, LOCAL_GET):
-            answer = stub.Range(
+            response = stub.Range(
                 rpc_pb2.RangeRequest(key=name, serializable=op.kind == LOCAL_GET or self.lie),
                 timeout=self.call_timeout_s)
-            History.ok(op, revision=answer.header.revision, **seen_in(answer))
+            History.ok(op, revision=response.header.revision, **seen_in(response))
         elif op.kind == PUT:
-            answer = stub.Put(rpc_pb2.PutRequest(key=name, value=op.value.encode()),
+            response = stub.Put(rpc_pb2.PutRequest(key=name, value=op.value.encode()),
                               timeout=self.call_timeout_s)
-            History.ok(op, revision=answer.header.revision)
+            History.ok(op, revision=response.header.revision)
         elif op.kind == DELETE:
-            answer = stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=name),
+            response = stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=name),
                                       timeout=self.call_timeout_s)
-            History.ok(op, revision=answer.header.revision, deleted=answer.deleted)
+            History.ok(op, revision=response.header.revision, deleted=response.deleted)
         else:
-            answer = stub.Txn(compare_and_swap(name, op), timeout=self.call_timeout_s)
-            seen = {} if answer.succeeded else seen_in(answer.responses[0].response_range)
-            History.ok(op, revision=answer.header.revision, succeeded=answer.succeeded, **seen)
+            response = stub.Txn(compare_and_swap(name, op), timeout=self.call_timeout_s)
+            seen = {} if response.succeeded else seen_in(response.responses[0].response_range)
+            History.ok(op, revision=response.header.revision, succeeded=response.succeeded, **seen)
 
-    # ---- From outside ----
+    # ---- For tests ----
 
     @property
     def writes(self):
         return len(self.write_times)
 
     def longest_gap_s(self, begin_ns, end_ns):
-        """The longest time between begin and end in which no write was answered."""
+        """Returns the longest time between begin and end without an acknowledged write."""
         times = [begin_ns, *sorted(t for t in list(self.write_times) if begin_ns <= t <= end_ns),
                  end_ns]
         return max(b - a for a, b in zip(times, times[1:])) / 1e9
 
     def wait_writes(self, count, timeout=60):
-        """Until count writes more are acknowledged, and one at least that began from now on."""
+        """Waits for count more acknowledged writes, including at least one that starts after this call."""
         goal = self.writes + max(count, len(self.threads) + 1)
         try:
             wait_for(lambda: self.writes >= goal or self.broken, "writes to succeed", timeout)
@@ -174,18 +174,18 @@ class RecordedLoad:
             raise AssertionError(f"{error}: {self.last_errors}") from None
 
     def read_all(self, node):
-        """Read every key that there ever was, through one node, into the history. The node may
-        still be taking an image, and start anew with it, or wait for a leader."""
+        """Reads every key ever used through one node, and records the reads. Retries, because the node may still be
+        receiving a snapshot, restarting to install it, or waiting for a leader."""
         with node.channel() as channel:
             stub = rpc_pb2_grpc.KVStub(channel)
             for number in range(1, self.made + 1):
                 wait_for(lambda key=self._key_name(number): self._read(stub, node, key),
-                         f"{node.name} to answer")
+                         f"{node.name} to respond")
 
     def _read(self, stub, node, key):
         op = self.history.begin(f"end/{node.name}", GET, key)
         try:
-            answer = stub.Range(rpc_pb2.RangeRequest(key=key.encode(), serializable=self.lie),
+            response = stub.Range(rpc_pb2.RangeRequest(key=key.encode(), serializable=self.lie),
                                 timeout=30)
         except grpc.RpcError as error:
             if error.code() not in (grpc.StatusCode.UNAVAILABLE,
@@ -193,14 +193,14 @@ class RecordedLoad:
                 raise
             History.failed(op, f"{node.name}: {error.code().name}")  # a read has no effect
             return False
-        History.ok(op, revision=answer.header.revision, **seen_in(answer))
+        History.ok(op, revision=response.header.revision, **seen_in(response))
         return True
 
 
-def seen_in(answer):
-    if not answer.kvs:
+def seen_in(response):
+    if not response.kvs:
         return {"seen": None, "mod": 0, "version": 0}
-    kv = answer.kvs[0]
+    kv = response.kvs[0]
     return {"seen": kv.value.decode(), "mod": kv.mod_revision, "version": kv.version}
 
 

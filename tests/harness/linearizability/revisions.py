@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A second opinion, over all keys at once, from the revisions in the answers.
+"""An independent check across all keys, based on the revisions in responses.
 
-Revisions are the order that the store claims to have had. So there is nothing to search for, only
-to look up whether that order is one, whether it agrees with the clock, and whether everybody saw
-what had been written by then. This also judges serializable reads: they may be old, but have to
-show a state that there was.
+Revisions are the order that the store claims, so no search is needed. This checks that the order is total, that
+it agrees with real time, and that each read saw the writes up to its revision. It also covers serializable reads,
+which may be stale but must show a state that existed.
 """
 
 import bisect
@@ -13,7 +12,7 @@ from .history import DELETE, LOCAL_GET, NEVER, OK, UNKNOWN
 
 
 def _order_by_clock(ops):
-    """Who was called after another had returned has no lower revision; a write has a higher one."""
+    """An operation called after another returned must not have a lower revision; a write must have a higher one."""
     known = [op for op in ops
              if op.outcome == OK and op.kind != LOCAL_GET and op.revision is not None]
     calls = sorted(known, key=lambda op: op.call)
@@ -26,7 +25,7 @@ def _order_by_clock(ops):
             at += 1
         if latest is not None and op.revision < latest.revision + (1 if op.writes else 0):
             yield (f"{op.key}: {op.client}: {op}: was called after revision {latest.revision} had "
-                   f"been answered to {latest.client}: {latest.key}: {latest}")
+                   f"been returned to {latest.client}: {latest.key}: {latest}")
 
 
 def _once_each(ops):
@@ -40,7 +39,7 @@ def _once_each(ops):
 
 
 class _Key:
-    """The writes of one key by revision, those included that only others saw."""
+    """The writes of one key by revision, including those that are known only from reads."""
 
     def __init__(self, ops):
         self.errors = []
@@ -59,7 +58,7 @@ class _Key:
     def _learn(self, op):
         writer = self.writers.get(op.seen)
         if writer is None:
-            self.errors.append(f"{op}: nobody wrote that")
+            self.errors.append(f"{op}: the value was never written")
         elif not writer.writes:
             self.errors.append(f"{op}: of a write that failed: {writer}")
         elif writer.outcome == OK and writer.revision not in (None, op.mod):
@@ -69,8 +68,8 @@ class _Key:
         elif self.values.setdefault(op.mod, op.seen) != op.seen:
             self.errors.append(f"{op}: {self.values[op.mod]} was written at {op.mod}")
 
-    def check_run(self, op):
-        """What is wrong with a read, or None."""
+    def check_read(self, op):
+        """Returns what is wrong with a read, or None."""
         at = bisect.bisect_right(self.revisions, op.revision)
         revision = self.revisions[at - 1] if at else 0
         value = self.values.get(revision)
@@ -82,7 +81,7 @@ class _Key:
 
 
 def violations(ops):
-    """A sentence for each thing that is wrong."""
+    """Returns a message for each violation."""
     found = list(_order_by_clock(ops)) + list(_once_each(ops))
     keys = {}
     for op in ops:
@@ -91,7 +90,7 @@ def violations(ops):
         key = _Key(own)
         found += [f"{name}: {error}" for error in key.errors]
         for op in own:
-            error = key.check_run(op) if op.reads and op.revision is not None else None
+            error = key.check_read(op) if op.reads and op.revision is not None else None
             if error is not None:
                 found.append(f"{name}: {error}")
     return found

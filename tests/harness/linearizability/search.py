@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Wing & Gong's search for an order of one key's operations, with Lowe's memory of dead ends.
+"""Wing & Gong's search for a linearization of one key's operations, with Lowe's memoization.
 
-An operation may come next when no other that is still to come had returned before it was called.
-The search takes one, asks the model, goes on, and goes back when nothing fits. (What was taken,
-state) is remembered: to be there once more, by another order, is no news.
+An operation may come next if no remaining operation returned before its call. The search picks one, applies it to
+the model, and backtracks when none fits. Each pair (operations taken, state) is visited only once.
 
-Two things keep it fast without changing what it finds:
-  - it tries first what has the lower revision, which nearly always is right;
-  - unknown puts that nobody ever heard of, and unknown deletes, are alike but for when they were
-    called; of each sort only the one that was called first may come next.
+Two optimizations do not change the result:
+  - lower revisions are tried first, which is nearly always right;
+  - unknown puts whose value was never observed differ only in their call time, as do unknown
+    deletes, so only the earliest of each sort may come next.
 """
 
 from .history import CAS, DELETE, LOCAL_GET, NEVER, OK, PUT, UNKNOWN
@@ -16,22 +15,22 @@ from .model import INITIAL, step
 
 STEPS_MAX = 5_000_000
 
-UNHEARD = "(a value that nobody saw)"
+UNOBSERVED = "(an unobserved value)"
 
 
 class Undecided(Exception):
-    """The search was given up: no answer is neither a good one nor a bad one."""
+    """The search exceeded its step limit without a result."""
 
 
 def relevant(ops):
-    """What has to be explained, or may explain it, in the order of calls. Failed writes are in no
-    explanation; reads without an answer need none."""
+    """Returns the operations that the search needs, in call order. Failed writes and reads without a response are
+    irrelevant."""
     return sorted((op for op in ops if (op.outcome == OK and op.kind != LOCAL_GET)
                    or (op.outcome == UNKNOWN and op.writes)), key=lambda op: op.call)
 
 
-def _heard_of(ops):
-    """Values that anybody saw or expected, with the revision they were seen at."""
+def _observed(ops):
+    """Returns the values that any operation read or expected, with the revision at which they were read."""
     values = {}
     for op in ops:
         if op.reads and op.seen is not None:
@@ -47,10 +46,10 @@ class _Search:
         self.state = initial
         self.calls = [op.call for op in ops]
         self.rets = [op.ret if op.outcome == OK else NEVER for op in ops]
-        heard = _heard_of(ops)
-        self.order = [self._order_of(op, heard) for op in ops]
-        self.sorts = [self._sort_of(op, heard) for op in ops]
-        # Those that are still to come, as a list linked by index; count is both ends of it.
+        observed = _observed(ops)
+        self.order = [self._order_of(op, observed) for op in ops]
+        self.sorts = [self._sort_of(op, observed) for op in ops]
+        # The remaining operations, as a list linked by index; count is its sentinel.
         count = len(ops)
         self.next = list(range(1, count + 1)) + [0]
         self.previous = [count] + list(range(count))
@@ -58,23 +57,23 @@ class _Search:
         self.deepest = 0
 
     @staticmethod
-    def _order_of(op, heard):
-        """(revision, reads behind the write they see); what has none is tried last."""
+    def _order_of(op, observed):
+        """Orders by revision, with reads after the write that they see. Operations without one come last."""
         revision = op.revision
         if op.outcome == UNKNOWN:
-            revision = heard.get(op.value)
+            revision = observed.get(op.value)
         return (revision if revision is not None else NEVER, 0 if op.writes else 1, op.call)
 
     @staticmethod
-    def _sort_of(op, heard):
+    def _sort_of(op, observed):
         if op.outcome != UNKNOWN:
             return None
-        if op.kind == PUT and op.value not in heard:
+        if op.kind == PUT and op.value not in observed:
             return PUT
         return DELETE if op.kind == DELETE else None
 
     def _choices(self):
-        """Which may come next, the likeliest last."""
+        """Returns the operations that may come next, the likeliest last."""
         end = len(self.ops)
         choices, sorts, first_return = [], set(), NEVER
         i = self.next[end]
@@ -101,11 +100,11 @@ class _Search:
     def _step(self, i):
         state = step(self.state, self.ops[i])
         if state is not None and self.sorts[i] == PUT:
-            state = (UNHEARD, *state[1:])
+            state = (UNOBSERVED, *state[1:])
         return state
 
     def run(self, steps_max):
-        """The indexes in an order that explains all, or None when there is none."""
+        """Returns the indexes in a valid order, or None if there is none."""
         taken, path, seen = 0, [], set()
         levels = [self._choices()]
         steps = 0
@@ -137,8 +136,7 @@ class _Search:
 
 
 def explain(ops, initial=INITIAL, steps_max=STEPS_MAX):
-    """An order in which ops (all of one key) can have taken effect, or None when there is none.
-    Raises Undecided."""
+    """Returns a linearization of ops, which are all on one key, or None if there is none. Raises Undecided."""
     ops = relevant(ops)
     order = _Search(ops, initial).run(steps_max)
     return None if order is None else [ops[i] for i in order]

@@ -13,7 +13,7 @@ from harness.peer.wire import ALPN, FORMAT, varint
 LEVEL_H = pathlib.Path(__file__).resolve().parents[3] / "proto" / "level.h"
 LEVEL = int(re.search(r"SR_FEATURE_LEVEL (\d+)", LEVEL_H.read_text())[1])
 JOIN = 2  # purpose of a hello
-HELLO, REQUEST, REPLY = 1, 34, 35  # kinds of message in an envelope
+HELLO, REQUEST, REPLY = 1, 34, 35  # message types in an envelope
 REJECTION, RETRYABLE, MEMBER_ID = 1, 2, 4  # fields of a reply
 
 
@@ -56,7 +56,7 @@ def fields_of(message):
 
 
 class JoinClient:
-    """One connection to join, of the node that has the certificate @name of @pki."""
+    """A join connection that uses the certificate `name` of pki."""
 
     def __init__(self, member, name, pki):
         context = member.cluster.tls_context(name, pki=pki, alpn=ALPN)
@@ -101,16 +101,16 @@ class JoinClient:
 
 
 def request_join(member, node, token, pki=None):
-    """The answer to one request."""
-    asker = JoinClient(member, node.name, pki or member.cluster.pki)
-    asker.send(node, token)
-    answer = asker.reply()
-    asker.close()
-    return answer
+    """Sends one join request and returns the reply."""
+    client = JoinClient(member, node.name, pki or member.cluster.pki)
+    client.send(node, token)
+    reply = client.reply()
+    client.close()
+    return reply
 
 
 def add_member_slot(cluster, how):
-    """A node that is to come, and its token."""
+    """Adds a member that has not joined yet, and returns its node and join token."""
     if how == "address":
         node = cluster.new_node("n4", "a")
         etcdctl_add(cluster, node)

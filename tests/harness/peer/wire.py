@@ -20,7 +20,7 @@ FORMAT = 2
 
 
 def ids(shared):
-    """Cluster id, and member ids by name."""
+    """Returns the cluster ID, and the member IDs by name."""
     status = shared.nodes[0].status()
     members = shared.etcdctl_json("member", "list")["members"]
     return status.header.cluster_id, {member["name"]: member["ID"] for member in members}
@@ -36,7 +36,7 @@ def hello(cluster, member, target, form=FORMAT, session=1):
 
 
 def exchange(shared, certificate, data):
-    """Send data to n1 with a certificate; what it says until it hangs up or goes silent."""
+    """Sends data to n1 with a certificate, and returns what it receives until n1 disconnects."""
     context = shared.tls_context(certificate, alpn=ALPN)
     connection = socket.create_connection(("127.0.0.1", shared.nodes[0].peer_port), timeout=20)
     received = b""
