@@ -114,8 +114,9 @@ static int reject_option(const struct command_context *ctx, const char *name)
     for (size_t i = 0; (option = command_option_at(ctx->definition, i)) != NULL; i++) {
         suggest(&suggestion, "", option_name(option, known), known);
     }
+    /* After a single dash, the rest may be a secret: -pPASSWORD, or a value without `--`. */
     return output_failure(ctx->command, EXIT_USAGE, *suggestion.text != 0 ? suggestion.text : NULL,
-                          "unknown option: %s", name);
+                          "unknown option: %.*s", name[1] == '-' ? WORD_BYTES : 2, name);
 }
 
 /* A syntax in lowercase, such as "text|json", lists all values that are allowed. */

@@ -100,7 +100,7 @@ static const struct api_method methods[] = {
     {"/strongroom.v1.Audit/Read", &strongroom__v1__audit_read_request__descriptor,
      handle_audit_read, .flags = ON_ANY | ADMIN_ONLY | AUDITED},
     {"/strongroom.v1.Audit/ApplyPolicy", &strongroom__v1__audit_apply_policy_request__descriptor,
-     handle_audit_apply_policy, .flags = ADMIN_ONLY},
+     handle_audit_apply_policy, .flags = ADMIN_ONLY, .audit_name = "audit.replace"},
     {0},
 };
 

@@ -122,11 +122,11 @@ static void handle_key_rewrap(struct sr_api *api, struct sr_call *call, Protobuf
 
 static const struct api_method methods[] = {
     {"/strongroom.v1.Encryption/List", &strongroom__v1__key_list_request__descriptor,
-     handle_key_list, .flags = ON_ANY | ADMIN_ONLY},
+     handle_key_list, .flags = ON_ANY | ADMIN_ONLY, .audit_name = "keys.list"},
     {"/strongroom.v1.Encryption/Rotate", &strongroom__v1__key_rotate_request__descriptor,
-     handle_key_rotate, .flags = ON_LEARNER | ADMIN_ONLY | AUDITED},
+     handle_key_rotate, .flags = ON_LEARNER | ADMIN_ONLY | AUDITED, .audit_name = "keys.rotate"},
     {"/strongroom.v1.Encryption/Rewrap", &strongroom__v1__key_rewrap_request__descriptor,
-     handle_key_rewrap, .flags = ON_ANY | ADMIN_ONLY | AUDITED},
+     handle_key_rewrap, .flags = ON_ANY | ADMIN_ONLY | AUDITED, .audit_name = "keys.rewrap"},
     {0},
 };
 

@@ -2,6 +2,7 @@
 """What gets an entry in the audit log, and what is refused for want of one."""
 
 import base64
+import contextlib
 import json
 import re
 import subprocess
@@ -279,3 +280,20 @@ def test_a_node_names_the_entry_that_was_edited_on_its_disk(one_node):
         return not node.is_running()
     wait_for(has_ended, "verify or the scrub to meet it")
     assert node.wait_exit() == 4 and f"at entry {number}: edited" in node.log()
+
+
+def test_the_report_lists_denied_key_and_policy_changes(tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 1)) as cluster:
+        cluster.nodes[0].administrators = ["app"]
+        configure(cluster.nodes)
+        cluster.start()
+        wait_on(cluster)
+        cluster.pki.client("guest")
+        for method in "Encryption/Rewrap", "Encryption/Rotate", "Audit/ApplyPolicy":
+            with cluster.channel(cluster.nodes[0].client_port, "guest") as channel, \
+                    pytest.raises(grpc.RpcError, match="PERMISSION_DENIED"):
+                next(call(channel, f"strongroom.v1.{method}", m.RangeRequest()))
+        page = Report(cluster)
+        for title, expected in (("Key rotations, including denied requests", {"keys.rewrap", "keys.rotate"}),
+                                ("Replacements of the policy", {"audit.replace"})):
+            assert {row["operation"] for row in page[title] if row["certificate"] == "guest"} == expected

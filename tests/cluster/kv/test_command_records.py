@@ -120,6 +120,11 @@ def test_mistakes(sr, words, says):
     assert says in sr.fails(2, *words)
 
 
+def test_an_unknown_short_option_is_not_echoed_with_its_value(sr):
+    error = sr.fails(2, "get", "a", "-psecret")
+    assert "unknown option: -p" in error and "secret" not in error
+
+
 def test_nobody_listens(sr):
     dead = f"127.0.0.1:{free_port()}"
     for words in (["put", "a", "b"], ["watch", "a"], ["status"], ["role", "add", "a"]):

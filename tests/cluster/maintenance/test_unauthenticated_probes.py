@@ -57,7 +57,8 @@ def test_client_and_peer_ports_require_tls_and_a_certificate(tmp_path):
         node, = cluster.nodes
         config = node.config()
         loopback = free_port()
-        config["admin"].update(tls=config["client"]["tls"], open_probes=True, loopback_listen=f"127.0.0.1:{loopback}")
+        config["admin"].update(tls=config["client"]["tls"], unauthenticated_probes=True,
+                               loopback_listen=f"127.0.0.1:{loopback}")
         node.config = config.copy
         node.write_config()
         cluster.start()
