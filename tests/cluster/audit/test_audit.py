@@ -288,12 +288,12 @@ def test_the_report_lists_denied_key_and_policy_changes(tmp_path):
         configure(cluster.nodes)
         cluster.start()
         wait_on(cluster)
-        cluster.pki.client("guest")
+        cluster.pki.client("outsider")
         for method in "Encryption/Rewrap", "Encryption/Rotate", "Audit/ApplyPolicy":
-            with cluster.channel(cluster.nodes[0].client_port, "guest") as channel, \
+            with cluster.channel(cluster.nodes[0].client_port, "outsider") as channel, \
                     pytest.raises(grpc.RpcError, match="PERMISSION_DENIED"):
                 next(call(channel, f"strongroom.v1.{method}", m.RangeRequest()))
         page = Report(cluster)
         for title, expected in (("Key rotations, including denied requests", {"keys.rewrap", "keys.rotate"}),
                                 ("Replacements of the policy", {"audit.replace"})):
-            assert {row["operation"] for row in page[title] if row["certificate"] == "guest"} == expected
+            assert {row["operation"] for row in page[title] if row["certificate"] == "outsider"} == expected
