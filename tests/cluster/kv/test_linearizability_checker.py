@@ -178,7 +178,7 @@ def test_an_answer_from_before_another_keys_write_is_found():
     ops = [put("a", 0, 1, revision=2, key="x"), put("b", 2, 3, revision=3, key="y"),
            get("a", 4, 5, mod=2, version=1, revision=2, key="x")]
     assert all(is_linearizable(own) for own in History(ops).by_key().values())
-    assert "after revision 3 had been answered" in violations(ops)[0]
+    assert "after revision 3 had been returned" in violations(ops)[0]
     assert not check(ops).good
 
 
@@ -188,7 +188,7 @@ def test_an_answer_from_before_another_keys_write_is_found():
      "at that revision it was a"),
     ([put("a", 0, 1, revision=2), put("b", 2, 3, revision=3),
       op(LOCAL_GET, 4, 5, seen="a", mod=2, version=1, revision=3)], "at that revision it was b"),
-    ([op(LOCAL_GET, 4, 5, seen="a", mod=2, version=1, revision=3)], "nobody wrote that"),
+    ([op(LOCAL_GET, 4, 5, seen="a", mod=2, version=1, revision=3)], "never written"),
     ([put("a", 0, 1, outcome=FAILED),
       op(LOCAL_GET, 4, 5, seen="a", mod=2, version=1, revision=3)], "of a write that failed"),
     ([op(LOCAL_GET, 0, 1, seen="a", mod=2, version=1, revision=3), lost_put("a", 2)],
