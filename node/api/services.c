@@ -70,6 +70,5 @@ void sr_api_free(struct sr_api *api)
 
 struct sr_rpc_handler sr_api_handler(struct sr_api *api)
 {
-    struct sr_rpc_handler handler = api_rpc_handler(api);
-    return handler;
+    return api_rpc_handler(api);
 }

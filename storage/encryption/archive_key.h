@@ -2,11 +2,12 @@
  *
  * Defines the keys that protect backups outside the cluster (decision 0018).
  *
- *    backup secret   one per cluster, replicated: an Ed25519 seed, which signs manifests and
- * restore test results, and the wrapping key, which wraps archive keys recovery key    held by
- * operators and kept off the nodes. Its private half can restore without any node. Its public half
- * is in the nodes' configuration. archive key     one per archive, random; wrapped with the
- * wrapping key and for each recovery key
+ *   backup secret   one per cluster, replicated: an Ed25519 seed, which signs manifests and
+ *                   restore test results, and the wrapping key, which wraps archive keys
+ *   recovery key    held by operators and kept off the nodes. Its private half can restore without
+ *                   any node. Its public half is in the nodes' configuration.
+ *   archive key     one per archive, random; wrapped with the wrapping key and for each recovery
+ *                   key
  *
  * A recovery key is 32 random bytes, its root. Two keys are derived from it: an X25519 key, for
  * which archive keys are wrapped, and an Ed25519 key, which signs restore test results on a machine

@@ -3,11 +3,12 @@
  * Defines the file format of bbolt, etcd's database (go.etcd.io/bbolt, internal/common). Integers
  * are little-endian, as on all machines that etcd supports.
  *
- *    page        id u64, flags u16, count u16, overflow u32 (continuation pages); then its
- * elements, followed by their keys and values pages 0, 1  meta: magic, version, page size, flags
- * u32; root page and sequence of the root bucket, freelist page, number of pages, transaction u64;
- * 64-bit FNV-1a of all that branch      element: position, size of the key u32; page u64 leaf
- * element: flags, position, size of the key, size of the value u32
+ *   page         id u64, flags u16, count u16, overflow u32 (continuation pages); then its
+ *                elements, followed by their keys and values
+ *   pages 0, 1   meta: magic, version, page size, flags u32; root page and sequence of the root
+ *                bucket, freelist page, number of pages, transaction u64; 64-bit FNV-1a of all that
+ *   branch       element: position, size of the key u32; page u64
+ *   leaf         element: flags, position, size of the key, size of the value u32
  *
  * A position is relative to its element. The root bucket contains the other buckets, each with a
  * root page and a sequence (u64 each) as its value. If the root page is 0, the bucket's only page
