@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What nobody should send: each gets a clear answer, and the cluster goes on."""
+"""Tests malformed and oversized input. Each case gets a clear error or a closed connection, and the cluster keeps
+serving."""
 
 import random
 import socket
@@ -16,7 +17,7 @@ RANDOM = random.Random(1).randbytes(4096)
 
 
 @pytest.fixture(autouse=True)
-def goes_on(shared):
+def still_serves(shared):
     yield
     shared.still_serves()
 
@@ -40,7 +41,7 @@ def expect(code, text, call, *arguments):
 
 
 def raw(channel, path, message):
-    """A unary call of bytes that no stub would make."""
+    """Sends raw bytes as a unary call."""
     call = channel.unary_unary(path, request_serializer=None, response_deserializer=None)
     return call(message, timeout=20)
 
@@ -80,7 +81,7 @@ def test_oversize_txn(kv):
 
 def test_txn_nested_one_level_too_deep(channel):
     message = b""
-    for _ in range(150):  # two levels each: 301 with the innermost, of SR_MESSAGE_DEPTH_MAX
+    for _ in range(150):  # two levels each, plus the innermost: 301, one above SR_MESSAGE_DEPTH_MAX
         message = b"\x22" + varint(len(message)) + message  # RequestOp.request_txn
         message = b"\x12" + varint(len(message)) + message  # TxnRequest.success
     with pytest.raises(grpc.RpcError) as failed:
@@ -133,25 +134,25 @@ def test_garbage_instead_of_tls(shared, port, data):
         connection = socket.create_connection(("127.0.0.1", ports(shared)[port]), timeout=20)
         connection.sendall(data)
         connections.append(connection)
-    for connection in connections:  # those with half a handshake go away in the middle
+    for connection in connections:  # some close in the middle of a handshake
         connection.close()
 
 
 @pytest.mark.parametrize("port", ["client", "peer"])
-def test_half_a_handshake_does_not_hold_others_up(shared, port):
+def test_a_stalled_handshake_does_not_block_others(shared, port):
     with socket.create_connection(("127.0.0.1", ports(shared)[port]), timeout=20) as connection:
         connection.sendall(b"\x16\x03\x01")
-        shared.still_serves()  # while it waits
+        shared.still_serves()  # while the handshake is pending
 
 
 def handshake(shared, context, port, server_name="localhost"):
-    """The TLS stream; whether the server refuses our certificate shows in the first read."""
+    """Returns the TLS stream. If the server rejects the client certificate, that shows only in the first read."""
     connection = socket.create_connection(("127.0.0.1", ports(shared)[port]), timeout=20)
     return context.wrap_socket(connection, server_hostname=server_name)
 
 
-def expect_refused(shared, context, port, data=b""):
-    """No conversation: an alert, or the end, before anything useful."""
+def expect_rejected(shared, context, port, data=b""):
+    """Expects a TLS alert or a closed connection before any data arrives."""
     try:
         with handshake(shared, context, port) as stream:
             if data:
@@ -164,7 +165,7 @@ def expect_refused(shared, context, port, data=b""):
 
 @pytest.mark.parametrize("port", ["client", "peer"])
 def test_no_certificate(shared, port):
-    expect_refused(shared, shared.tls_context(certificate=False, alpn=alpn_of(port)), port)
+    expect_rejected(shared, shared.tls_context(certificate=False, alpn=alpn_of(port)), port)
 
 
 @pytest.mark.parametrize("port", ["client", "peer"])
@@ -173,7 +174,7 @@ def test_certificate_of_another_ca(shared, port, tmp_path):
     other.client("app")
     other.node("n2")
     name = "app" if port == "client" else "n2"
-    expect_refused(shared, shared.tls_context(name, pki=other, alpn=alpn_of(port)), port)
+    expect_rejected(shared, shared.tls_context(name, pki=other, alpn=alpn_of(port)), port)
 
 
 def test_other_ca_with_grpc(shared, tmp_path):
@@ -196,14 +197,14 @@ def alpn_of(port):
                          ids=["client-other", "peer-http1", "peer-none"])
 def test_wrong_alpn(shared, port, alpn):
     client = "app" if port == "client" else "n2"
-    expect_refused(shared, shared.tls_context(client, alpn=alpn), port,
-                   b"GET / HTTP/1.1\r\nHost: x\r\n\r\n")
+    expect_rejected(shared, shared.tls_context(client, alpn=alpn), port,
+                    b"GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 
 
-def test_tls_1_2_is_refused(shared):
+def test_tls_1_2_is_rejected(shared):
     context = shared.tls_context()
     context.maximum_version = ssl.TLSVersion.TLSv1_2
-    expect_refused(shared, context, "client")
+    expect_rejected(shared, context, "client")
 
 
 def test_garbage_inside_tls(shared):
@@ -213,7 +214,7 @@ def test_garbage_inside_tls(shared):
             stream.sendall(data)
             try:
                 while stream.recv(4096):
-                    pass  # it may say GOAWAY; it must end
+                    pass  # the server may send GOAWAY, but must close
             except (ssl.SSLError, ConnectionError):
                 pass
 
@@ -232,5 +233,5 @@ def test_garbage_inside_peer_tls(shared, data):
 
 
 def test_client_certificate_opens_no_peer_link(shared):
-    """A certificate of the right CA, but of no member."""
-    expect_refused(shared, shared.tls_context("app", alpn=alpn_of("peer")), "peer", b"\0" * 64)
+    """The certificate is from the right CA, but does not belong to a member."""
+    expect_rejected(shared, shared.tls_context("app", alpn=alpn_of("peer")), "peer", b"\0" * 64)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""strongroom get, put, del, range, txn, watch, lease, export and import."""
+"""Tests the commands `strongroom get`, `put`, `del`, `list`, `txn`, `watch`, `lease`, `export`, and `import`."""
 
 import json
 import os
@@ -20,7 +20,7 @@ def lines_of(records):
     return "".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in records).encode()
 
 
-def test_a_pipe_gets_the_value_alone(sr, tmp_path):
+def test_a_pipe_gets_only_the_value(sr, tmp_path):
     [first] = sr.json("put", "one", "blue")
     assert sr("get", "one") == b"blue" and sr.cluster.get("one") == "blue"
     sr("put", "one", stdin=ALL_BYTES)
@@ -51,10 +51,10 @@ def test_deleting_many_records_needs_confirmation(sr):
     sr("import", "-", stdin=lines_of((f"many/{i}", "") for i in range(101)))
     assert "101 records" in sr.fails(2, "del", "many/", "--prefix")
     assert "101 records" in sr.fails(2, "del", "many/", "--end", "many0")
-    for answer, code, left in (("\n", 1, b"101\n"), ("y\n", 0, b"89\n")):
+    for typed, code, left in (("\n", 1, b"101\n"), ("y\n", 0, b"89\n")):
         with sr.terminal("del", "many/1", "--prefix") as terminal:
             terminal.expect("Delete 12 records?")
-            terminal.type(answer)
+            terminal.type(typed)
             terminal.finish(code)
         assert sr("list", "many/", "--count") == left
     sr("import", "-", stdin=lines_of((f"many/{i}", "") for i in range(101)))
@@ -66,7 +66,7 @@ def test_durations_have_units(sr):
         assert sr.json("lease", "grant", text)[0]["ttl_seconds"] == seconds
 
 
-def test_enabling_authentication_says_how_to_create_root(sr):
+def test_enabling_authentication_explains_how_to_create_root(sr):
     assert "strongroom user add root" in sr.fails(1, "auth", "enable")
 
 
@@ -76,11 +76,11 @@ def test_a_terminal_gets_a_table(sr):
     assert [line[:11] for line in plain.replace("日本", "wide").splitlines()] == [
         "KEY       V", "t/longer  1", "t/wide    1"]
     assert "... (500 bytes)" in plain
-    coloured = sr.shown("list", "t/")
-    assert coloured != plain == re.sub(r"\x1b\[\d+m", "", coloured) == sr.shown("list", "t/", TERM="dumb")
+    colored = sr.shown("list", "t/")
+    assert colored != plain == re.sub(r"\x1b\[\d+m", "", colored) == sr.shown("list", "t/", TERM="dumb")
 
 
-def test_records_do_not_command_a_terminal(sr):
+def test_control_characters_are_escaped_for_a_terminal(sr):
     lease = sr("lease", "grant", "600").strip()
     key = "evil\x9b\u202e"
     [put] = sr.json("put", key, "--lease", lease, stdin=ALL_BYTES + key.encode())
@@ -94,8 +94,8 @@ def test_records_do_not_command_a_terminal(sr):
 def test_txn(sr):
     words = "if version bed = 0 then put bed else else get bed".split()
     assert sr(*["txn", *words]).startswith(b"succeeded")
-    [answer] = sr.json("txn", *words, code=4)
-    assert not answer["succeeded"] and answer["responses"][0]["records"][0]["value"] == "else"
+    [response] = sr.json("txn", *words, code=4)
+    assert not response["succeeded"] and response["responses"][0]["records"][0]["value"] == "else"
     script = b'if value bed != x\nif version bed < 2 if mod_revision bed > 1 if lease bed = 0\n' \
              b'put "a bed" "\\u0000\\n" del-prefix be'
     assert sr.json("txn", stdin=script)[0]["responses"] == [
@@ -103,7 +103,7 @@ def test_txn(sr):
     assert sr("get", "a bed") == b"\0\n"
 
 
-@pytest.mark.parametrize("words, says", [
+@pytest.mark.parametrize("words, message", [
     (["get"], "missing argument: KEY"), (["get", "a", "--from-key"], "unknown option: --from-key"), (["get", "a", "--what"], "--what"),
     (["get", "a", "-o", "xml"], "must be one of text|json"), (["get", "a", "--revision", "1x"], "--revision"),
     (["del", "", "--prefix"], "empty"), (["del", "a", "--prefix", "--from-key"], "mutually exclusive"),
@@ -116,8 +116,8 @@ def test_txn(sr):
     (["lease", "revok"], "did you mean `strongroom lease revoke`?"), (["del", "a", "--prefx"], "did you mean `--prefix`?"),
     (["lease", "grant", "1w"], "DURATION"), (["lease", "grant", "h"], "DURATION"), (["get", "a", "--limit", "1"], "--prefix"),
 ])
-def test_mistakes(sr, words, says):
-    assert says in sr.fails(2, *words)
+def test_usage_errors(sr, words, message):
+    assert message in sr.fails(2, *words)
 
 
 def test_an_unknown_short_option_is_not_echoed_with_its_value(sr):
@@ -125,14 +125,14 @@ def test_an_unknown_short_option_is_not_echoed_with_its_value(sr):
     assert "unknown option: -p" in error and "secret" not in error
 
 
-def test_nobody_listens(sr):
+def test_an_unreachable_endpoint_is_reported(sr):
     dead = f"127.0.0.1:{free_port()}"
     for words in (["put", "a", "b"], ["watch", "a"], ["status"], ["role", "add", "a"]):
         error = sr.fails(1, *words, "--endpoints", dead, "--timeout", "600")
         assert dead in error and "may have happened" not in error
 
 
-def test_a_full_disk_is_no_success(sr):
+def test_a_full_output_disk_fails_the_command(sr):
     sr("put", "full", "x")
     with open("/dev/full", "wb") as full:
         for command, code in (("get", 7), ("export", 1)):
@@ -166,14 +166,14 @@ def test_leases(sr):
     sr("import", "-", "--with-leased", stdin=exported)
     assert sr("get", "leased") == b"x"
     lease = sr("lease", "grant", "5").strip()
-    with sr.start("lease", "keep-alive", lease) as keeper:
-        assert "renewed" in next_line(keeper)
+    with sr.start("lease", "keep-alive", lease) as keep_alive:
+        assert "renewed" in next_line(keep_alive)
         sr("lease", "revoke", lease)
-        assert keeper.wait(WAIT_TIMEOUT_S) == 6
+        assert keep_alive.wait(WAIT_TIMEOUT_S) == 6
 
 
 def test_an_unknown_outcome_is_resolved(cluster):
-    """The leader takes a write that it cannot commit, since its followers are gone."""
+    """The leader accepts a write that it cannot commit, because its followers are down."""
     sr = Command(cluster)
 
     def lose_a_write():
@@ -206,7 +206,7 @@ def test_export_and_import(sr, tmp_path):
     assert re.search(r"% exported \d+ of 3002", sr.shown("export", "e/", "--file", file))
     assert file.stat().st_mode & 0o777 == 0o600 and list(tmp_path.iterdir()) == [file]
     assert "exists" in sr.fails(1, "export", "--file", file)
-    with sr.start("export", "e/") as export:  # it waits for us, and stays at its revision
+    with sr.start("export", "e/") as export:  # it blocks on the pipe, and keeps its revision
         first = next_line(export)
         [deleted] = sr.json("del", "e/", "--prefix", "--yes")
         assert f"{first}\n".encode() + export.stdout.read() == file.read_bytes()
@@ -215,12 +215,12 @@ def test_export_and_import(sr, tmp_path):
     assert sr.cluster.revision() - deleted["revision"] < 40
 
 
-def test_the_later_line_wins(sr):
+def test_import_keeps_the_last_line_for_a_key(sr):
     sr("import", "-", stdin=lines_of([("d/0", "a"), *((f"d/{i % 150}", str(i)) for i in range(600))]))
     assert sorted(int(record["value"]) for record in sr.json("list", "d/")) == list(range(450, 600))
 
 
-def test_a_slow_pipe_is_not_waited_for(sr):
+def test_import_writes_records_before_its_input_is_complete(sr):
     with sr.start("import", "-") as process:
         process.stdin.write(lines_of([("slow", "x")]))
         wait_for(lambda: sr("list", "slow"), "the first record")
@@ -228,13 +228,13 @@ def test_a_slow_pipe_is_not_waited_for(sr):
         assert process.returncode == 1 and b"line 2" in error and b"earlier lines were written" in error
 
 
-@pytest.mark.parametrize("line, says", [
+@pytest.mark.parametrize("line, message", [
     ('{"key": "secret", "val', "invalid JSON"), ('{"key": "secret"}', '"value"'), ("[]", '"key"'),
     ('{"key": "", "value": ""}', "1 to 32768"), ('{"key": "secret", "value_base64": "*"}', "not base64"),
     ('{"key": "secret", "value": ""} {}', "after the record"),
 ])
-def test_a_bad_file_changes_nothing(sr, tmp_path, line, says):
+def test_a_bad_file_changes_nothing(sr, tmp_path, line, message):
     (tmp_path / "file").write_bytes(lines_of((f"bad/{i}", "") for i in range(300)) + line.encode())
     error = sr.fails(2, "import", tmp_path / "file").partition("line 301: ")[2]
-    assert says in error and "secret" not in error
+    assert message in error and "secret" not in error
     assert sr("list", "bad/") == b""

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Behavior that etcd's clients, tests, alerts, and dashboard rely on, and that a single etcd cannot be compared on."""
+"""Tests behavior that etcd's clients, tests, alerts, and dashboard rely on, but that cannot be compared against a
+single etcd node."""
 
 import queue
 import re
@@ -81,7 +82,7 @@ def test_removing_the_only_member_has_etcds_error(one_node):
     assert "not enough started members" in one_node.etcdctl("member", "remove", member, check=False).stderr
 
 
-def test_a_stream_without_a_message_ends_without_a_leader(cluster):
+def test_an_idle_stream_fails_when_there_is_no_leader(cluster):
     node = cluster.followers()[0]
     requests = queue.Queue()
     with node.channel() as channel:

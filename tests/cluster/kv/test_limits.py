@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a node accepts, every node can apply: the largest request of each kind is taken by all of
-them, and one that is a little larger is refused in words, and changes nothing."""
+"""Tests that every node can apply any request that one node accepts. The largest request of each kind is applied on
+all nodes, and a slightly larger one is rejected with an error."""
 
 import grpc
 import pytest
@@ -10,43 +10,44 @@ from harness.consistency import wait_equal
 from harness.messages import with_id
 from harness.near_limits import LIMITS, empty_transactions, if_absent, nested, packed, put, puts
 
-REFUSED = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.RESOURCE_EXHAUSTED,
-           grpc.StatusCode.INTERNAL)
+REJECTED = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.RESOURCE_EXHAUSTED,
+            grpc.StatusCode.INTERNAL)
 
 
 class Caller:
     def __init__(self, cluster, client="app"):
-        node = cluster.followers()[0]  # so that the leader has to take it from another member
+        node = cluster.followers()[0]  # so that the request is forwarded to the leader
         self.channel = node.channel(client=client)
         self.kv = rpc_pb2_grpc.KVStub(self.channel)
 
     def accepts(self, request, **options):
-        """Of a request, or of a packed transaction. The answer may be deeper than Python likes."""
+        """Sends a request or a serialized transaction. The response is not parsed, because it may be nested too
+        deeply for Python."""
         method = "Put" if isinstance(request, rpc_pb2.PutRequest) else "Txn"
         call = self.channel.unary_unary(f"/etcdserverpb.KV/{method}", packed, None)
         try:
             call(request, timeout=60, **options)
             return True
         except grpc.RpcError as error:
-            assert error.code() in REFUSED, error
+            assert error.code() in REJECTED, error
             return False
 
-    def largest(self, make, accepted, refused):
-        """The largest number for which make(number) is accepted."""
+    def largest(self, make, accepted, rejected):
+        """Returns the largest number for which make(number) is accepted."""
         assert self.accepts(make(accepted))
-        assert not self.accepts(make(refused))
-        while refused - accepted > 1:
-            middle = (accepted + refused) // 2
+        assert not self.accepts(make(rejected))
+        while rejected - accepted > 1:
+            middle = (accepted + rejected) // 2
             if self.accepts(make(middle)):
                 accepted = middle
             else:
-                refused = middle
+                rejected = middle
         return accepted
 
 
 @pytest.fixture
 def caller(shared):
-    """Whatever it asks: all nodes live on, and hold the same."""
+    """A client. After the test, all nodes must still serve and have the same state."""
     caller = Caller(shared)
     yield caller
     caller.channel.close()
@@ -65,7 +66,7 @@ def request_bytes(caller):
 
 
 def message_bytes(caller):
-    """Only what is read may be larger than what goes into the log."""
+    """Only a read-only request may be larger than the limit for Raft log entries."""
     def compare(size):
         return rpc_pb2.TxnRequest(compare=[rpc_pb2.Compare(
             key=b"limits/none", target="VALUE", result="EQUAL", value=b"v" * size)])
@@ -78,23 +79,23 @@ def txn_ops(caller):
 
 
 def message_depth(caller):
-    """The budget of operations ends nesting before the depth of messages does."""
+    """The limit on operations stops nesting before the limit on message depth does."""
     deepest = caller.largest(nested, 100, 300)
     assert deepest == LIMITS["TXN_OPS_MAX"]
     assert 2 * deepest < LIMITS["MESSAGE_DEPTH_MAX"]
 
 
 def unpack_bytes(caller):
-    """Of 1.2 MB, but of nearly as much memory as may be, to the byte."""
+    """The request has only 1.2 MB, but unpacking it takes the maximum allowed memory."""
     most = empty_transactions(EMPTY_TRANSACTIONS).SerializeToString()
     caller.largest(lambda size: most + if_absent(size), 100000, 160000)
 
 
-def remembered_answer_bytes(caller):
-    """A larger one is remembered as done."""
+def dedup_result_bytes(caller):
+    """For a larger response, the deduplication entry records only that the request was applied."""
     numbers = iter(range(1, 100))
 
-    def is_remembered(size):
+    def is_stored(size):
         number = next(numbers)
         key = b"limits/id/%d" % number
         caller.kv.Put(put(key, b"v" * size), timeout=20)
@@ -106,11 +107,11 @@ def remembered_answer_bytes(caller):
         except grpc.RpcError as error:
             assert error.code() == grpc.StatusCode.ALREADY_EXISTS
             return False
-    assert is_remembered(LIMITS["DEDUP_RESULT_BYTES_MAX"] - 100)
-    assert not is_remembered(LIMITS["DEDUP_RESULT_BYTES_MAX"])
+    assert is_stored(LIMITS["DEDUP_RESULT_BYTES_MAX"] - 100)
+    assert not is_stored(LIMITS["DEDUP_RESULT_BYTES_MAX"])
 
 
-# They take a little less memory than SR_UNPACK_BYTES_MAX.
+# Unpacking this many takes slightly less memory than SR_UNPACK_BYTES_MAX.
 EMPTY_TRANSACTIONS = 271875
 
 CASES = {
@@ -120,7 +121,7 @@ CASES = {
     "TXN_OPS_MAX": txn_ops,
     "MESSAGE_DEPTH_MAX": message_depth,
     "UNPACK_BYTES_MAX": unpack_bytes,
-    "DEDUP_RESULT_BYTES_MAX": remembered_answer_bytes,
+    "DEDUP_RESULT_BYTES_MAX": dedup_result_bytes,
 }
 ELSEWHERE = {
     "APPLY_UNPACK_BYTES_MAX": "tests/unit/proto/test_command.c",
@@ -135,11 +136,11 @@ ELSEWHERE = {
 
 
 @pytest.mark.parametrize("limit", CASES)
-def test_the_largest_that_is_accepted_is_applied(caller, limit):
+def test_the_largest_accepted_request_is_applied(caller, limit):
     CASES[limit](caller)
 
 
-def test_no_limit_of_requests_is_forgotten():
+def test_every_request_limit_is_tested():
     assert set(LIMITS) == set(CASES) | set(ELSEWHERE)
 
 

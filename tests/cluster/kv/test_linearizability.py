@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A concurrent workload while everything goes wrong, judged for linearizability.
-On three nodes the audit is on, and its log is judged, too.
+"""Checks that a concurrent workload is linearizable while faults are injected.
 
-  STRONGROOM_CHAOS_MINUTES=N   how long, instead of 45 seconds (an hour with --soak)
-  STRONGROOM_SEED=N            the same faults in the same order
-  STRONGROOM_FAULTS=A,B        only these, functions of inject.py
+The three-node test also enables auditing and verifies the audit log.
 
-The history of a run that fails is kept in build/histories.
+  STRONGROOM_CHAOS_MINUTES=N   duration, instead of 45 seconds (an hour with --soak)
+  STRONGROOM_SEED=N            repeats the same faults in the same order
+  STRONGROOM_FAULTS=A,B        injects only these faults, which are functions of inject.py
+
+The history of a failed run is saved in build/histories.
 """
 
 import json
@@ -17,7 +18,7 @@ import time
 import pytest
 
 from harness.audit import cluster as audited
-from harness.audit import expected as owed
+from harness.audit import expected as expected
 from harness.consistency import wait_equal
 from harness.faults import inject as faults
 from harness.faults.chaos import make_chaos_cluster  # noqa: F401
@@ -26,40 +27,40 @@ from harness.faults.chaos import (ALL_FAULTS, MINUTES, check_run, keep, needs_ne
 from harness.linearizability.check import check
 from harness.linearizability.recorded import RecordedLoad
 
-ROUND_S = 180  # a history is judged this often
+ROUND_S = 180  # the history is checked at this interval
 
 if os.environ.get("STRONGROOM_FAULTS"):
     ALL_FAULTS = [getattr(faults, name) for name in os.environ["STRONGROOM_FAULTS"].split(",")]
 
 
-def judge_audit(cluster, load, record_property):
-    """One node has the entries that the calls are owed, and all nodes have that chain."""
-    ops, begun = load.history.ops, time.monotonic()
+def check_audit(cluster, load, record_property):
+    """Checks that one node has the expected audit entries for the calls, and that all nodes have the same chain."""
+    ops, started = load.history.ops, time.monotonic()
     entries = [entry for prefix in load.prefixes
                for entry in audited.search(cluster, "--prefix", f"{prefix}{load.name}/")
-               if "key" in entry["keys"][0]]  # wait_equal() reads everything, from a key that is no text
-    if wrong := owed.faults_of(ops, entries, audited.READS):
+               if "key" in entry["keys"][0]]  # skips the full read of wait_equal(), whose start key is not text
+    if wrong := expected.faults_of(ops, entries, audited.READS):
         path = keep(load.name, ops)
         path.with_suffix(".audit").write_text("".join(json.dumps(entry) + "\n" for entry in entries))
-        pytest.fail("\n".join([f"{len(wrong)} faults in the audit log:", *wrong[:20], f"all of it: {path}"]))
+        pytest.fail("\n".join([f"{len(wrong)} faults in the audit log:", *wrong[:20], f"full log: {path}"]))
     last = max(entry["entry"] for entry in entries)
     assert [copy["last"] >= last for copy in audited.verify(cluster)] == [True] * len(cluster.nodes)
-    figures = f"{owed.summary(ops, entries, audited.READS)}; judged in {time.monotonic() - begun:.1f} s"
+    figures = f"{expected.summary(ops, entries, audited.READS)}; checked in {time.monotonic() - started:.1f} s"
     print(figures)
     record_property("figures", figures)
 
 
 def chaos(cluster, chooser, order, name, seconds, record_property):
-    """One round; returns how many faults there were of which kind."""
-    counts, begun = {}, time.monotonic()
+    """Runs one round. Returns the number of injected faults of each kind."""
+    counts, started = {}, time.monotonic()
     audit = cluster.nodes[0].audit is not None
-    # An audited read goes through the Raft log. Half of the keys stay for the usual way.
+    # An audited read goes through the Raft log, so half of the keys stay unaudited to cover the normal read path.
     prefixes = ("", audited.READS) if audit else ("",)
     with RecordedLoad(cluster, name, seed=chooser.random(), prefixes=prefixes) as load:
         load.wait_writes(1)
-        while time.monotonic() - begun < seconds:
+        while time.monotonic() - started < seconds:
             fault = next(order)
-            one_fault(cluster, load, chooser, fault, begun)
+            one_fault(cluster, load, chooser, fault, started)
             counts[fault.__name__] = counts.get(fault.__name__, 0) + 1
         cluster.wait_ready()
     for node in cluster.nodes:
@@ -67,12 +68,12 @@ def chaos(cluster, chooser, order, name, seconds, record_property):
     wait_equal(cluster.nodes)
     check_run(name, load.history.ops, record_property)
     if audit:
-        judge_audit(cluster, load, record_property)
+        check_audit(cluster, load, record_property)
     return counts
 
 
-def forget_the_past(cluster):
-    """What an hour writes is more than the disks hold."""
+def compact_history(cluster):
+    """Compacts the history, because an hour of writes would not fit on the disks."""
     revision = cluster.etcdctl_json("get", "none")["header"]["revision"]
     cluster.etcdctl("compaction", str(revision))
 
@@ -80,22 +81,22 @@ def forget_the_past(cluster):
 def run_chaos(cluster, name, seconds, record_property):
     chooser = random.Random(seed_of_run())
     order = shuffled_forever(chooser, cluster.faults)
-    counts, begun, number = {}, time.monotonic(), 0
-    while time.monotonic() - begun < seconds:
-        left = seconds - (time.monotonic() - begun)
+    counts, started, number = {}, time.monotonic(), 0
+    while time.monotonic() - started < seconds:
+        left = seconds - (time.monotonic() - started)
         number += 1
         for fault, count in chaos(cluster, chooser, order, f"{name}-{number}",
                                   min(ROUND_S, left), record_property).items():
             counts[fault] = counts.get(fault, 0) + count
-        forget_the_past(cluster)
+        compact_history(cluster)
     record_property("figures", f"{sum(counts.values())} faults in {number} rounds: " + ", ".join(
         f"{fault} {count}" for fault, count in sorted(counts.items())))
     cluster.still_serves()
 
 
 @needs_network
-def test_what_is_not_linearizable_is_found(make_chaos_cluster):
-    """The same workload, but its reads ask for less than they are judged by."""
+def test_stale_reads_are_detected(make_chaos_cluster):
+    """Runs the same workload with serializable reads, which the checker must find not linearizable."""
     cluster = make_chaos_cluster("abc")
     with RecordedLoad(cluster, "lie", lie=True) as load:
         load.wait_writes(50)
@@ -104,18 +105,18 @@ def test_what_is_not_linearizable_is_found(make_chaos_cluster):
         load.wait_writes(200)
         load.read_all(follower)
         cluster.network.heal()
-    verdict = check(load.history.ops)
-    assert verdict.failing
-    print(verdict.text())
+    result = check(load.history.ops)
+    assert result.failing
+    print(result.text())
 
 
 @needs_network
 def test_three_nodes_in_three_zones(make_chaos_cluster, record_property):
-    """Zones of one node: to part the leader's is to part the leader alone."""
+    """Each zone has one node, so partitioning the leader's zone isolates only the leader."""
     run_chaos(make_chaos_cluster("abc", audit=True), "three", MINUTES * 60 * 2 / 3, record_property)
 
 
 @needs_network
 def test_five_nodes_in_three_zones(make_chaos_cluster, record_property):
-    """Zones of two, two and one: to part the leader's is, mostly, to leave it a minority."""
+    """The zones have two, two, and one node, so partitioning the leader's zone usually leaves it with one follower."""
     run_chaos(make_chaos_cluster("aabbc"), "five", MINUTES * 60 / 3, record_property)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The checker on histories small enough to be judged by eye."""
+"""Tests the linearizability checker on histories that are small enough to verify by hand."""
 
 import pytest
 
@@ -38,9 +38,9 @@ GOOD = {
     "a read during a write sees the old": [put("a", 0, 1), put("b", 2, 9), get("a", 3, 4)],
     "a read during a write sees the new": [put("a", 0, 1), put("b", 2, 9), get("b", 3, 4)],
     "old, then new": [put("a", 0, 1), put("b", 2, 9), get("a", 3, 4), get("b", 5, 6)],
-    "writes at once, seen in the other order": [put("a", 0, 5), put("b", 1, 4), get("b", 6, 7),
-                                                get("b", 8, 9)],
-    "touching in time is at once": [put("a", 0, 5), get(None, 5, 6)],
+    "concurrent writes, seen in the other order": [put("a", 0, 5), put("b", 1, 4), get("b", 6, 7),
+                                                   get("b", 8, 9)],
+    "touching intervals are concurrent": [put("a", 0, 5), get(None, 5, 6)],
     "unknown and never happened": [put("a", 0, 1), lost_put("b", 2), get("a", 3, 4)],
     "unknown and happened": [put("a", 0, 1), lost_put("b", 2), get("b", 3, 4)],
     "unknown and happened late": [put("a", 0, 1), lost_put("b", 2), get("a", 3, 4),
@@ -56,20 +56,20 @@ GOOD = {
                        get("a", 3, 4), get("b", 5, 6)],
     "versions": [put("a", 0, 1, revision=2), put("b", 2, 3, revision=3),
                  get("b", 4, 5, mod=3, version=2, revision=5)],
-    "a lost answer, with the version that shows it": [
+    "a lost response, and a version that shows the write": [
         put("a", 0, 1, revision=2), lost_put("b", 2),
         put("c", 3, 4, revision=4), get("c", 5, 6, mod=4, version=3, revision=4)],
-    "a lost answer, with the version that it never happened": [
+    "a lost response, and a version that shows no write": [
         put("a", 0, 1, revision=2), lost_put("b", 2),
         put("c", 3, 4, revision=3), get("c", 5, 6, mod=3, version=2, revision=3)],
-    "deleted and made anew": [put("a", 0, 1, revision=2), op(DELETE, 2, 3, deleted=1, revision=3),
-                              put("b", 4, 5, revision=4),
-                              get("b", 6, 7, mod=4, version=1, revision=4)],
+    "deleted and created again": [put("a", 0, 1, revision=2), op(DELETE, 2, 3, deleted=1, revision=3),
+                                  put("b", 4, 5, revision=4),
+                                  get("b", 6, 7, mod=4, version=1, revision=4)],
     "by revision": [put("a", 0, 1, revision=2),
                     op(CAS, 2, 3, expect=("mod", 2), value="b", succeeded=True, revision=3),
                     op(CAS, 4, 5, expect=("mod", 2), value="c", succeeded=False, revision=3,
                        seen="b", mod=3, version=2)],
-    "made if it is not there": [op(CAS, 2, 3, expect=("mod", 0), value="b", succeeded=True)],
+    "created if absent": [op(CAS, 2, 3, expect=("mod", 0), value="b", succeeded=True)],
 }
 
 BAD = {
@@ -79,7 +79,7 @@ BAD = {
     "a lost update": [put("a", 0, 1), put("b", 2, 3), put("c", 4, 5), get("b", 6, 7)],
     "seen before it was called": [get("a", 0, 1), put("a", 2, 3)],
     "unknown, but seen before it was called": [get("a", 0, 1), lost_put("a", 2)],
-    "nobody wrote that": [put("a", 0, 1), get("z", 2, 3)],
+    "a value that was never written": [put("a", 0, 1), get("z", 2, 3)],
     "failed and happened": [put("a", 0, 1, outcome=FAILED), get("a", 2, 3)],
     "it happened twice": [put("a", 0, 1), put("b", 2, 3), get("b", 4, 5), get("a", 6, 7)],
     "unknown and happened twice": [lost_put("a", 0), get("a", 1, 2), put("b", 3, 4),
@@ -90,10 +90,10 @@ BAD = {
     "a winner without reason": [put("a", 0, 1), cas("z", "b", 2, 3, True)],
     "a delete that found nothing": [put("a", 0, 1), op(DELETE, 2, 3, deleted=0)],
     "a delete that did nothing": [put("a", 0, 1), op(DELETE, 2, 3, deleted=1), get("a", 4, 5)],
-    "two deletes of one": [put("a", 0, 1), op(DELETE, 2, 8, deleted=1),
-                           op(DELETE, 3, 9, deleted=1)],
+    "two deletes of one key": [put("a", 0, 1), op(DELETE, 2, 8, deleted=1),
+                               op(DELETE, 3, 9, deleted=1)],
     "a revision that goes back": [put("a", 0, 1, revision=5), put("b", 2, 3, revision=4)],
-    "another one's revision": [put("a", 0, 1, revision=2), get("a", 2, 3, mod=3, version=1)],
+    "another write's revision": [put("a", 0, 1, revision=2), get("a", 2, 3, mod=3, version=1)],
     "readers disagree on the order": [put("a", 0, 9), put("b", 0, 9), get("a", 10, 11),
                                       get("b", 12, 13)],
     "a version that skips": [put("a", 0, 1, revision=2), lost_put("b", 2),
@@ -103,7 +103,7 @@ BAD = {
 
 
 @pytest.mark.parametrize("name", GOOD)
-def test_good(name):
+def test_linearizable_histories_pass(name):
     order = explain(GOOD[name])
     assert order is not None
     returned = [op for op in order if op.outcome == OK]
@@ -114,11 +114,11 @@ def test_good(name):
 
 
 @pytest.mark.parametrize("name", BAD)
-def test_bad(name):
+def test_nonlinearizable_histories_fail(name):
     assert not is_linearizable(BAD[name])
-    verdict = check(BAD[name])
-    assert not verdict.good
-    assert "no order explains this" in verdict.text()
+    result = check(BAD[name])
+    assert not result.good
+    assert "no order explains this" in result.text()
 
 
 @pytest.mark.parametrize("name", BAD)
@@ -126,24 +126,24 @@ def test_the_order_of_the_list_does_not_matter(name):
     assert not is_linearizable(BAD[name][::-1])
 
 
-def test_keys_are_judged_apart():
+def test_keys_are_checked_separately():
     good, bad = GOOD["one after another"], BAD["a stale read"]
     for one in good:
         one.key = "other"
     try:
-        verdict = check(good + bad)
+        result = check(good + bad)
     finally:
         for one in good:
             one.key = "k"
-    assert list(verdict.failing) == ["k"] and verdict.keys == 2
+    assert list(result.failing) == ["k"] and result.keys == 2
 
 
 def test_a_search_that_is_too_long_is_not_a_pass():
     ops = [put(f"v{i}", 0, 100) for i in range(12)] + [get("z", 101, 102)]
     with pytest.raises(Undecided):
         is_linearizable(ops, steps_max=500)
-    verdict = check(ops, steps_max=500)
-    assert not verdict.good and "gave up" in verdict.text()
+    result = check(ops, steps_max=500)
+    assert not result.good and "gave up" in result.text()
 
 
 def test_the_smallest_failing_part_is_found():
@@ -157,24 +157,24 @@ def test_the_smallest_failing_part_is_found():
         [(PUT, "v30"), (GET, "v29")], [(GET, "v29"), (PUT, "v30"), (GET, "v29")])
 
 
-def test_a_part_that_is_cut_off_is_no_excuse():
-    """What the beginning would have explained, or an answer that came later, is kept in mind."""
+def test_minimization_keeps_the_real_violation():
+    """Minimization must account for operations that it removes, such as an earlier write or a late response."""
     ops = [lost_put("a", 0)] + [get(None, 10 * i, 10 * i + 1) for i in range(1, 20)]
     ops += [get("a", 200, 201), get(None, 210, 211)]
     _, least = minimize(ops)
     assert [one.seen for one in least if one.kind == GET] == ["a", None]
 
 
-# ---- By revision, over several keys ----
+# ---- Revisions across several keys ----
 
-def test_revisions_of_a_right_store():
+def test_revisions_of_a_correct_store():
     assert violations([put("a", 0, 1, revision=2, key="x"), put("b", 2, 3, revision=3, key="y"),
                        get("a", 4, 5, mod=2, version=1, revision=3, key="x"),
                        op(LOCAL_GET, 6, 7, seen=None, mod=0, version=0, revision=2, key="y")]) == []
 
 
-def test_an_answer_from_before_another_keys_write_is_found():
-    """Each key alone is in order."""
+def test_a_response_older_than_a_write_to_another_key_is_found():
+    """Each key is linearizable by itself."""
     ops = [put("a", 0, 1, revision=2, key="x"), put("b", 2, 3, revision=3, key="y"),
            get("a", 4, 5, mod=2, version=1, revision=2, key="x")]
     assert all(is_linearizable(own) for own in History(ops).by_key().values())
@@ -196,11 +196,11 @@ def test_an_answer_from_before_another_keys_write_is_found():
     ([lost_put("a", 0), get("a", 1, 2, mod=2, version=1, revision=2),
       op(LOCAL_GET, 4, 5, seen=None, mod=0, version=0, revision=2)], "at that revision it was a"),
 ])
-def test_revisions_of_a_wrong_store(ops, what):
+def test_revisions_of_a_faulty_store(ops, what):
     assert any(what in text for text in violations(ops)), violations(ops)
 
 
-def test_a_history_survives_its_file(tmp_path):
+def test_a_history_can_be_saved_and_loaded(tmp_path):
     ops = [one for ops in list(GOOD.values()) + list(BAD.values()) for one in ops]
     History(ops).save(tmp_path / "history")
     loaded = History.load(tmp_path / "history").ops

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The checker on histories too large for the eye: right ones, and with one fault each."""
+"""Tests the linearizability checker on large generated histories, both correct and with one injected fault."""
 
 import itertools
 import random
@@ -19,27 +19,27 @@ SEEDS = range(5)
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("clients", [1, 8, 40])
-def test_right(seed, clients):
+def test_a_correct_history_passes(seed, clients):
     ops, _ = generate(seed, clients=clients)
-    verdict = check(ops)
-    assert verdict.good, verdict.text()
+    result = check(ops)
+    assert result.good, result.text()
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("fault", FAULTS)
-def test_one_fault(fault, seed):
+def test_an_injected_fault_is_found(fault, seed):
     ops, key = generate(seed, fault=fault)
     assert key is not None, "the fault never happened"
-    verdict = check(ops)
-    assert key in verdict.failing, verdict.summary()
-    assert set(verdict.failing) == {key}
-    initial, least = minimize(verdict.failing[key])
-    assert 0 < len(least) < len(verdict.failing[key]) / 2
+    result = check(ops)
+    assert key in result.failing, result.summary()
+    assert set(result.failing) == {key}
+    initial, least = minimize(result.failing[key])
+    assert 0 < len(least) < len(result.failing[key]) / 2
     assert not search.is_linearizable(least, initial)
 
 
-def test_values_alone_are_enough_for_what_they_show():
-    """Without revisions and versions the search has to try, and still finds it."""
+def test_stale_reads_are_found_without_revisions():
+    """Without revisions and versions, the checker must search, and still finds the fault."""
     found = 0
     for seed in SEEDS:
         ops, _ = generate(seed, clients=6, count=400, lost=0.01, revisions=False)
@@ -49,13 +49,13 @@ def test_values_alone_are_enough_for_what_they_show():
         failing = set(check(ops).failing)
         assert failing <= {key}
         found += len(failing)
-    # Now and then a lost write of that value, coming late, is as good an explanation.
+    # Occasionally, a delayed write with an unknown outcome also explains the stale value.
     assert found >= len(SEEDS) - 1
 
 
-def by_trying_all(ops):
-    """The definition, word by word: some order that agrees with time, and in which all that is
-    unknown may be left out."""
+def brute_force(ops):
+    """Applies the definition by brute force: looks for a valid order that respects real time, in which operations
+    with an unknown outcome may be omitted."""
     known = [op for op in ops if op.outcome == OK]
     unknown = [op for op in ops if op.outcome == UNKNOWN and op.writes]
     for count in range(len(unknown) + 1):
@@ -81,7 +81,7 @@ def explains(order):
 
 
 def small_history(chooser):
-    """Seven calls with made-up answers: right about as often as wrong."""
+    """Returns seven calls with random results, which are linearizable about half of the time."""
     ops = []
     for i in range(7):
         call = chooser.randrange(20)
@@ -107,21 +107,21 @@ def small_history(chooser):
 
 def test_the_search_agrees_with_the_definition():
     chooser = random.Random(7)
-    verdicts = {True: 0, False: 0}
+    counts = {True: 0, False: 0}
     for _ in range(400):
         ops = small_history(chooser)
-        expected = by_trying_all(ops)
+        expected = brute_force(ops)
         assert search.is_linearizable(ops) == expected, [str(op) for op in ops]
-        verdicts[expected] += 1
-    print(verdicts)
-    assert min(verdicts.values()) > 40
+        counts[expected] += 1
+    print(counts)
+    assert min(counts.values()) > 40
 
 
 def test_a_hundred_thousand_operations():
     ops, _ = generate(1, clients=64, keys=200, count=100_000, lost=0.005)
-    begun = time.monotonic()
-    verdict = check(ops)
-    print(f"{verdict.summary()}; {time.monotonic() - begun:.1f} s")
-    assert verdict.good, verdict.text()
+    started = time.monotonic()
+    result = check(ops)
+    print(f"{result.summary()}; {time.monotonic() - started:.1f} s")
+    assert result.good, result.text()
     ops, key = generate(2, clients=64, keys=200, count=100_000, lost=0.005, fault="stale read")
     assert set(check(ops).failing) == {key}

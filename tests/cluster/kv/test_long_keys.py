@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Keys of up to 32 KiB work with every feature that stores, sends, or records a key."""
+"""Tests that keys of up to 32 KiB work with every feature that stores, sends, or records a key."""
 
 import shutil
 
@@ -21,7 +21,7 @@ KEYS = [STEM[:size - 1] + last for size in (465, 466, 900, 901, 5000, LONGEST)
 
 
 def watched(channel, key, end, count):
-    """The keys of the first events since the first revision."""
+    """Returns the keys of the first `count` events, starting at revision 1."""
     request = rpc_pb2.WatchRequest(create_request={"key": key, "range_end": end, "start_revision": 1})
     responses = rpc_pb2_grpc.WatchStub(channel).Watch(iter([request]), timeout=WAIT_TIMEOUT_S)
     keys = []

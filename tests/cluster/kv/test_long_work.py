@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who asks for much gets it, and nobody else waits for it."""
+"""Tests that expensive requests complete without delaying other clients."""
 
 import time
 
@@ -21,23 +21,23 @@ def kv(node):
         yield rpc_pb2_grpc.KVStub(channel)
 
 
-def slowest_get(node, begin):
-    """Get a key on a connection of its own until the call is done that begin() makes: that call, and
-    the longest that a get took."""
+def slowest_get(node, start):
+    """Repeats a get on a separate connection until the call that start() returns is done. Returns that call and the
+    longest latency of a get."""
     slowest = 0
     with node.channel() as channel:
         kv = rpc_pb2_grpc.KVStub(channel)
         kv.Range(rpc_pb2.RangeRequest(key=b"k000000"), timeout=60)
-        call = begin()
+        call = start()
         while not call.done():
-            began = time.monotonic()
+            started = time.monotonic()
             kv.Range(rpc_pb2.RangeRequest(key=b"k000000"), timeout=60)
-            slowest = max(slowest, time.monotonic() - began)
+            slowest = max(slowest, time.monotonic() - started)
     return call, slowest
 
 
 def test_forty_clients_read_everything_at_once(node):
-    """Together it takes longer than the request timeout, which is not for them."""
+    """Together, the reads take longer than the request timeout, which does not apply to them."""
     channels = [node.channel() for _ in range(40)]
     request = rpc_pb2.RangeRequest(**EVERYTHING, keys_only=True)
     calls = [rpc_pb2_grpc.KVStub(channel).Range.future(request, timeout=300)
@@ -48,12 +48,12 @@ def test_forty_clients_read_everything_at_once(node):
         channel.close()
 
 
-def test_a_reading_transaction_of_a_hundred_counts_holds_nobody_up(node, kv, record_property):
+def test_a_long_read_only_transaction_does_not_block_other_clients(node, kv, record_property):
     request = rpc_pb2.TxnRequest(success=[count_op()] * 100)
-    for _ in range(5):  # a busy machine holds us up, too, but not each time
-        began = time.monotonic()
+    for _ in range(5):  # a busy machine can also cause a delay, but not every time
+        started = time.monotonic()
         call, slowest = slowest_get(node, lambda: kv.Txn.future(request, timeout=300))
-        took = time.monotonic() - began
+        took = time.monotonic() - started
         counts = [response.response_range.count for response in call.result().responses]
         assert counts == [KEYS] * 100
         if slowest < took / 2:
@@ -62,12 +62,12 @@ def test_a_reading_transaction_of_a_hundred_counts_holds_nobody_up(node, kv, rec
     assert slowest < took / 2
 
 
-def test_what_real_clients_send_is_taken(kv):
-    """A lock looks at all who wait for it, a tenant goes with all that it has."""
+def test_large_transactions_of_real_clients_are_accepted(kv):
+    """A lock reads all of its waiters, and deleting a tenant deletes all of its keys."""
     waiting = first_op(rpc_pb2.RangeRequest.CREATE)
-    answer = kv.Txn(rpc_pb2.TxnRequest(success=[put_op(b"lock"), waiting]), timeout=60)
-    assert answer.responses[1].response_range.count == KEYS
+    response = kv.Txn(rpc_pb2.TxnRequest(success=[put_op(b"lock"), waiting]), timeout=60)
+    assert response.responses[1].response_range.count == KEYS
     delete = rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(
         key=b"k00", range_end=b"k01"))
-    answer = kv.Txn(rpc_pb2.TxnRequest(success=[delete, put_op(b"gone")]), timeout=60)
-    assert answer.responses[0].response_delete_range.deleted == 10000
+    response = kv.Txn(rpc_pb2.TxnRequest(success=[delete, put_op(b"gone")]), timeout=60)
+    assert response.responses[0].response_delete_range.deleted == 10000

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Random requests near every limit, all of them valid or a little beyond, against three nodes: no node
-ends, and their states stay equal."""
+"""Sends random requests at or slightly beyond every limit to three nodes. No node may exit, and their states must
+stay equal."""
 
 import os
 import random
@@ -24,7 +24,8 @@ KEYS = 40
 
 
 class Requests:
-    """Draws them from a seed. Keys are few, so that requests meet; values may be as large as can be."""
+    """Generates requests from a seed. There are few keys, so that requests conflict. Values can have the maximum
+    size."""
 
     def __init__(self, seed):
         self.random = random.Random(seed)
@@ -32,7 +33,7 @@ class Requests:
                       self.wide, self.costly]
 
     def near(self, limit, slack=3):
-        """A number from 0 to a little more than the limit, mostly near it."""
+        """Returns a number from 0 to slightly above the limit, usually near the limit."""
         return self.random.choice([self.random.randrange(slack), self.random.randrange(limit + 1),
                                    limit - self.random.randrange(slack),
                                    limit + self.random.randrange(slack)])
@@ -51,8 +52,8 @@ class Requests:
     def end(self):
         return self.random.choice([b"", b"", b"\0", b"r0", self.key()])
 
-    def flag(self, chance=0.2):
-        return self.random.random() < chance
+    def flag(self, probability=0.2):
+        return self.random.random() < probability
 
     def put(self):
         kept = self.flag(0.1)
@@ -103,40 +104,40 @@ class Requests:
         return "Txn", nested(max(1, self.near(LIMITS["TXN_OPS_MAX"])))
 
     def costly(self):
-        """Rarely: it takes all the memory that it may, and as long."""
+        """Occasionally returns a transaction that takes the maximum allowed memory and time."""
         if not self.flag(0.05):
             return self.txn()
         return "Txn", packed(empty_transactions(271875)) + if_absent(
             self.random.randrange(110000, 130000))
 
-    def draw(self):
+    def generate(self):
         return self.random.choice(self.kinds)()
 
 
 class Client:
-    """Asks one request after the other, of any node, until it is stopped."""
+    """Sends one request after another to random nodes until it is stopped."""
 
     def __init__(self, nodes, seed, stopping):
         self.requests = Requests(seed)
         self.channels = [node.channel() for node in nodes]
         self.stopping = stopping
-        self.taken, self.refused, self.codes = 0, 0, set()
-        self.unavailable = set()  # why, for who has to find out
+        self.accepted, self.rejected, self.codes = 0, 0, set()
+        self.unavailable = set()  # error details, for diagnosis
         self.thread = threading.Thread(target=self._run)
         self.thread.start()
 
     def _run(self):
         number = self.requests.random
         while not self.stopping.is_set():
-            method, request = self.requests.draw()
+            method, request = self.requests.generate()
             channel = number.choice(self.channels)
             call = channel.unary_unary(f"/etcdserverpb.KV/{method}", packed, None)
             metadata = with_id(number.randrange(1, 1000)) if number.random() < 0.3 else None
             try:
                 call(request, timeout=30, metadata=metadata)
-                self.taken += 1
+                self.accepted += 1
             except grpc.RpcError as error:
-                self.refused += 1
+                self.rejected += 1
                 self.codes.add(error.code())
                 if error.code() == grpc.StatusCode.UNAVAILABLE:
                     self.unavailable.add(error.details())
@@ -184,10 +185,10 @@ def test_random_requests_near_all_limits(compared, record_property):
     assert all(metric(node, "consistency_check_mismatches_total") == 0 for node in compared.nodes)
     assert compared.etcdctl("alarm", "list").stdout == ""
     wait_equal(compared.nodes)
-    taken, refused = (sum(getattr(client, what) for client in clients)
-                      for what in ("taken", "refused"))
+    accepted, rejected = (sum(getattr(client, what) for client in clients)
+                          for what in ("accepted", "rejected"))
     codes = set().union(*(client.codes for client in clients))
-    assert taken > 0 and refused > 0
+    assert accepted > 0 and rejected > 0
     assert grpc.StatusCode.DATA_LOSS not in codes
     assert set().union(*(client.unavailable for client in clients)) == set()
-    record_property("figures", f"{taken} requests taken, {refused} refused, seed {seed}")
+    record_property("figures", f"{accepted} requests accepted, {rejected} rejected, seed {seed}")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""client.max_request_bytes: the largest request that can be configured passes through every layer."""
+"""Tests that the largest request that client.max_request_bytes can allow passes through every layer."""
 
 import os
 import shutil

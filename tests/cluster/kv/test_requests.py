@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Requests with an id take effect once, long ranges come whole, full disks refuse only puts."""
+"""Tests that requests with an ID take effect once, that long ranges are returned completely, and that a full disk
+rejects only puts."""
 
 import grpc
 import pytest
@@ -12,7 +13,7 @@ from harness.messages import with_id
 
 
 def put_until_done(cluster, key, value, number):
-    """Retry one request through any node until it is answered; returns the answer."""
+    """Retries one put on every running node until it succeeds. Returns the response."""
     request = rpc_pb2.PutRequest(key=key, value=value, prev_kv=True)
 
     def attempt():
@@ -26,7 +27,7 @@ def put_until_done(cluster, key, value, number):
                         pass
         return None
 
-    return wait_for(attempt, "a put to be answered")
+    return wait_for(attempt, "a put to succeed")
 
 
 def revision_and_version(cluster, key):
@@ -46,7 +47,7 @@ def test_a_retried_request_takes_effect_once(cluster):
         assert not again.HasField("prev_kv")
     assert revision_and_version(cluster, b"once") == (other.header.revision, 2)
 
-    # It is remembered by whoever leads next, and over restarts.
+    # The deduplication entry survives a leader change and restarts.
     cluster.wait_leader().kill()
     again = put_until_done(cluster, b"once", b"2", 2)
     assert (again.header.revision, again.prev_kv.value) == (other.header.revision, b"1")
@@ -78,7 +79,7 @@ def test_retries_across_a_dying_leader_count_once(cluster):
     assert version == 20
 
 
-def test_a_malformed_id_is_refused(shared):
+def test_a_malformed_id_is_rejected(shared):
     with shared.nodes[0].channel() as channel:
         with pytest.raises(grpc.RpcError) as failed:
             rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"k"), timeout=20,
@@ -89,7 +90,7 @@ def test_a_malformed_id_is_refused(shared):
 
 # ---- Long ranges ----
 
-def test_long_ranges_come_whole(shared):
+def test_long_ranges_are_returned_completely(shared):
     count = 5000
     with shared.nodes[0].channel() as channel:
         kv = rpc_pb2_grpc.KVStub(channel)
@@ -116,7 +117,7 @@ def test_long_ranges_come_whole(shared):
 
 @pytest.fixture
 def full(tmp_path):
-    """A cluster whose nodes want more free disk than there is."""
+    """A cluster whose disk reserve exceeds the free space."""
     cluster = Cluster(tmp_path, 3, storage={"disk_reserve_bytes": 1 << 40})
     try:
         cluster.start()
@@ -125,27 +126,27 @@ def full(tmp_path):
         cluster.close()
 
 
-def test_a_full_disk_refuses_puts_only(full):
-    def refused():
+def test_a_full_disk_rejects_only_puts(full):
+    def rejected():
         failed = full.etcdctl("put", "k", "v", check=False)
         return failed.returncode != 0 and "database space exceeded" in failed.stderr
-    wait_for(refused, "a put to be refused")
+    wait_for(rejected, "a put to be rejected")
 
-    def all_are_short():
+    def all_have_alarms():
         return full.etcdctl("alarm", "list", nodes=full.nodes[:1]).stdout.count(
             "alarm:NOSPACE") == 3
-    wait_for(all_are_short, "the alarms")
+    wait_for(all_have_alarms, "the alarms")
     assert "alarm:NOSPACE" in full.etcdctl("endpoint", "status", "-w", "fields").stdout
     assert full.etcdctl("get", "k").returncode == 0
     assert full.etcdctl("del", "k").returncode == 0
     full.etcdctl("alarm", "disarm", nodes=full.nodes[:1])
-    wait_for(all_are_short, "the alarms to come back: the disks are as they were")
-    # With room it comes right by itself.
+    wait_for(all_have_alarms, "the alarms to return, because the disks are still full")
+    # Once there is enough free space, the alarms clear automatically.
     full.storage = {}
     for node in full.nodes:
         node.kill()
         node.write_config()
         node.start()
     full.wait_ready()
-    wait_for(lambda: full.etcdctl("alarm", "list").stdout == "", "the alarms to go")
+    wait_for(lambda: full.etcdctl("alarm", "list").stdout == "", "the alarms to clear")
     full.put("k", "v")

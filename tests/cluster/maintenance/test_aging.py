@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A node with a 512 MiB disk and 256 MiB of memory serves many times its disk's size without an operator.
+"""Tests that a node with a 512 MiB disk and 256 MiB of memory keeps serving without an operator, however much is
+written.
 
-Retention and token lifetimes are seconds instead of days. Clients overwrite objects as Kubernetes does, watch them, take
-locks, and read audited records, through restarts and a password change. A soak writes 20 times the disk's size."""
+Retention and token lifetimes are seconds instead of days. Clients overwrite objects as Kubernetes does, watch
+them, take locks, and read audited records, through restarts and a password change. A soak run writes 20 times the
+disk's size.
+"""
 
 import collections
 import concurrent.futures

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.skipif(shutil.which("promtool") is None,
                                 reason="no promtool: deploy/dependencies --all-tests installs it")
 
 
-def test_the_rules_can_be_read():
+def test_the_rules_are_valid():
     promtool("check", "rules", ROOT / "deploy" / "alerts.yaml")
 
 
@@ -62,7 +62,7 @@ CASES = {
     "ErasureBlocked": (65, "erasure_blocked_targets", "1", "1 1 0", {}),
     "KeyOverdue": (1500, "key_overdue", "1", "1 1 0", {}),
     "ScrubOverdue": (2940, "scrub_completed_timestamp_seconds", "-500000", "0", {}),
-    # The time is 60 s. The first and the last have a lifetime of a day, the second of a year.
+    # Evaluated at 60 s. The first and third have a lifetime of a day, the second of a year.
     "CertificateExpiring": (1, "certificate_expiration_timestamp_seconds", "21000", "22000", {"certificate_lifetime_seconds": "86400"}),
     "CertificateExpiryImminent": (1, "certificate_expiration_timestamp_seconds", "604000", "606000",
                            {"certificate_lifetime_seconds": "31536000"}),

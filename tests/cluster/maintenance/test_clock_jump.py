@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A jump of the wall clock deletes nothing and rotates no key, until an operator confirms the time.
+"""Tests that after a wall clock jump nothing is deleted and no key is rotated until an operator confirms the time.
 
 The clusters have one node, so that no second clock protects them.
 """
@@ -60,7 +60,7 @@ def test_the_audit_log_and_the_keys_survive_a_jump_and_a_restart(node):
     assert metric(node, "clock_jumped") == 0
 
     set_clock(node, JUMP_S)
-    restart(node)  # it cannot tell a wrong clock from a long downtime
+    restart(node)  # the node cannot distinguish a wrong clock from a long downtime
     wait_rounds(node)
     assert state() == before and metric(node, "clock_jumped") == 1
 
@@ -77,7 +77,7 @@ def test_the_audit_log_and_the_keys_survive_a_jump_and_a_restart(node):
 
 
 def test_a_jump_back_rotates_no_key(node):
-    """A key that is dated in the future is otherwise due."""
+    """A key with a creation time in the future would otherwise be due for rotation."""
     node.encryption = {"data_key.max_age": "300d"}
     set_clock(node, JUMP_S)
     start(node.cluster)
@@ -94,7 +94,7 @@ def test_backups_survive_a_jump(node):
     node.backup = {"recovery_keys": [public], "jitter": "0", "full_interval": "1d", "restore_test": {"enabled": "false"},
                     "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}],
                     "retention": {"last": 1, "daily": 1, "monthly": 0, "yearly": 0, "incremental_days": 0}}
-    noon_s = (DAY_S / 2 - time.time()) % DAY_S  # no day ends during the test
+    noon_s = (DAY_S / 2 - time.time()) % DAY_S  # so that the test does not cross midnight
     set_clock(node, noon_s)
     start(cluster)
 
@@ -102,7 +102,7 @@ def test_backups_survive_a_jump(node):
         return [one["sequence"] for one in json.loads(cluster.strongroom("backup", "list", "--json").stdout)]
 
     def back_up():
-        """Pruning follows a backup, and ends before the next one starts."""
+        """Creates two backups, because the pruning after one completes before the next starts."""
         for _ in range(2):
             cluster.strongroom("backup", "create")
 

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Bytes that change on a disk: found when the node starts or when it reads them, and never served.
+"""Tests that on-disk corruption is detected at startup or on read, and that corrupt data is never served.
 
-Unit tests go through all bytes of small files (test_corruption.c, test_store_pages.c, test_datadir.c,
-test_keyring.c); here real nodes meet some of them.
+Unit tests corrupt every byte of small files (test_corruption.c, test_store_pages.c, test_datadir.c,
+test_keyring.c). These tests run a sample of such cases on real nodes.
 """
 
 import os
@@ -22,12 +22,12 @@ EXIT_FAILED = 1
 EXIT_CORRUPT = 4
 EXIT_DISK = 5
 FLIPS = 3
-# Nothing in these is ever believed.
+# The content of these files is never used.
 HARMLESS = ("lock",)
 
 
 def fill(cluster, kilobytes=20 << 10):
-    """Enough for a manifest and several segments, and for trees with branches."""
+    """Writes enough data for a manifest, several segments, and B-trees with branch pages."""
     with cluster.wait_leader().channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(kilobytes // 256):
@@ -59,8 +59,8 @@ def kind_of(name):
     return "log/segment" if name.endswith(".seg") else name
 
 
-def damage_flip(path, chooser):
-    """Some bytes where there are any; pages and frames are found by their beginnings."""
+def flip_bits(path, chooser):
+    """Flips three bits. About half are near the start of a page, where the headers of pages and frames are."""
     size = path.stat().st_size
     with open(path, "r+b") as file:
         for _ in range(3):
@@ -73,32 +73,32 @@ def damage_flip(path, chooser):
             file.write(bytes([byte ^ 1 << chooser.randrange(8)]))
 
 
-def damage_cut(path, chooser):
+def truncate_randomly(path, chooser):
     os.truncate(path, chooser.randrange(path.stat().st_size))
 
 
-def damage_empty(path, _):
+def truncate_to_zero(path, _):
     os.truncate(path, 0)
 
 
-def damage_lose(path, _):
+def delete_file(path, _):
     path.unlink()
 
 
 def check_start(cluster, node, what, expected):
-    """It refuses to start and says why, or has what the others have."""
+    """Checks that the node either exits with a reason or has the same data as the others."""
     node.start()
 
-    def settled():
+    def serves_or_exited():
         return not node.is_running() or cluster.can_read(node)
-    wait_for(settled, f"{what}: {node.name} to start or to refuse")
+    wait_for(serves_or_exited, f"{what}: {node.name} to serve or exit")
     if node.is_running():
         try:
             assert everything(node)[1] == expected, what
             assert node.stop() == 0, f"{what}: {node.log()[-2000:]}"
             return "harmless"
-        except grpc.RpcError:  # found as it was read: it ends
-            wait_for(lambda: not node.is_running(), f"{what}: {node.name} to end")
+        except grpc.RpcError:  # the read detected the corruption, so the node exits
+            wait_for(lambda: not node.is_running(), f"{what}: {node.name} to exit")
     code = node.process.wait()
     last = node.log().splitlines()[-1]
     assert code in (EXIT_CORRUPT, EXIT_FAILED), f"{what}: {code}: {last}"
@@ -107,12 +107,12 @@ def check_start(cluster, node, what, expected):
         "keyring", "belongs to", "written by a newer version", "is not a Strongroom",
         "master key")), f"{what}: {last}"
     node.process = None
-    return "refused"
+    return "rejected"
 
 
 @pytest.mark.parametrize("kind", ["format", "keyring", "lock", "log/vote", "log/manifest",
                                   "log/segment", "state/data.mdb"])
-def test_a_damaged_file_at_start(filled, kind):
+def test_a_corrupt_file_at_startup(filled, kind):
     seed = int(os.environ.get("STRONGROOM_SEED", random.randrange(1 << 32)))
     print(f"STRONGROOM_SEED={seed}")
     chooser = random.Random(seed)
@@ -122,21 +122,21 @@ def test_a_damaged_file_at_start(filled, kind):
     kept = node.dir / "kept"
     shutil.copytree(node.data_dir, kept)
     results = []
-    for damage in [damage_flip] * FLIPS + [damage_cut, damage_empty, damage_lose]:
+    for corrupt in [flip_bits] * FLIPS + [truncate_randomly, truncate_to_zero, delete_file]:
         names = [name for name in files_of(node) if kind_of(name) == kind]
         assert names, kind
         name = chooser.choice(names)
-        if (node.data_dir / name).stat().st_size == 0 and damage is not damage_lose:
+        if (node.data_dir / name).stat().st_size == 0 and corrupt is not delete_file:
             continue
-        damage(node.data_dir / name, chooser)
-        result = check_start(filled, node, f"{damage.__name__} of {name}", expected)
+        corrupt(node.data_dir / name, chooser)
+        result = check_start(filled, node, f"{corrupt.__name__} of {name}", expected)
         results.append(result)
         assert result == "harmless" or kind not in HARMLESS, name
         shutil.rmtree(node.data_dir)
         shutil.copytree(kept, node.data_dir)
     print(results)
     if kind not in HARMLESS:
-        assert "refused" in results
+        assert "rejected" in results
     shutil.rmtree(kept)
     node.start()
     filled.wait_ready()
@@ -144,15 +144,15 @@ def test_a_damaged_file_at_start(filled, kind):
 
 
 def flip_in_leaves(path, chooser, count):
-    """Bits in the later part of leaves with names and records. (What a branch says, or the list of
-    tables, is believed until the next scrub: decision 0050.)"""
+    """Flips bits near the end of leaf pages that hold keys and records. Branch pages and the list of tables are
+    trusted until the next scrub (decision 0050)."""
     size = path.stat().st_size
     with open(path, "r+b", buffering=0) as file:
         for _ in range(count):
             page = chooser.randrange(2, size // 4096) * 4096
             file.seek(page + 10)
             flags, lower = struct.unpack("<HH", file.read(4))
-            if flags != 2 or lower < 40:  # a leaf of some more entries than there are tables
+            if flags != 2 or lower < 40:  # only leaves with more entries than there are tables
                 continue
             at = page + chooser.randrange(3072, 4096)
             file.seek(at)
@@ -161,8 +161,8 @@ def flip_in_leaves(path, chooser, count):
             file.write(bytes([byte ^ 1 << chooser.randrange(8)]))
 
 
-def test_the_database_is_damaged_while_it_is_open(cluster):
-    """Reads give the truth or an error, and the node ends and says why; the others go on."""
+def test_the_database_is_corrupted_while_it_is_open(cluster):
+    """Reads return correct data or an error, the node exits with a reason, and the others keep serving."""
     for i in range(200):
         cluster.put(f"k/{i}", f"value {i}") if i % 50 == 0 else None
     with cluster.wait_leader().channel() as channel:
@@ -189,27 +189,27 @@ def test_the_database_is_damaged_while_it_is_open(cluster):
                     errors += 1
     assert errors > 0
     code = node.process.wait()
-    # Some changes of a page that is open make LMDB crash, which serves nothing wrong either.
+    # Some changes to a mapped page crash LMDB, which does not serve wrong data either.
     assert code in (EXIT_CORRUPT, EXIT_DISK, -signal.SIGSEGV, -signal.SIGABRT), code
     if code == EXIT_CORRUPT:
         assert "strongroom node rebuild" in node.log().splitlines()[-1]
     node.process = None
     cluster.put("goes-on", "1")
-    refused = node.run_once()
-    assert refused.returncode == EXIT_CORRUPT and "failed to start" in refused.stderr
+    restarted = node.run_once()
+    assert restarted.returncode == EXIT_CORRUPT and "failed to start" in restarted.stderr
 
 
-def test_the_database_is_cut_while_it_is_open(cluster):
+def test_the_database_is_truncated_while_it_is_open(cluster):
     node = cluster.followers()[0]
     for i in range(100):
         cluster.put(f"k/{i}", "v") if i % 20 == 0 else None
     wait_equal(cluster.nodes)
     os.truncate(node.data_dir / "state" / "data.mdb", 8192)
 
-    def ended():
+    def has_exited():
         cluster.etcdctl("put", "more", "1", nodes=[n for n in cluster.nodes if n is not node])
         return not node.is_running()
-    wait_for(ended, "the node to notice")
+    wait_for(has_exited, "the node to detect the corruption")
     assert node.process.wait() in (EXIT_DISK, EXIT_CORRUPT), node.log()[-2000:]
     assert "level=fatal" in node.log().splitlines()[-1]
     node.process = None
@@ -218,8 +218,7 @@ def test_the_database_is_cut_while_it_is_open(cluster):
 
 @pytest.fixture
 def steady(tmp_path):
-    """Leadership stays where it is, however busy the machine is: nobody else would be asked for
-    what is damaged."""
+    """A cluster whose leader stays the same on a busy machine. Another leader would not read the corrupt log."""
     cluster = Cluster(tmp_path, 3, election_timeout_ms=3000, storage={"log_segment_bytes": 4 << 20})
     try:
         cluster.start()
@@ -228,15 +227,15 @@ def steady(tmp_path):
         cluster.close()
 
 
-def test_the_log_is_damaged_while_it_is_open(steady):
-    """A follower that was away needs old entries: a leader whose log is damaged ends, and the next
-    one has them."""
+def test_the_log_is_corrupted_while_it_is_open(steady):
+    """A follower that was down needs old entries. The leader exits because its log is corrupt, and the next leader
+    sends them."""
     leader = steady.wait_leader()
     away = steady.followers()[0]
     assert away.stop() == 0
     fill(steady)
-    # Until then the leader has it all in memory, and reads nothing.
-    wait_for((leader.data_dir / "log" / "manifest").exists, "the leader to forget old entries")
+    # Until then, the leader has all entries in memory and does not read the disk.
+    wait_for((leader.data_dir / "log" / "manifest").exists, "the leader to evict old entries from memory")
     steady.put("later", "1")
     assert steady.wait_leader() is leader
     for path in (leader.data_dir / "log").glob("*.seg"):
@@ -247,10 +246,10 @@ def test_the_log_is_damaged_while_it_is_open(steady):
                 file.seek(at)
                 file.write(bytes([byte ^ 4]))
     away.start()
-    wait_for(lambda: not leader.is_running(), "the leader to notice")
+    wait_for(lambda: not leader.is_running(), "the leader to detect the corruption")
     assert leader.process.wait() == EXIT_CORRUPT, leader.log()[-2000:]
     leader.process = None
     steady.wait_ready()
     wait_equal([node for node in steady.nodes if node is not leader])
-    refused = leader.run_once()
-    assert refused.returncode == EXIT_CORRUPT and "segment" in refused.stderr
+    restarted = leader.run_once()
+    assert restarted.returncode == EXIT_CORRUPT and "segment" in restarted.stderr

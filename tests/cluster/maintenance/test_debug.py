@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The archive for a bug report: what it has, and what it must never have."""
+"""Tests that the archive from `strongroom node debug` contains the diagnostics and no secrets."""
 
 import json
 import pathlib
@@ -18,17 +18,17 @@ MAY_TRACE = int(re.search(r"CapEff:\s*(\w+)", pathlib.Path("/proc/self/status").
 
 
 def collect(node, name, *options):
-    """The parts by name, and the names of those that are missing."""
+    """Returns the archive's sections by name, and the names of the missing ones."""
     lines = cli_json(node.cluster, "node", "debug", "--config", node.config_path, "--log", node.log_path,
                  "--out", node.dir / name, *options)
     with tarfile.open(lines[-1]["file"]) as archive:
-        parts = {one.name.partition("/")[2]: archive.extractfile(one).read().decode() for one in archive}
-    for text in parts.values():
+        sections = {one.name.partition("/")[2]: archive.extractfile(one).read().decode() for one in archive}
+    for text in sections.values():
         assert not re.findall(f".*(?:planted|{b'planted'.hex()}|cGxhbnRl|PRIVATE KEY).*", text)
     missing = {line["section"] for line in lines[:-1]}
-    assert missing == {line.split(":")[0] for line in parts.get("missing.txt", "").splitlines()}
-    assert str(node.data_dir) in parts["config.yaml"] and "login denied" in parts["log.txt"]
-    return parts, missing
+    assert missing == {line.split(":")[0] for line in sections.get("missing.txt", "").splitlines()}
+    assert str(node.data_dir) in sections["config.yaml"] and "login denied" in sections["log.txt"]
+    return sections, missing
 
 
 def start_with_secrets(cluster, log_format, has_tls):
@@ -64,24 +64,24 @@ def start_with_secrets(cluster, log_format, has_tls):
 
 
 @pytest.mark.parametrize("log_format, has_tls", [("logfmt", False), ("json", True)])
-def test_a_node_that_runs_hangs_and_has_crashed(one_node, log_format, has_tls):
+def test_debug_archive_of_a_running_hung_and_crashed_node(one_node, log_format, has_tls):
     node = start_with_secrets(one_node, log_format, has_tls)
-    parts, missing = collect(node, "runs")
-    assert missing <= {"stacks.txt"}  # a thread may end meanwhile
-    assert json.loads(parts["status.json"])["version"] in parts["version.txt"]
-    assert "strongroom_node_info" in parts["metrics.txt"]
-    assert parts["stacks.txt"].count("\nthread ") > 5
-    assert not MAY_TRACE or "  uv_run " in parts["stacks.txt"]
+    sections, missing = collect(node, "runs")
+    assert missing <= {"stacks.txt"}  # a thread may exit during the collection
+    assert json.loads(sections["status.json"])["version"] in sections["version.txt"]
+    assert "strongroom_node_info" in sections["metrics.txt"]
+    assert sections["stacks.txt"].count("\nthread ") > 5
+    assert not MAY_TRACE or "  uv_run " in sections["stacks.txt"]
 
     if not has_tls:
         node.process.send_signal(signal.SIGSTOP)
-        parts, missing = collect(node, "hangs", "--timeout", "1")
+        sections, missing = collect(node, "hangs", "--timeout", "1")
         assert missing - {"stacks.txt"} == {"status.json", "metrics.txt"}
-        assert not MAY_TRACE or "  main " in parts["stacks.txt"]
+        assert not MAY_TRACE or "  main " in sections["stacks.txt"]
         node.process.send_signal(signal.SIGCONT)
     one_node.etcdctl("--user", "root:planted", "put", "it", "goes on")
 
     node.process.send_signal(signal.SIGSEGV)
     node.wait_exit()
-    parts, missing = collect(node, "crashed")
+    sections, missing = collect(node, "crashed")
     assert missing == {"status.json", "metrics.txt", "stacks.txt"}

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A disk that fails ends its node, with the reason and an exit code that says so; the others go on.
+"""Tests that a disk error makes a node exit with the reason and a specific exit code, while the others keep serving.
 
-The failures come from faults.c, which is loaded into the daemon.
+The errors are injected by faults.c, which is preloaded into the daemon.
 """
 
 import errno
@@ -25,12 +25,12 @@ pytestmark = pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
 
 @pytest.fixture
 def failing(tmp_path, faults):
-    """A cluster of three whose disks can be made to fail: fail(node, CALL, PART)."""
+    """Three nodes whose disks can be made to fail with fail(node, call, path)."""
     cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 32, "index_buffer_entries": 64,
                                             "log_segment_bytes": 1 << 20})
 
-    def fail(node, call, part, error=errno.EIO):
-        (node.dir / "faults").write_text(f"{call} {part} {error}\n")
+    def fail(node, call, path, error=errno.EIO):
+        (node.dir / "faults").write_text(f"{call} {path} {error}\n")
 
     def heal(node):
         (node.dir / "faults").unlink()
@@ -45,9 +45,9 @@ def failing(tmp_path, faults):
         cluster.close()
 
 
-def wait_end(node, code, *texts):
-    """Until it has ended by itself, saying why."""
-    assert wait_for(lambda: not node.is_running(), f"{node.name} to end")
+def wait_fatal_exit(node, code, *texts):
+    """Waits until the node exits, and checks its exit code and its fatal log line."""
+    assert wait_for(lambda: not node.is_running(), f"{node.name} to exit")
     assert node.process.returncode == code, node.log()
     node.process = None
     last = [line for line in node.log().splitlines() if "level=fatal" in line]
@@ -56,8 +56,8 @@ def wait_end(node, code, *texts):
         assert text in last[-1], last[-1]
 
 
-def write_much(node, megabytes):
-    """As much log as makes libraft take a snapshot, which writes the manifest."""
+def write_megabytes(node, megabytes):
+    """Writes enough log entries for libraft to take a snapshot, which writes the manifest."""
     with node.channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(megabytes * 4):
@@ -76,18 +76,18 @@ CASES = [
 ]
 
 
-@pytest.mark.parametrize("call, part, text, role", CASES,
+@pytest.mark.parametrize("call, path, text, role", CASES,
                          ids=[f"{c}-{p.replace('/', '-')}-{r}" for c, p, _, r in CASES])
-def test_a_disk_fails(failing, call, part, text, role):
+def test_a_disk_fails(failing, call, path, text, role):
     with Workload(failing) as workload:
         workload.wait_writes(5)
         leader = failing.wait_leader()
         node = leader if role == "leader" else failing.followers()[0]
-        failing.fail(node, call, part)
-        if "vote" in part:
-            leader.kill()  # whoever is left has to vote
-        wait_end(node, EXIT_DISK, "stopped serving", text, "check the disk")
-        if "vote" in part:
+        failing.fail(node, call, path)
+        if "vote" in path:
+            leader.kill()  # forces the remaining nodes to vote
+        wait_fatal_exit(node, EXIT_DISK, "stopped serving", text, "check the disk")
+        if "vote" in path:
             leader.start()
         workload.wait_writes(20)
         assert workload.violations == []
@@ -103,8 +103,8 @@ def test_a_disk_fails(failing, call, part, text, role):
 def test_the_manifest_cannot_be_written(failing):
     node = failing.followers()[0]
     failing.fail(node, "rename", "manifest")
-    write_much(failing.wait_leader(), 20)
-    wait_end(node, EXIT_DISK, "stopped serving", "manifest")
+    write_megabytes(failing.wait_leader(), 20)
+    wait_fatal_exit(node, EXIT_DISK, "stopped serving", "manifest")
     failing.put("goes-on", "1")
     failing.heal(node)
     node.start()
@@ -113,14 +113,14 @@ def test_the_manifest_cannot_be_written(failing):
 
 
 def test_a_disk_that_cannot_be_read_at_start(failing):
-    """Each file in turn: the reason names it."""
+    """Fails the reads of each file. The logged reason must name the file."""
     node = failing.followers()[0]
     failing.put("k", "v")
     assert node.stop() == 0
-    for part in ["keyring", "log/vote", "log/0", "state/data.mdb"]:
-        failing.fail(node, "read", part)
+    for path in ["keyring", "log/vote", "log/0", "state/data.mdb"]:
+        failing.fail(node, "read", path)
         node.start()
-        wait_end(node, EXIT_DISK, "failed to start", "Input/output error", part.split("/")[0])
+        wait_fatal_exit(node, EXIT_DISK, "failed to start", "Input/output error", path.split("/")[0])
     failing.heal(node)
     node.start()
     failing.wait_ready()
@@ -128,23 +128,23 @@ def test_a_disk_that_cannot_be_read_at_start(failing):
 
 
 def test_a_log_that_cannot_be_read_back(failing):
-    """A follower that was away is fed from the log on disk: a leader that cannot read it ends."""
+    """A follower that was down needs entries from the log on disk. A leader that cannot read them exits."""
     leader = failing.wait_leader()
     away = failing.followers()[0]
     failing.put("before", "1")
     away.kill()
-    write_much(leader, 24)  # more than is kept in memory
+    write_megabytes(leader, 24)  # more than is kept in memory
     failing.fail(leader, "read", "log/0")
     away.start()
-    wait_end(leader, EXIT_DISK, "stopped serving", "Input/output error")
+    wait_fatal_exit(leader, EXIT_DISK, "stopped serving", "Input/output error")
     failing.heal(leader)
     leader.start()
     failing.wait_ready()
     wait_equal(failing.nodes)
 
 
-def test_readers_are_told(failing):
-    """While the node goes down, no call gets a wrong answer: an error or the truth."""
+def test_reads_during_a_disk_failure_are_correct_or_fail(failing):
+    """While the node shuts down, every call returns correct data or an error."""
     node = failing.followers()[0]
     failing.put("k", "v")
     failing.fail(node, "write", "log/0")
@@ -160,4 +160,4 @@ def test_readers_are_told(failing):
                                         grpc.StatusCode.DEADLINE_EXCEEDED,
                                         grpc.StatusCode.DATA_LOSS,
                                         grpc.StatusCode.INTERNAL), error
-    wait_end(node, EXIT_DISK, "stopped serving")
+    wait_fatal_exit(node, EXIT_DISK, "stopped serving")

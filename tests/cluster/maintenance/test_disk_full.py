@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A full disk stops puts on that node with etcd's quota error, and nothing else; nothing that was
-acknowledged is lost, and it comes right by itself when there is space again."""
+"""Tests that a node with a full disk rejects only puts, with etcd's quota error. No acknowledged write is lost, and
+the node recovers automatically when space is freed."""
 
 
 import pytest
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.skipif(disk.missing() is not None, reason=str(disk.miss
 
 @pytest.fixture
 def disks(tmp_path):
-    """A cluster of three, each with a disk of its own."""
+    """Three nodes, each with its own disk."""
     cluster = Cluster(tmp_path, 3, storage={
         "memtable_entries": 64, "index_buffer_entries": 128, "log_segment_bytes": MIB,
         "log_retention_bytes": 2 * MIB, "disk_reserve_bytes": RESERVE})
@@ -40,21 +40,21 @@ def disks(tmp_path):
 
 
 def member_id(node):
-    return wait_for(node.status, f"{node.name} to answer").header.member_id
+    return wait_for(node.status, f"{node.name} to respond").header.member_id
 
 
 def shows_alarm(node, of):
-    """Whether @node says that @of is short of space."""
+    """Returns whether `node` lists a NOSPACE alarm for the member `of`."""
     return f"memberID:{member_id(of)} alarm:NOSPACE" in node.cluster.etcdctl(
         "alarm", "list", nodes=[node]).stdout
 
 
-def expect_short(node):
-    """What a node that is short of space says and does, and what the others say of it."""
-    wait_for(lambda: rejects_puts(node), f"{node.name} to refuse puts")
+def expect_low_space(node):
+    """Checks that the node rejects puts and reports that it is low on space, and that all members list its alarm."""
+    wait_for(lambda: rejects_puts(node), f"{node.name} to reject puts")
     assert shows_alarm(node, node)
     for other in node.cluster.nodes:
-        wait_for(lambda other=other: shows_alarm(other, node), f"{other.name} to know")
+        wait_for(lambda other=other: shows_alarm(other, node), f"{other.name} to list the alarm")
     status = node.cluster.etcdctl_json("endpoint", "status", nodes=[node])
     assert any("alarm:NOSPACE" in error for error in status[0]["Status"]["errors"])
     code, page = admin(node, "/health")
@@ -63,45 +63,45 @@ def expect_short(node):
     assert "strongroom_has_space 0" in admin(node, "/metrics")[1]
 
 
-def expect_room(node):
-    wait_for(lambda: put(node, "probe") is None, f"{node.name} to take puts again")
+def expect_recovered(node):
+    wait_for(lambda: put(node, "probe") is None, f"{node.name} to accept puts again")
     for other in node.cluster.nodes:
-        wait_for(lambda other=other: not shows_alarm(other, node), f"{other.name} to know")
-    # Others that were short of space may be healthy a little later, and while they are not, all are ill.
+        wait_for(lambda other=other: not shows_alarm(other, node), f"{other.name} to clear the alarm")
+    # Other nodes that were low on space may recover slightly later. Until then, every node reports unhealthy.
     wait_for(lambda: admin(node, "/health")[0] == 200, f"{node.name} to be healthy")
 
 
-def expect_cleaning(cluster, node):
-    """Deletes, compaction and linearizable reads through @node."""
+def expect_cleanup_works(cluster, node):
+    """Checks that deletes, compaction, and linearizable reads work through `node`."""
     assert cluster.etcdctl("del", "rubbish/", "--prefix", nodes=[node]).stdout.strip() != "0"
     revision = node.status().header.revision
     assert "compacted" in cluster.etcdctl("compaction", str(revision), nodes=[node]).stdout
     assert get(node, "kept") == b"kept"
 
 
-def fill_with_rubbish(node, count=40):
+def write_deletable_keys(node, count=40):
     for i in range(count):
         assert put(node, f"rubbish/{i}", b"r" * 10000) is None
 
 
 @pytest.mark.parametrize("role", ["leader", "follower"])
-def test_one_node_is_short_of_space(disks, role):
-    """Its reserve is touched: it refuses puts, and does everything else."""
+def test_one_node_is_low_on_space(disks, role):
+    """Free space is below the reserve. The node rejects puts and serves all other requests."""
     leader = disks.wait_leader()
     node = leader if role == "leader" else disks.followers()[0]
     assert put(leader, "kept", b"kept") is None
-    fill_with_rubbish(leader)
+    write_deletable_keys(leader)
     with Workload(disks) as workload:
         workload.wait_writes(5)
         node.disk.fill(leave=RESERVE // 2)
-        expect_short(node)
-        expect_cleaning(disks, node)
+        expect_low_space(node)
+        expect_cleanup_works(disks, node)
         for other in disks.nodes:
             if other is not node:
                 assert put(other, f"through/{other.name}") is None
         workload.wait_writes(20)
         node.disk.empty()
-        expect_room(node)
+        expect_recovered(node)
         assert workload.violations == []
     disks.wait_ready()
     workload.check_end(node)
@@ -110,7 +110,7 @@ def test_one_node_is_short_of_space(disks, role):
 
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_one_node_has_no_space_at_all(disks, role):
-    """Neither its log nor its database can grow: the others go on without it."""
+    """Neither the node's log nor its database can grow. The others keep serving without it."""
     leader = disks.wait_leader()
     node = leader if role == "leader" else disks.followers()[0]
     others = [other for other in disks.nodes if other is not node]
@@ -125,16 +125,16 @@ def test_one_node_has_no_space_at_all(disks, role):
             return "Raft log out of disk space" in node.log()
         wait_for(log_is_full, f"the log of {node.name} to be full")
         wait_for(lambda: all(put(other, "more") is None for other in others),
-                 "the others to go on")
+                 "the others to accept puts")
         assert disks.wait_leader() is not node
-        wait_for(lambda: rejects_puts(node), f"{node.name} to refuse puts")
+        wait_for(lambda: rejects_puts(node), f"{node.name} to reject puts")
         assert get(node, "kept", serializable=True) == b"kept"
         code, page = admin(node, "/readyz")
         assert (code, "disk" in page) == (503, True), page
         workload.wait_writes(20)
         assert node.is_running()
         node.disk.empty()
-        expect_room(node)
+        expect_recovered(node)
         assert admin(node, "/readyz")[0] == 200
         assert workload.violations == []
     disks.wait_ready()
@@ -144,7 +144,7 @@ def test_one_node_has_no_space_at_all(disks, role):
 
 
 def test_a_start_on_a_full_disk_waits_for_space(one_node):
-    """It says what is missing and where, and is no worse for having tried."""
+    """The node logs the cause and the directory, and starts normally once there is space."""
     node = one_node.nodes[0]
     waits = 'msg="startup is waiting for disk space"'
     node.disk = Disk(node.dir / "disk")
@@ -153,13 +153,13 @@ def test_a_start_on_a_full_disk_waits_for_space(one_node):
         node.write_config()
         node.disk.fill()
         node.start()
-        wait_for(lambda: waits in node.log(), "it to say so")
+        wait_for(lambda: waits in node.log(), "the node to log that it is waiting")
         line = next(line for line in node.log().splitlines() if waits in line)
         for words in (str(node.data_dir), "No space left on device", "free up"):
             assert words in line, line
         assert node.stop() == 0
         node.start()
-        wait_for(lambda: node.log().count(waits) == 2, "it to try again")
+        wait_for(lambda: node.log().count(waits) == 2, "the node to wait again")
         node.disk.empty()
         one_node.wait_ready()
         one_node.put("k", "v")
@@ -169,21 +169,21 @@ def test_a_start_on_a_full_disk_waits_for_space(one_node):
 
 
 def test_all_nodes_have_no_space(disks):
-    """Nothing is acknowledged that cannot be kept. Killed meanwhile, they start again."""
+    """No write is acknowledged unless it is durable. Nodes that are killed while their disks are full start again."""
     leader = disks.wait_leader()
     assert put(leader, "kept", b"kept") is None
-    fill_with_rubbish(leader)
+    write_deletable_keys(leader)
     with Workload(disks) as workload:
         workload.wait_writes(5)
         for node in disks.nodes:
             node.disk.fill(leave=RESERVE // 2)
         for node in disks.nodes:
-            expect_short(node)
-        expect_cleaning(disks, disks.nodes[0])
+            expect_low_space(node)
+        expect_cleanup_works(disks, disks.nodes[0])
         for node in disks.nodes:
             node.disk.fill()
         for node in disks.nodes:
-            wait_for(lambda node=node: rejects_puts(node), f"{node.name} to refuse puts")
+            wait_for(lambda node=node: rejects_puts(node), f"{node.name} to reject puts")
             assert get(node, "kept") == b"kept"
         for node in disks.nodes:
             node.kill()
@@ -195,7 +195,7 @@ def test_all_nodes_have_no_space(disks):
             node.disk.empty()
         disks.wait_ready()
         for node in disks.nodes:
-            expect_room(node)
+            expect_recovered(node)
         workload.wait_writes(10)
         assert workload.violations == []
     for node in disks.nodes:

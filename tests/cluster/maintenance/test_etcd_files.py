@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Coming from etcd with everything, and leaving for it with everything."""
+"""Tests migration from etcd and back to etcd, including history, leases, users, and roles."""
 
 import json
 import random
@@ -22,17 +22,17 @@ KEYS += [b"a/".ljust(size, b"x") for size in (466, 1000, 32768)]
 
 
 def write_history(channel, seed, steps=400):
-    """Puts, deletes and transactions, some of them large, and a compaction on the way."""
+    """Writes random puts, deletes, and transactions, some of them large, and compacts halfway."""
     kv = rpc_pb2_grpc.KVStub(channel)
-    chance = random.Random(seed)
+    chooser = random.Random(seed)
     for step in range(steps):
-        key = chance.choice(KEYS)
-        put = rpc_pb2.PutRequest(key=key, value=b"%d" % step * chance.choice([1, 10, 20000]))
-        kind = chance.randrange(6)
+        key = chooser.choice(KEYS)
+        put = rpc_pb2.PutRequest(key=key, value=b"%d" % step * chooser.choice([1, 10, 20000]))
+        kind = chooser.randrange(6)
         if kind == 0:
             kv.DeleteRange(rpc_pb2.DeleteRangeRequest(key=key, range_end=key[:1] + b"/9"))
         elif kind == 1:
-            other = chance.choice([k for k in KEYS if k != key])
+            other = chooser.choice([k for k in KEYS if k != key])
             kv.Txn(rpc_pb2.TxnRequest(success=[
                 rpc_pb2.RequestOp(request_put=put),
                 rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=other))]))
@@ -43,7 +43,7 @@ def write_history(channel, seed, steps=400):
 
 
 def grant_leases(channel):
-    """One with two keys, and one with an id that is negative."""
+    """Grants one lease with two keys and one with a negative ID."""
     lease = rpc_pb2_grpc.LeaseStub(channel)
     for number, seconds in ((77, 600), (-5, 700)):
         lease.LeaseGrant(rpc_pb2.LeaseGrantRequest(ID=number, TTL=seconds))
@@ -52,18 +52,18 @@ def grant_leases(channel):
 
 
 def check_leases(channel):
-    """They are there, and their keys go with them."""
+    """Checks that the leases exist and that revoking one deletes its keys."""
     lease = rpc_pb2_grpc.LeaseStub(channel)
     for number, seconds, keys in ((77, 600, [b"leased/1", b"leased/2"]), (-5, 700, [b"leased/3"])):
-        answer = lease.LeaseTimeToLive(rpc_pb2.LeaseTimeToLiveRequest(ID=number, keys=True))
-        assert answer.grantedTTL == seconds and sorted(answer.keys) == keys
+        response = lease.LeaseTimeToLive(rpc_pb2.LeaseTimeToLiveRequest(ID=number, keys=True))
+        assert response.grantedTTL == seconds and sorted(response.keys) == keys
     lease.LeaseRevoke(rpc_pb2.LeaseRevokeRequest(ID=77))
     left = [item[0] for item in content(channel)[0]]
     assert b"leased/1" not in left and b"leased/3" in left
 
 
 def add_users(call):
-    """Root, and a carer who reads one range."""
+    """Adds root, and a user that may read one prefix."""
     call("user", "add", "root:of all")
     call("user", "grant-role", "root", "root")
     call("role", "add", "carer")
@@ -72,7 +72,7 @@ def add_users(call):
     call("user", "grant-role", "ann", "carer")
 
 
-def test_users_move_in_with_their_passwords(one_node, tmp_path):
+def test_users_are_imported_with_their_passwords(one_node, tmp_path):
     node = one_node.nodes[0]
     with Etcd(tmp_path / "etcd") as etcd:
         etcd.etcdctl("put", "a/1", "note")
@@ -87,15 +87,15 @@ def test_users_move_in_with_their_passwords(one_node, tmp_path):
     assert node.stored_cluster_id() != first_id
     node.start()
     wait_for(lambda: one_node.etcdctl("--user", "ann:password", "get", "a/1",
-                                      check=False).stdout == "a/1\nnote\n", "what ann may read")
-    refused = one_node.etcdctl("--user", "ann:password", "put", "a/1", "x", check=False)
-    assert "permission denied" in refused.stderr
+                                      check=False).stdout == "a/1\nnote\n", "ann to read the imported key")
+    denied = one_node.etcdctl("--user", "ann:password", "put", "a/1", "x", check=False)
+    assert "permission denied" in denied.stderr
     assert "authentication failed" in one_node.etcdctl(
         "--user", "ann:wrong", "get", "a/1", check=False).stderr
 
 
 def test_imported_values_are_encrypted_by_subject(deployment):  # noqa: F811
-    """So an erasure reaches the imported history, and the backups of it."""
+    """An erasure therefore also covers the imported history and its backups."""
     cluster = deployment.cluster
     del cluster.nodes[1:]
     [node] = cluster.nodes
@@ -126,8 +126,9 @@ def test_imported_values_are_encrypted_by_subject(deployment):  # noqa: F811
     assert b"kept-secret" in after.decrypts(b"person/2/")
 
 
-def test_users_move_out_without_their_passwords(one_node, tmp_path):
-    """etcd cannot check them. Roles and permissions are there, and authentication is off."""
+def test_users_are_exported_without_their_passwords(one_node, tmp_path):
+    """etcd cannot verify Strongroom's password hashes. Roles and permissions are kept, and authentication is
+    disabled."""
     one_node.start()
     add_users(one_node.etcdctl)
     one_node.etcdctl("snapshot", "save", tmp_path / "snapshot")
@@ -137,7 +138,7 @@ def test_users_move_out_without_their_passwords(one_node, tmp_path):
         assert "[a/, a0)" in etcd.etcdctl("role", "get", "carer")
 
 
-def test_saving_in_the_clear_takes_a_role_of_its_own(one_node, tmp_path):
+def test_an_unencrypted_snapshot_requires_the_export_role(one_node, tmp_path):
     one_node.start()
     add_users(one_node.etcdctl)
     one_node.etcdctl("role", "add", "export")
@@ -150,25 +151,25 @@ def test_saving_in_the_clear_takes_a_role_of_its_own(one_node, tmp_path):
 
 
 def content(channel, revision=0):
-    """All keys at a revision, or why they cannot be read."""
+    """Returns all keys at a revision and the current revision, or the error text."""
     try:
-        answer = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(
+        response = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(
             key=b"\0", range_end=b"\0", revision=revision), timeout=60)
         return [(kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version, kv.lease)
-                for kv in answer.kvs], answer.header.revision
+                for kv in response.kvs], response.header.revision
     except grpc.RpcError as error:
         return error.details()
 
 
 def check_same(ours, theirs):
-    """At every revision that there ever was, and at one that is still to come."""
+    """Compares the content at every past revision and at one future revision."""
     last = content(theirs)[1]
     for revision in range(last + 2):
         assert content(ours, revision) == content(theirs, revision), revision
 
 
-def test_an_etcd_moves_in(one_node, tmp_path):
-    """Keys, revisions and history are there, and the next write goes on where etcd stopped."""
+def test_import_from_an_etcd_snapshot(one_node, tmp_path):
+    """Keys, revisions, and history are kept, and the next write gets the same revision as in etcd."""
     node = one_node.nodes[0]
     with Etcd(tmp_path / "etcd") as etcd:
         write_history(etcd.channel, seed=1)
@@ -186,8 +187,8 @@ def test_an_etcd_moves_in(one_node, tmp_path):
             check_leases(channel)
 
 
-def test_we_move_out_to_an_etcd(one_node, tmp_path):
-    """etcdctl saves, checks and restores our state as if it were etcd's own."""
+def test_export_to_etcd(one_node, tmp_path):
+    """etcdctl saves, checks, and restores Strongroom's state as if it were etcd's."""
     one_node.start()
     node = one_node.nodes[0]
     with node.channel() as channel:
@@ -204,8 +205,8 @@ def test_we_move_out_to_an_etcd(one_node, tmp_path):
 
 def hash_of(channel, token=None):
     call = channel.unary_unary("/etcdserverpb.Maintenance/HashKV", None, messages.HashKVResponse.FromString)
-    answer = call(b"", metadata=[("token", token)] if token else [], timeout=120)
-    return answer.hash, answer.header.revision, answer.compact_revision
+    response = call(b"", metadata=[("token", token)] if token else [], timeout=120)
+    return response.hash, response.header.revision, response.compact_revision
 
 
 def hash_as_root(channel):
@@ -213,8 +214,8 @@ def hash_as_root(channel):
     return hash_of(channel, rpc_pb2_grpc.AuthStub(channel).Authenticate(request, timeout=60).token)
 
 
-def test_a_live_etcd_moves_in_and_out_again(one_node, tmp_path):
-    """With users, roles, leases and 100,000 keys. HashKV is the same all the way."""
+def test_import_from_a_live_etcd_and_export_again(one_node, tmp_path):
+    """Includes users, roles, leases, and 100,000 keys. HashKV is the same at every step."""
     node = one_node.nodes[0]
     root = ("--user", "root:of all")
     (tmp_path / "password").write_text("of all\n")
@@ -231,13 +232,13 @@ def test_a_live_etcd_moves_in_and_out_again(one_node, tmp_path):
         first = hash_as_root(etcd.channel)
         command = ("cluster", "import-etcd", "--config", node.config_path, "--endpoints",
                    f"127.0.0.1:{free_port()},http://127.0.0.1:{etcd.port}")
-        refused = one_node.strongroom(*command, check=False)
-        assert "user name is empty" in refused.stderr and not node.data_dir.exists()
+        denied = one_node.strongroom(*command, check=False)
+        assert "user name is empty" in denied.stderr and not node.data_dir.exists()
         made = one_node.strongroom(*command, "--user", "root", "--password-file", tmp_path / "password")
         assert "STILL RECEIVING WRITES" not in made.stderr
     node.start()
     wait_for(lambda: one_node.etcdctl(*root, "role", "add", "export", check=False).returncode == 0,
-             "root to be let in")
+             "root to log in")
     with node.channel() as channel:
         assert hash_as_root(channel) == first
     one_node.etcdctl(*root, "user", "grant-role", "root", "export")
@@ -250,7 +251,7 @@ def test_a_live_etcd_moves_in_and_out_again(one_node, tmp_path):
         check_leases(etcd.channel)
 
 
-def test_a_live_etcd_moves_in_over_tls(one_node, tmp_path):
+def test_import_from_a_live_etcd_over_tls(one_node, tmp_path):
     node, pki, port = one_node.nodes[0], one_node.pki, free_port()
     with Etcd(tmp_path / "etcd", "--client-cert-auth", "--trusted-ca-file", pki.path("ca.crt"),
               "--cert-file", pki.path("n1.crt"), "--key-file", pki.path("n1.key"),
@@ -264,10 +265,10 @@ def test_a_live_etcd_moves_in_over_tls(one_node, tmp_path):
     assert one_node.get("a/1") == "note"
 
 
-def test_what_cannot_move_in_is_refused(one_node, tmp_path):
+def test_invalid_imports_are_rejected(one_node, tmp_path):
     node = one_node.nodes[0]
 
-    def refuse(file):
+    def import_error(file):
         result = one_node.strongroom("cluster", "import-etcd", "--from", file, "--config", node.config_path,
                                      check=False)
         assert result.returncode == 1 and not node.data_dir.exists()
@@ -276,7 +277,7 @@ def test_what_cannot_move_in_is_refused(one_node, tmp_path):
     with Etcd(tmp_path / "etcd") as etcd:
         rpc_pb2_grpc.KVStub(etcd.channel).Put(rpc_pb2.PutRequest(key=b"k" * 32769, value=b"v"))
         etcd.etcdctl("snapshot", "save", tmp_path / "snapshot")
-    assert "revision 2 has a key of 32769 bytes; the limit is 32768" in refuse(
+    assert "revision 2 has a key of 32769 bytes; the limit is 32768" in import_error(
         tmp_path / "snapshot")
-    assert "it has no SHA-256 at its end" in refuse(tmp_path / "etcd/member/snap/db")
-    assert "No such file" in refuse(tmp_path / "none")
+    assert "it has no SHA-256 at its end" in import_error(tmp_path / "etcd/member/snap/db")
+    assert "No such file" in import_error(tmp_path / "none")

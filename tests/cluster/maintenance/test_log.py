@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The log of a node: whoever reads it, or does not, and what is in it."""
+"""Tests that a blocked log reader does not block a node, and that a fatal log line can be parsed."""
 
 import fcntl
 import json
@@ -14,7 +14,7 @@ from harness.cluster import STRONGROOMD
 
 @pytest.fixture
 def full_pipe():
-    """(its end to write, its end to read): not a byte fits."""
+    """The write end and the read end of a full pipe."""
     reader, writer = os.pipe()
     fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, 4096)
     os.set_blocking(writer, False)
@@ -34,8 +34,8 @@ def start(node, log):
                                     stdin=subprocess.DEVNULL)
 
 
-def test_a_node_whose_log_nobody_reads_serves_and_stops(one_node, full_pipe):
-    """As with 2> >(sleep): calls, health and the end of the node wait for nobody."""
+def test_a_node_with_a_blocked_log_serves_and_stops(one_node, full_pipe):
+    """As with `2> >(sleep)`. Calls, health checks, and shutdown must not block."""
     writer, _ = full_pipe
     node = one_node.nodes[0]
     start(node, writer)
@@ -43,11 +43,11 @@ def test_a_node_whose_log_nobody_reads_serves_and_stops(one_node, full_pipe):
     one_node.put("colour", "blue")
     assert one_node.get("colour") == "blue"
     assert admin(node, "/readyz")[0] == 200
-    assert os.get_blocking(writer)  # the pipe belongs to others, too
+    assert os.get_blocking(writer)  # other processes share the pipe's flags
     assert node.stop() == 0
 
 
-def test_a_failed_start_ends_though_nobody_reads_why(one_node, full_pipe):
+def test_a_failed_start_exits_with_a_blocked_log(one_node, full_pipe):
     writer, _ = full_pipe
     node = one_node.nodes[0]
     node.data_dir.mkdir()
@@ -57,7 +57,7 @@ def test_a_failed_start_ends_though_nobody_reads_why(one_node, full_pipe):
 
 
 def test_the_reason_of_a_failed_start_can_be_parsed(one_node):
-    """Quotes in it neither end the value nor the line."""
+    """Quotes in the reason are escaped."""
     node = one_node.nodes[0]
     config = node.config()
     node.data_dir = node.dir / 'quo"ted'

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What etcd's operators do, with etcdctl; and history that goes by itself."""
+"""Tests etcdctl's maintenance commands and automatic compaction."""
 
 import json
 
@@ -9,14 +9,14 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness.cluster import Cluster, wait_for
 
 
-def test_members_have_the_hash_of_an_etcd(shared):
-    """As all have the same history, all say the same, and the two of etcdctl's commands agree."""
+def test_members_report_the_same_hash(shared):
+    """Members with the same history report the same hash."""
     for i in range(50):
         assert shared.etcdctl("put", f"hash/{i % 7}", str(i)).returncode == 0
     shared.etcdctl("del", "hash/3")
 
     def hashes():
-        """Of all members at one revision."""
+        """Returns the hashes of all members, or False unless they are at the same revision."""
         result = shared.etcdctl("endpoint", "hashkv", "--write-out", "json")
         found = [item["HashKV"] for item in json.loads(result.stdout)]
         same = len({item["header"]["revision"] for item in found}) == 1
@@ -33,7 +33,7 @@ def test_there_is_nothing_to_defragment(shared):
     assert "nothing to defragment" in shared.nodes[0].log()
 
 
-def test_history_goes_by_itself(tmp_path):
+def test_history_is_compacted_automatically(tmp_path):
     cluster = Cluster(tmp_path, 3, storage={"history_retention": "1s"})
     try:
         cluster.start()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a node writes depends on its disk."""
+"""Tests that the Raft log uses direct I/O only where the disk and the configuration allow it."""
 
 import os
 import pathlib
@@ -14,8 +14,8 @@ from harness.faults import disk
 def writes_directly(node):
     process = pathlib.Path(f"/proc/{node.process.pid}")
     found = disk.run_as_root("find", process / "fd", "-lname", "*.seg", "-printf", "%f ").stdout.split()
-    told = disk.run_as_root("cat", *(process / "fdinfo" / fd for fd in found), "/dev/null").stdout
-    flags = [int(number, 8) for number in re.findall(r"flags:\s*(\d+)", told)]
+    fdinfo = disk.run_as_root("cat", *(process / "fdinfo" / fd for fd in found), "/dev/null").stdout
+    flags = [int(number, 8) for number in re.findall(r"flags:\s*(\d+)", fdinfo)]
     (written,) = [each for each in flags if each & os.O_RDWR]
     return bool(written & os.O_DIRECT)
 

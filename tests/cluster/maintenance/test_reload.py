@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A new configuration while the node serves: each kind of setting has its effect, or none has."""
+"""Tests configuration reloads on a running node. Each kind of setting takes effect, and an invalid file changes
+nothing."""
 
 import shutil
 import signal
@@ -51,7 +52,7 @@ def test_settings_take_effect(node):
         assert can_call(node) and "connections rejected" not in node.log()
 
 
-def test_the_audit_begins_and_tells_of_reloads(node):
+def test_a_reload_starts_auditing_and_is_audited(node):
     cluster = node.cluster
     reload(node, {"audit.enabled": True})
     audited.wait_on(cluster)
@@ -60,10 +61,10 @@ def test_the_audit_begins_and_tells_of_reloads(node):
     cluster.get("person/after")
     assert [entry["keys"][0]["key"] for entry in audited.search(cluster, "--prefix", "person/")] == ["person/after"]
     wait_for(lambda: any(entry["operation"] == "node.reload" and entry["detail"].endswith(": audit.read_prefixes")
-                         for entry in audited.search(cluster)), "the reload in the audit")
+                         for entry in audited.search(cluster)), "the reload in the audit log")
 
 
-def test_a_file_that_does_not_pass_changes_nothing(node):
+def test_an_invalid_file_changes_nothing(node):
     for wrong, reason in [({"client.lops": 1}, "client.lops"),
                           ({"peer.tls.crl": "/none"}, "/none"),
                           ({"encryption.master_key.file": "/none"}, "/none"),
@@ -71,7 +72,7 @@ def test_a_file_that_does_not_pass_changes_nothing(node):
                           ({"data_dir": node.dir}, "data_dir"),
                           (backup_settings(node, "a", recovery_keys=["/none"]), "recovery_keys"),
                           (backup_settings(node, "a", allowed_regions=["near"]), "region")]:
-        result = reload(node, {"cluster.administrators": ["nobody"], **wrong}, check=False)
+        result = reload(node, {"cluster.administrators": ["unknown"], **wrong}, check=False)
         assert not result["reloaded"] and reason in result["error"]
     assert "strongroom_reload_rejected 1" in admin(node, "/metrics")[1]
     assert reload(node, {})["changed"] == []
@@ -100,7 +101,7 @@ def test_targets_schedules_and_recovery_keys(node):
 
 @soak_only
 def test_reloads_under_load(node):
-    """Most telling with a daemon that is built with ThreadSanitizer."""
+    """Most useful with a daemon that is built with ThreadSanitizer."""
     with Workload(node.cluster, call_timeout_s=60) as workload:
         for i in range(1, 50):
             node.zone = f"zone-{i}"
@@ -138,8 +139,8 @@ def test_the_ca_is_replaced_under_load_and_no_call_fails(cluster, record_propert
             cluster.wait_caught_up()
             before = count("peer link migrated")
             change_ca(cluster, reconnect)
-            wait_for(lambda: count("peer link migrated") >= before + 6, "all links to move")
-            time.sleep(5 if SOAK else 0)  # one that still has an old certificate would be cut
+            wait_for(lambda: count("peer link migrated") >= before + 6, "all peer links to migrate")
+            time.sleep(5 if SOAK else 0)  # a link that still used an old certificate would be closed
             workload.wait_writes(20)
         cluster.put("mark", "after")
         assert "after" in next_line(watch)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each runbook in docs/operations does what it says, with its own commands, under load."""
+"""Tests the runbooks in docs/operations by running their commands, under load where possible."""
 
 import os
 import re
@@ -14,13 +14,13 @@ from harness.stock import Load
 
 
 def zones_survivable(cluster, expected):
-    """The cluster can lose this many zones; what is told each second has to get there."""
+    """Waits until the cluster reports that it can survive the loss of this many zones."""
     wait_for(lambda: cluster.members()["zones_survivable"] == expected,
              f"{expected} zones to be survivable")
 
 
-def runs_of(cluster, runs):
-    """All of runs, one after the other, while clients work; no call of theirs may fail."""
+def run_under_load(cluster, runs):
+    """Calls each of `runs` in order while clients read and write. No client call may fail."""
     zones_survivable(cluster, 1)
     with Load([node for node in cluster.nodes if node.is_running()], writers=2, readers=1) as load:
         wait_for(lambda: len(load.written) >= 20 or load.failures, "the load to run")
@@ -33,7 +33,7 @@ def runs_of(cluster, runs):
 
 
 def new_node(cluster, name, zone):
-    """A machine that is ready to join, and the variables that describe it in the runbooks."""
+    """Returns a node that is ready to join, and the runbook variables that describe it."""
     token_file = cluster.dir / f"{name}.token"
     node = cluster.new_node(name, zone, token_file)
     return node, {"NAME": name, "ZONE": zone, "PEER_ADDRESS": node.peer_address,
@@ -47,8 +47,8 @@ def add(cluster, name, zone):
     assert not (cluster.dir / f"{name}.token").exists()
 
 
-def removed_by_itself(node):
-    """Its node has learned it: it stops, says so, and does not start again."""
+def expect_removed(node):
+    """Checks that a removed member exits, logs why, and cannot start again."""
     assert node.wait_exit() == 3
     assert "removed" in node.log()
     again = node.run_once()
@@ -56,23 +56,23 @@ def removed_by_itself(node):
 
 
 def test_rolling_restart(cluster):
-    runs_of(cluster, [Runbook(cluster, "rolling-restart", node, NAME=node.name).run
-                      for node in cluster.nodes])
+    run_under_load(cluster, [Runbook(cluster, "rolling-restart", node, NAME=node.name).run
+                             for node in cluster.nodes])
 
 
 def test_rolling_upgrade(cluster):
-    runs_of(cluster, [Runbook(cluster, "rolling-upgrade", node, NAME=node.name,
-                              CONFIG=node.config_path).run for node in cluster.nodes])
+    run_under_load(cluster, [Runbook(cluster, "rolling-upgrade", node, NAME=node.name,
+                                     CONFIG=node.config_path).run for node in cluster.nodes])
 
 
 def test_drain(cluster):
     node = cluster.wait_leader()
 
     def work(number):
-        if number == 1:  # drained: its process ends with 0
+        if number == 1:  # a drained node exits with code 0
             assert node.wait_exit() == 0
-    runs_of(cluster, [lambda: Runbook(cluster, "drain", node, NAME=node.name).run(work)])
-    wait_for(lambda: cluster.leader() is node, "leadership to be back")
+    run_under_load(cluster, [lambda: Runbook(cluster, "drain", node, NAME=node.name).run(work)])
+    wait_for(lambda: cluster.leader() is node, "leadership to return")
 
 
 def test_change_an_address(cluster):
@@ -80,17 +80,17 @@ def test_change_an_address(cluster):
     port = free_port()
 
     def move(number):
-        if number == 2:  # it is stopped: its file says the new address
+        if number == 2:  # the node is stopped: configure the new address
             node.peer_port = port
             node.write_config()
-    runs_of(cluster, [lambda: Runbook(cluster, "change-address", node, NAME=node.name,
-                                      PEER_ADDRESS=f"127.0.0.1:{port}").run(move)])
+    run_under_load(cluster, [lambda: Runbook(cluster, "change-address", node, NAME=node.name,
+                                             PEER_ADDRESS=f"127.0.0.1:{port}").run(move)])
     assert cluster.members()["members"][node.name]["peer_address"] == f"127.0.0.1:{port}"
     zones_survivable(cluster, 1)
 
 
-def test_a_moved_node_may_be_the_first_that_is_asked(cluster):
-    """It hears nobody, so it cannot judge the change."""
+def test_a_moved_node_may_be_the_first_endpoint(cluster):
+    """The moved node receives no peer messages, so it cannot validate the change."""
     zones_survivable(cluster, 1)
     leader, node = cluster.wait_leader(), cluster.followers()[0]
     assert node.stop() == 0
@@ -119,7 +119,7 @@ def test_replace_a_dead_node(cluster):
     members = cluster.members()["members"]
     assert sorted(members) == sorted([*(other.name for other in survivors), "n4"])
     assert members["n4"]["role"] == "voter"
-    # The dead one wakes up after all.
+    # The dead node unexpectedly returns.
     dead.start()
     assert dead.wait_exit() != 0
     assert "removed" in dead.log()
@@ -128,46 +128,46 @@ def test_replace_a_dead_node(cluster):
 
 
 def test_grow_to_five_and_shrink_to_three(cluster):
-    runs_of(cluster, [lambda: add(cluster, "n4", "a"), lambda: add(cluster, "n5", "b")])
+    run_under_load(cluster, [lambda: add(cluster, "n4", "a"), lambda: add(cluster, "n5", "b")])
     members = cluster.members()["members"]
     assert [members[f"n{i}"]["role"] for i in range(1, 6)] == ["voter"] * 5
-    # Those that were there first go: nothing hangs on them.
-    going = cluster.nodes[:2]
+    # Remove two of the initial members, to show that nothing depends on them.
+    leaving = cluster.nodes[:2]
     survivors = cluster.nodes[2:]
     with Load(survivors, writers=2, readers=1) as load:
-        Runbook(cluster, "shrink-to-three", going[0], FIRST=going[0].name,
-                SECOND=going[1].name).run()
+        Runbook(cluster, "shrink-to-three", leaving[0], FIRST=leaving[0].name,
+                SECOND=leaving[1].name).run()
     assert load.failures == []
-    for node in going:
-        removed_by_itself(node)
+    for node in leaving:
+        expect_removed(node)
         cluster.untrack(node)
     zones_survivable(cluster, 1)
     cluster.still_serves()
 
 
 def test_remove_a_node(cluster):
-    """Four are no better than three: the one that is too many goes."""
-    runs_of(cluster, [lambda: add(cluster, "n4", "a")])
+    """Four voters tolerate no more failures than three, so one is removed."""
+    run_under_load(cluster, [lambda: add(cluster, "n4", "a")])
     node = cluster.nodes[0]
 
-    def look(number):
+    def check_removed(number):
         if number == 2:
-            removed_by_itself(node)
-    Runbook(cluster, "remove-a-node", node, NAME=node.name).run(look)
+            expect_removed(node)
+    Runbook(cluster, "remove-a-node", node, NAME=node.name).run(check_removed)
     cluster.untrack(node)
     zones_survivable(cluster, 1)
     cluster.still_serves()
 
 
-def damage(node):
-    """One byte of its log, as a bad disk would."""
+def corrupt_log(node):
+    """Flips one bit of the node's Raft log, as a faulty disk would."""
     segment = sorted((node.data_dir / "log").glob("*.seg"))[0]
     data = bytearray(segment.read_bytes())
     data[600] ^= 1
     segment.write_bytes(data)
 
 
-@pytest.mark.parametrize("what", ["damaged", "lost"])
+@pytest.mark.parametrize("what", ["corrupt", "lost"])
 def test_rebuild(cluster, what):
     zones_survivable(cluster, 1)
     node = cluster.wait_leader() if what == "lost" else cluster.followers()[0]
@@ -176,7 +176,7 @@ def test_rebuild(cluster, what):
     if what == "lost":
         shutil.rmtree(node.data_dir)
     else:
-        damage(node)
+        corrupt_log(node)
         assert node.run_once().returncode == 4
     old_id = cluster.members([n for n in cluster.nodes if n is not node])["members"][node.name]["id"]
     output = Runbook(cluster, "rebuild", node, NAME=node.name, CONFIG=node.config_path).run()
@@ -185,13 +185,13 @@ def test_rebuild(cluster, what):
     assert cluster.get("before", nodes=[node]) == "1"
     zones_survivable(cluster, 1)
     cluster.still_serves()
-    # Without the old directory it stays what it is.
+    # The rebuilt node restarts normally without the old directory.
     assert node.stop() == 0
     node.start()
     cluster.wait_ready()
 
 
-def test_lost_majority(cluster):
+def test_lost_quorum(cluster):
     for i in range(20):
         cluster.put(f"key/{i}", str(i))
     node = cluster.nodes[0]
@@ -199,7 +199,7 @@ def test_lost_majority(cluster):
         other.kill()
     old = node.data_dir
     for path in [*(old / "log").iterdir(), *(old / "state").iterdir()]:
-        os.utime(path, (time.time() - 120,) * 2)  # two minutes later
+        os.utime(path, (time.time() - 120,) * 2)  # as if two minutes had passed
     node.data_dir = node.dir / "new"
     node.write_config()
     cluster.nodes = [node]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A start leaves most of the data unread, and the scrub checks it (decision 0050)."""
+"""Tests that the scrub verifies the data that startup does not read (decision 0050)."""
 
 import json
 import signal
@@ -18,7 +18,7 @@ A_DAY_MS = 86400000
 
 @pytest.fixture
 def node(tmp_path):
-    """Stopped, with 2 MB that no start reads."""
+    """A stopped node with 2 MB of data that startup does not read."""
     cluster = Cluster(tmp_path, 1, storage={
         "start_check_bytes": 1, "memtable_entries": 16, "index_buffer_entries": 16})
     try:
@@ -46,13 +46,13 @@ def serve(node, **storage):
     wait_for(lambda: node.log().count('msg="up"') > ups, "the node to be up")
 
 
-def test_a_pass_keeps_its_rate_and_outlives_the_process(node):
-    (node.data_dir / "state" / "scrub").unlink()  # as after an upgrade: it never had a pass
+def test_a_pass_is_rate_limited_and_resumes_after_a_restart(node):
+    (node.data_dir / "state" / "scrub").unlink()  # as if no pass had ever run
     rate = 256 << 10
-    began = time.monotonic()
+    started = time.monotonic()
     serve(node, scrub_interval="100ms", scrub_bytes_per_second=rate)
-    wait_for(lambda: 0.05 <= metric(node, "scrub_progress_ratio") < 1, "a part of a pass")
-    assert metric(node, "scrub_read_bytes_total") < rate * (time.monotonic() - began + 1)
+    wait_for(lambda: 0.05 <= metric(node, "scrub_progress_ratio") < 1, "a pass to make progress")
+    assert metric(node, "scrub_read_bytes_total") < rate * (time.monotonic() - started + 1)
     assert node.stop() == 0
 
     serve(node, scrub_interval="1d", scrub_bytes_per_second=64 << 10)
@@ -61,7 +61,7 @@ def test_a_pass_keeps_its_rate_and_outlives_the_process(node):
     node.kill()
 
     serve(node, scrub_bytes_per_second=1 << 30)
-    wait_for(lambda: metric(node, COMPLETED) > 0, "the end of the pass")
+    wait_for(lambda: metric(node, COMPLETED) > 0, "the pass to complete")
     expected = {"percent": 100, "completed_ms": metric(node, COMPLETED) * 1000}
     node.kill()
 
@@ -70,9 +70,9 @@ def test_a_pass_keeps_its_rate_and_outlives_the_process(node):
     assert json.loads(node.cluster.strongroom("status", "--json").stdout)["scrub"] == expected
 
 
-def test_damage_that_nobody_reads_ends_the_node_for_good(node):
+def test_corruption_in_unread_data_stops_the_node_and_prevents_a_restart(node):
     path = node.data_dir / "state" / "data.mdb"
-    mark = node.data_dir / "state" / "needs-check"
+    marker = node.data_dir / "state" / "needs-check"
 
     def flip():  # in one of the large values
         with open(path, "r+b") as file:
@@ -84,12 +84,12 @@ def test_damage_that_nobody_reads_ends_the_node_for_good(node):
     start(node, scrub_interval="100ms")
     assert node.wait_exit() == EXIT_CORRUPT
     assert 'msg="stopped serving" reason="scrub of' in node.log()
-    refused = node.run_once()
-    assert refused.returncode == EXIT_CORRUPT and "failed to start" in refused.stderr
+    restarted = node.run_once()
+    assert restarted.returncode == EXIT_CORRUPT and "failed to start" in restarted.stderr
 
     flip()
     serve(node)
-    assert not mark.exists()
-    node.process.send_signal(signal.SIGBUS)  # as a page that cannot be read does
+    assert not marker.exists()
+    node.process.send_signal(signal.SIGBUS)  # the signal for an unreadable page
     node.wait_exit()
-    assert mark.exists()
+    assert marker.exists()

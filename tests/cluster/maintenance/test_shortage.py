@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""File descriptors that are used up, by whomever: a node waits for some, and its disk is not broken."""
+"""Tests that a node that runs out of file descriptors waits for more, instead of treating that as a disk failure."""
 
 import os
 import resource
@@ -21,24 +21,24 @@ def segments(tmp_path):
         cluster.close()
 
 
-def allow(node, descriptors):
-    """The soft limit of a process that runs."""
+def limit_descriptors(node, descriptors):
+    """Sets the soft limit on file descriptors of a running node. None restores the hard limit."""
     hard = resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE)[1]
     return resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (descriptors or hard, hard))
 
 
-@pytest.mark.parametrize("who", ["leader", "follower"])
-def test_a_node_without_descriptors_waits_for_some(segments, who):
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_a_node_without_descriptors_waits_for_some(segments, role):
     leader = segments.wait_leader()
-    node = leader if who == "leader" else segments.followers()[0]
+    node = leader if role == "leader" else segments.followers()[0]
     others = [other for other in segments.nodes if other is not node]
-    allow(node, len(os.listdir(f"/proc/{node.process.pid}/fd")) // 2)
+    limit_descriptors(node, len(os.listdir(f"/proc/{node.process.pid}/fd")) // 2)
     wait_for(lambda: segments.etcdctl("put", "large", "v" * 100000, nodes=others, check=False) and
-             "Raft log out of disk space" in node.log(), "the node to run out of them")
+             "Raft log out of disk space" in node.log(), "the node to run out of file descriptors")
     assert "Too many open files" in node.log()
     for i in range(5):
         wait_for(lambda i=i: segments.etcdctl("put", f"meanwhile/{i}", "v", nodes=others,
-                                              check=False).returncode == 0, "the others to go on")
-    allow(node, None)
+                                              check=False).returncode == 0, "the others to accept puts")
+    limit_descriptors(node, None)
     wait_equal(segments.nodes)
     segments.still_serves()

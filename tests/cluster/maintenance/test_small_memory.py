@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A node with 256 MiB of memory delays or rejects what does not fit, and stays within its limit."""
+"""Tests that a node with 256 MiB of memory delays or rejects requests that do not fit, and stays within its limit."""
 
 from concurrent.futures import ThreadPoolExecutor
 

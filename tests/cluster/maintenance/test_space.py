@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each way out of a full database in docs/operations/space.md, followed until puts work again.
-Freeing the disk of other files is in test_disk_full.py."""
+"""Tests each remedy for a full database in docs/operations/space.md, until puts work again.
+
+test_disk_full.py covers freeing space by deleting other files.
+"""
 
 import concurrent.futures
 import os
@@ -109,7 +111,7 @@ def test_retention_keeps_a_small_disk_from_filling(small_disk):
     wait_for_puts(node)
 
 
-def test_a_quota_is_left_by_raising_it_or_by_deleting(one_node):
+def test_raising_the_quota_or_deleting_data_clears_the_alarm(one_node):
     node = start_alone(one_node, quota_bytes=2 * MIB)
     with urllib.request.urlopen(f"https://127.0.0.1:{node.client_port}/metrics", context=one_node.tls_context(alpn=())) as page:
         assert f"etcd_server_quota_backend_bytes {2 * MIB}\n" in page.read().decode()

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A node that cannot be trusted does not start, and says why on standard error."""
+"""Tests that a node with an invalid configuration, key, or data directory does not start, and prints the reason on
+standard error."""
 
 import os
 import shutil
@@ -58,7 +59,7 @@ def test_configuration_names_the_line(one_node):
 
 @pytest.mark.parametrize("text", ["", "name: [", "\t\tname: x", "name: a\nname: b\n", "- 1\n"],
                          ids=["empty", "open", "tabs", "twice", "list"])
-def test_no_configuration_at_all(one_node, text):
+def test_unparsable_configuration(one_node, text):
     node = one_node.nodes[0]
     node.config_path.write_text(text)
     expect_exit(node, 2, str(node.config_path))
@@ -70,10 +71,10 @@ def test_missing_configuration(one_node):
     expect_exit(node, 2, str(node.config_path))
 
 
-# ---- Keys and data: exit code 1; damage: exit code 4 ----
+# ---- Keys and data: exit code 1; corruption: exit code 4 ----
 
-def born(one_node):
-    """A node with data, stopped."""
+def stopped_node(one_node):
+    """Returns a stopped node that has data."""
     node = one_node.nodes[0]
     one_node.start()
     one_node.put("k", "v")
@@ -81,8 +82,8 @@ def born(one_node):
     return node
 
 
-def expect_still_good(cluster, node):
-    """Nothing of what went wrong has harmed the data."""
+def expect_intact(cluster, node):
+    """Checks that the failed starts have left the data intact."""
     node.write_config()
     node.start()
     cluster.wait_ready()
@@ -90,8 +91,8 @@ def expect_still_good(cluster, node):
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="the files have to be root's")
-def test_keys_that_root_gives_to_a_group_are_taken(one_node):
-    """As Kubernetes mounts them."""
+def test_group_readable_keys_owned_by_root_are_accepted(one_node):
+    """Kubernetes mounts secrets this way."""
     node = one_node.nodes[0]
     os.chmod(node.master_key_path, 0o440)
     os.chmod(one_node.pki.path(f"{node.name}.key"), 0o440)
@@ -99,15 +100,15 @@ def test_keys_that_root_gives_to_a_group_are_taken(one_node):
     one_node.put("k", "v")
 
 
-def new_kek(node):
-    path = node.dir / "other-kek"
+def new_master_key(node):
+    path = node.dir / "other-master-key"
     subprocess.run([STRONGROOM, "key", "generate", "master", "--out", path], check=True, capture_output=True)
     return path
 
 
-def test_wrong_missing_and_open_kek(one_node):
-    node = born(one_node)
-    other = new_kek(node)
+def test_wrong_missing_and_world_readable_master_key(one_node):
+    node = stopped_node(one_node)
+    other = new_master_key(node)
     write_config(node, lambda c: c["encryption"]["master_key"].update(file=other))
     expect_exit(node, 1, "failed to start", "keyring")
     write_config(node, lambda c: c["encryption"]["master_key"].update(file=node.dir / "nowhere"))
@@ -116,19 +117,19 @@ def test_wrong_missing_and_open_kek(one_node):
     node.write_config()
     expect_exit(node, 1, "failed to start", str(node.master_key_path), "mode 444 is too permissive")
     os.chmod(node.master_key_path, 0o400)
-    short = node.dir / "short-kek"
+    short = node.dir / "short-master-key"
     short.write_text("abc")
     os.chmod(short, 0o400)
     write_config(node, lambda c: c["encryption"]["master_key"].update(file=short))
     expect_exit(node, 1, "failed to start", "expected 32 bytes or 64 hexadecimal digits")
-    expect_still_good(one_node, node)
+    expect_intact(one_node, node)
 
 
 def test_data_of_another_cluster_and_member(one_node):
-    node = born(one_node)
+    node = stopped_node(one_node)
     write_config(node, lambda c: c["cluster"].update(name="other"))
     expect_exit(node, 1, "failed to start", "belongs to another cluster", "cluster.name", r'as \"test\"')
-    expect_still_good(one_node, node)
+    expect_intact(one_node, node)
 
 
 def test_data_of_another_member(tmp_path):
@@ -156,7 +157,7 @@ def test_data_of_another_member(tmp_path):
 
 
 def test_data_of_a_newer_format(one_node):
-    node = born(one_node)
+    node = stopped_node(one_node)
     path = node.data_dir / "format"
     text = path.read_text()
 
@@ -174,12 +175,12 @@ def test_data_of_a_newer_format(one_node):
     path.write_text(lines.replace("started=1", "started=0") + text[text.index("crc32="):])
     expect_exit(node, 4, "failed to start", "truncated or corrupt", "rebuild")
     path.write_text(text)
-    expect_still_good(one_node, node)
+    expect_intact(one_node, node)
 
 
 @pytest.mark.parametrize("part", ["keyring", "log", "state", "format"])
-def test_lost_parts(one_node, part):
-    node = born(one_node)
+def test_missing_files_in_the_data_directory(one_node, part):
+    node = stopped_node(one_node)
     path = node.data_dir / part
     kept = node.dir / "kept"
     shutil.move(path, kept)
@@ -187,7 +188,7 @@ def test_lost_parts(one_node, part):
     if path.is_dir():
         shutil.rmtree(path)
     shutil.move(kept, path)
-    expect_still_good(one_node, node)
+    expect_intact(one_node, node)
 
 
 def flip_byte(path, offset):
@@ -198,15 +199,15 @@ def flip_byte(path, offset):
         file.write(bytes([byte[0] ^ 1]))
 
 
-def test_damaged_keyring(one_node):
-    node = born(one_node)
+def test_corrupt_keyring(one_node):
+    node = stopped_node(one_node)
     path = node.data_dir / "keyring"
     os.chmod(path, 0o600)
     offset = path.stat().st_size // 2
     flip_byte(path, offset)
     expect_exit(node, 1, "failed to start", "keyring")
     flip_byte(path, offset)
-    expect_still_good(one_node, node)
+    expect_intact(one_node, node)
 
 
 def test_directory_in_use(one_node):

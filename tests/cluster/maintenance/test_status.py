@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What `strongroom status` says while a node knows little: after a start, and after an election."""
+"""Tests `strongroom status` while a node's information is incomplete: after startup and after an election."""
 
 import urllib.request
 from contextlib import closing
@@ -7,11 +7,11 @@ from contextlib import closing
 from harness.cluster import Cluster, wait_for
 
 
-def test_what_no_leader_has_told_is_null(tmp_path):
+def test_member_progress_is_null_until_a_leader_reports_it(tmp_path):
     with closing(Cluster(tmp_path, 3)) as cluster:
         cluster.bootstrap()
         cluster.nodes[0].start()
-        wait_for(cluster.nodes[0].status, "the node to answer")
+        wait_for(cluster.nodes[0].status, "the node to respond")
         status = cluster.members()
         assert status["progress_age_ms"] is None
         assert all(member["up"] is member["lag_entries"] is None for member in status["members"].values())
@@ -24,7 +24,7 @@ def test_the_first_report_of_a_new_leader(tmp_path):
         old, others = cluster.wait_leader(), cluster.followers()
         old.kill()
         members = wait_for(lambda: (found := cluster.members(others)["members"])[old.name]["up"] is False and found,
-                           "the old leader to be missed")
+                           "the old leader to be reported as down")
         assert all(members[node.name]["up"] for node in others)
         assert members[old.name]["lag_entries"] is None
         assert members[old.name]["version"] == members[others[0].name]["version"] != ""

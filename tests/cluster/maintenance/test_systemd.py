@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a node tells systemd. tests/systems has the real one."""
+"""Tests a node's systemd notifications with a fake service manager. tests/systems uses the real systemd."""
 
 import ctypes
 import os
@@ -17,7 +17,7 @@ PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 
 @pytest.fixture
 def ready(tmp_path):
-    """One node of three, so without a majority, that has said that it is ready."""
+    """One node of three, and so without a quorum, that has sent READY=1."""
     with closing(Cluster(tmp_path, 3)) as cluster, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         cluster.bootstrap()
         node = cluster.nodes[0]
@@ -27,7 +27,7 @@ def ready(tmp_path):
         yield node, manager
 
 
-def test_a_start_that_waits_keeps_asking_for_time(one_node):
+def test_a_waiting_startup_keeps_extending_its_timeout(one_node):
     node = one_node.nodes[0]
     with socket.create_server(("127.0.0.1", 0)) as silent, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         node.join = {"peers": [f"127.0.0.1:{silent.getsockname()[1]}"]}
@@ -49,7 +49,7 @@ def test_a_stop_is_announced(ready):
     wait_notification(manager, "STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=70000000")
 
 
-def test_a_stuck_loop_starves_the_watchdog(ready):
+def test_a_stuck_loop_stops_the_watchdog_notifications(ready):
     node, manager = ready
     thread, = (int(comm.parent.name) for comm in Path(f"/proc/{node.process.pid}/task").glob("*/comm")
                if comm.read_text() == "sr-consensus\n")
@@ -66,7 +66,7 @@ def test_a_stuck_loop_starves_the_watchdog(ready):
         ptrace(PTRACE_INTERRUPT, thread, None, None)
         os.waitpid(thread, 0)
         manager.settimeout(0.8)
-        wait_for(is_silent, "the watchdog to starve")
+        wait_for(is_silent, "the watchdog notifications to stop")
     finally:
         ptrace(PTRACE_DETACH, thread, None, None)
     wait_notification(manager, "WATCHDOG=1")

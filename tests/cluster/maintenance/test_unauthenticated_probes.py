@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Probes without a client certificate, as a kubelet sends them."""
+"""Tests health probes without a client certificate, as a kubelet sends them."""
 
 import contextlib
 import socket
@@ -12,7 +12,7 @@ from harness.cluster import Cluster, free_port, wait_for
 
 
 def get(node, path, *options, scheme="https"):
-    """The body, followed by the status code."""
+    """Returns the body, followed by the status code."""
     return subprocess.run(["curl", "-sk", "-w", "%{http_code}", *options, f"{scheme}://127.0.0.1:{node.admin_port}{path}"],
                           capture_output=True, text=True).stdout
 

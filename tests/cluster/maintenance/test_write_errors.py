@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clients are told of each error whether the write happened. Chaos holds the nodes to it: recorded.py
-takes a "no" for one."""
+"""Checks that every API error is classified by whether the write took effect. The fault injection tests verify the
+classification: recorded.py treats a "no" as a write that must never be observed."""
 
 import pathlib
 import re
@@ -20,5 +20,5 @@ def test_the_table_has_every_error():
         if name != "NONE":
             expected = ("unknown" if name in UNKNOWN else
                         "yes" if name == "RESULT_NOT_STORED" else "no")
-            told = did_it_happen(code, "".join(re.findall(r'"([^"]*)"', parts)))
-            assert told == expected, name
+            outcome = did_it_happen(code, "".join(re.findall(r'"([^"]*)"', parts)))
+            assert outcome == expected, name

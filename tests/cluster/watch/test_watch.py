@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Watches by real clients, and what becomes of them when nodes come and go."""
+"""Tests watches with real clients, including during node failures."""
 
 import queue
 import re
@@ -15,7 +15,7 @@ from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 
 class Watch:
-    """One call of Watch; a thread gathers what comes."""
+    """One Watch stream. A thread queues its responses."""
 
     def __init__(self, node, **create):
         self.channel = node.channel()
@@ -42,7 +42,7 @@ class Watch:
         return response
 
     def events_until(self, revision):
-        """All events up to this revision, as (revision, key, value)."""
+        """Returns all events up to this revision, as (revision, key, value)."""
         events = []
         while not events or events[-1][0] < revision:
             events += [(event.kv.mod_revision, event.kv.key, event.kv.value)
@@ -55,7 +55,7 @@ class Watch:
 
 
 class Ctl:
-    """etcdctl watch, line by line."""
+    """Runs `etcdctl watch` and reads its output line by line."""
 
     def __init__(self, cluster, *arguments, **options):
         self.process = subprocess.Popen(
@@ -73,7 +73,7 @@ class Ctl:
         for line in lines:
             assert self.lines.get(timeout=WAIT_TIMEOUT_S) == line
 
-    def say(self, line):
+    def send(self, line):
         self.process.stdin.write(line + "\n")
         self.process.stdin.flush()
 
@@ -99,22 +99,22 @@ def test_etcdctl_watch(shared):
 def test_etcdctl_progress(shared):
     ctl = Ctl(shared, "-i")
     first = shared.etcdctl_json("put", "i", "1")["header"]["revision"]
-    ctl.say(f"watch i --rev={first}")
+    ctl.send(f"watch i --rev={first}")
     ctl.expect("PUT", "i", "1")
     last = shared.revision()
-    answers = []
+    revisions = []
 
-    def told():
-        ctl.say("progress")  # there is no answer while it is not in sync
+    def has_progress():
+        ctl.send("progress")  # there is no response until the watcher is in sync
         while not ctl.lines.empty():
-            answers.append(int(re.fullmatch(r"progress notify: (\d+)", ctl.lines.get())[1]))
-        return answers and answers[-1] >= last
-    wait_for(told, "the progress")
-    assert answers == sorted(answers)
+            revisions.append(int(re.fullmatch(r"progress notify: (\d+)", ctl.lines.get())[1]))
+        return revisions and revisions[-1] >= last
+    wait_for(has_progress, "a progress notification")
+    assert revisions == sorted(revisions)
     ctl.close()
 
 
-# Its thread tries to watch again when the client is closed.
+# The library's thread tries to watch again when the client is closed.
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
 def test_python_etcd3(shared):
     pki = shared.pki
@@ -150,8 +150,8 @@ def test_compacted(shared):
         watch.close()
 
 
-def test_no_event_is_lost_when_the_leader_is(cluster):
-    """Watches of the nodes that stay go on: nothing is missing, double or out of order."""
+def test_no_event_is_lost_when_the_leader_dies(cluster):
+    """Watches on the surviving nodes continue, with no missing, duplicated, or reordered events."""
     leader = cluster.wait_ready()
     others = [node for node in cluster.nodes if node is not leader]
     watches = [Watch(node, key=b"n/", range_end=b"n0", start_revision=1) for node in others]
@@ -172,7 +172,7 @@ def test_no_event_is_lost_when_the_leader_is(cluster):
                         written[response.header.revision] = (key, b"%d" % number)
                         break
                     except grpc.RpcError:
-                        pass  # it may have taken effect: then it comes twice, in both watches
+                        pass  # if the put took effect, both watches see it twice
 
     writer = threading.Thread(target=write)
     writer.start()
@@ -200,13 +200,14 @@ def test_no_event_is_lost_when_the_leader_is(cluster):
 
 
 def memory_of(node):
-    """MiB of the node's own, without files."""
+    """Returns the node's anonymous resident memory in MiB."""
     with open(f"/proc/{node.process.pid}/status", encoding="ascii") as status:
         return int(re.search(r"RssAnon:\s+(\d+)", status.read())[1]) / 1024
 
 
 def test_a_watcher_that_does_not_read(one_node, record_property):
-    """A million events pass, of 250 MB. They take no memory, and it gets them all once it reads."""
+    """A million events (250 MB) are written. The node does not buffer them, and the watcher gets them all once it
+    reads."""
     events = 1000000
     one_node.start()
     node = one_node.nodes[0]
@@ -223,12 +224,12 @@ def test_a_watcher_that_does_not_read(one_node, record_property):
         for key in range(100)])
 
     def put(count):
-        """100 keys in a transaction, 20 transactions at a time."""
+        """Writes `count` keys: 100 per transaction, 20 transactions at a time."""
         for _ in range(count // 2000):
             for call in [kv.Txn.future(txn, timeout=120) for _ in range(20)]:
                 call.result()
 
-    put(events // 5)  # until its memtables have their full size
+    put(events // 5)  # until the memtables reach their full size
     before = memory_of(node)
     most = 0
     for _ in range(8):
@@ -250,7 +251,7 @@ def test_a_watcher_that_does_not_read(one_node, record_property):
         channel.close()
 
 
-def test_a_quiet_watch_does_not_keep_room_for_its_largest_message(one_node):
+def test_an_idle_watch_frees_the_buffer_of_its_largest_message(one_node):
     one_node.start()
     node = one_node.nodes[0]
     with node.channel() as channel:

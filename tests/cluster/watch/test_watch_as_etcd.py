@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The same random writes and watches on etcd and on Strongroom: every watcher must get the same.
+"""Runs the same random writes and watches on etcd and on Strongroom. Every watcher must get the same events.
 
-How events are spread over messages may differ while a watcher catches up, and the order between
-watchers always. All else is compared: who is created or cancelled and how, and each event with all its
-fields. STRONGROOM_TEST_SEED runs one sequence."""
+The order between watchers may differ, and so may the batching of events while a watcher catches up. Everything
+else is compared: each creation and cancellation, and each event with all of its fields. STRONGROOM_TEST_SEED runs
+one sequence.
+"""
 
 import os
 import queue
@@ -26,7 +27,7 @@ if "STRONGROOM_TEST_SEED" in os.environ:
 
 
 class Side:
-    """One of the two servers, with one call of Watch."""
+    """One of the two servers, with one Watch stream."""
 
     def __init__(self, channel):
         self.kv = rpc_pb2_grpc.KVStub(channel)
@@ -55,17 +56,17 @@ class Side:
         assert not response.events or response.header.revision >= response.events[-1].kv.mod_revision
 
     def create(self, request):
-        """Ask for a watcher, and wait for the answer. Returns its number, or -1."""
+        """Creates a watcher and waits for the response. Returns the watch ID, or -1."""
         with self.changed:
-            before = {number: len(told) for number, told in self.control.items()}
+            before = {number: len(received) for number, received in self.control.items()}
             self.requests.put(rpc_pb2.WatchRequest(create_request=request))
 
-            def answered():
-                return [number for number, told in self.control.items()
-                        if len(told) > before.get(number, 0)]
-            return self.changed.wait_for(answered, WAIT_TIMEOUT_S)[0]
+            def responded():
+                return [number for number, received in self.control.items()
+                        if len(received) > before.get(number, 0)]
+            return self.changed.wait_for(responded, WAIT_TIMEOUT_S)[0]
 
-    def wait_cancelled(self, watcher):
+    def wait_canceled(self, watcher):
         with self.changed:
             assert self.changed.wait_for(lambda: self.control[watcher][-1][1], WAIT_TIMEOUT_S)
 
@@ -82,14 +83,14 @@ class Side:
 
 
 class Sequence:
-    """Random calls, made to both sides."""
+    """Makes the same random calls to both servers."""
 
     def __init__(self, seed, sides):
         self.random = random.Random(seed)
         self.sides = sides
         self.revision = 1
         self.compacted = 0
-        self.watchers = {}  # those that get events: the first key, and whether they see puts
+        self.watchers = {}  # active watch ID: (first key, whether it sees puts, start revision)
 
     def write(self, method, request):
         revisions = [getattr(side.kv, method)(request, timeout=WAIT_TIMEOUT_S).header.revision
@@ -126,7 +127,7 @@ class Sequence:
         assert numbers[0] == numbers[1]
         if 0 < start < self.compacted:
             for side in self.sides:
-                side.wait_cancelled(numbers[0])
+                side.wait_canceled(numbers[0])
         elif numbers[0] != -1:
             self.watchers[numbers[0]] = (key, 0 not in filters, start)
         self.sync()
@@ -138,10 +139,10 @@ class Sequence:
             for side in self.sides:
                 side.requests.put(rpc_pb2.WatchRequest(
                     cancel_request=rpc_pb2.WatchCancelRequest(watch_id=number)))
-                side.wait_cancelled(number)
+                side.wait_canceled(number)
 
     def sync(self):
-        """Until every watcher has had everything."""
+        """Waits until every watcher has received all of its events."""
         for number, (key, sees_puts, start) in self.watchers.items():
             while self.revision < start:
                 self.put(b"other")
@@ -160,18 +161,18 @@ class Sequence:
                                 timeout=WAIT_TIMEOUT_S)
 
     def step(self):
-        chance = self.random.randrange(20)
-        if chance < 9:
+        roll = self.random.randrange(20)
+        if roll < 9:
             self.put(self.random.choice(KEYS))
-        elif chance < 12:
+        elif roll < 12:
             self.delete(self.random.choice(KEYS))
-        elif chance < 13:
+        elif roll < 13:
             self.delete(b"a", self.random.choice(KEYS))
-        elif chance < 15:
+        elif roll < 15:
             self.txn()
-        elif chance < 18:
+        elif roll < 18:
             self.create()
-        elif chance < 19:
+        elif roll < 19:
             self.cancel()
         else:
             self.compact()
