@@ -17,9 +17,9 @@
  * separately (decision 0086). Each part but the last is a *link*: 31 blocks, all with marker 16.
  * The last part is the name's encrypted name, and identifies it.
  *
- *    first part     up to 465 bytes of the name
- *    further parts  16 bytes 0xff, the first 16 bytes of the SHA-256 of the previous encrypted
- * link, and up to 435 bytes of the name
+ *   first part     up to 465 bytes of the name
+ *   further parts  16 bytes 0xff, the first 16 bytes of the SHA-256 of the previous encrypted link,
+ *                  and up to 435 bytes of the name
  *
  * The parts that follow one link share these first two blocks, and form its *group*. Groups sort
  * after all first parts. Replacing each link with its group yields the names in order.

@@ -2,8 +2,7 @@
  *
  * Opens the LMDB environment, establishing trust in this order:
  *
- *    1. "format" is unencrypted. It names the file's owner and the data key that encrypts key
- * names.
+ *    1. "format" is unencrypted. It names the file's owner and the data key of the key names.
  *    2. "check" is encrypted. It proves that the keyring is correct and "format" is unchanged.
  *    3. Only then is the index opened, because its order depends on the key.
  */

@@ -87,7 +87,7 @@ def test_a_revoked_member_has_no_link_in_either_direction(cluster):
     checking, other, revoked = cluster.nodes
     cluster.pki.make("revoke", cluster.pki.path("n3.crt"))
     reload(checking, {"peer.tls.crl": cluster.pki.path("ca.crl")})
-    for node, text in ((checking, "other side: certificate revoked"), (revoked, "alert certificate revoked")):
+    for node, text in ((checking, "peer's certificate: certificate revoked"), (revoked, "alert certificate revoked")):
         wait_for(lambda: any(text in line and "direction=out" in line for line in node.log().splitlines()), text)
     cluster.put("k", "v", nodes=[other])
 

@@ -6,8 +6,8 @@
  *   member.c           lifecycle (start, stop, crash) and timers
  *   member_core.c      the consensus core, its environment, and its inputs
  *   member_api.h       the client loops, with the real services
- *   member_log.c       the log writer and its worker: group commit, full disks, tasks,
- * preallocation member_rollback.c  rollback of the data directory to an older copy
+ *   member_log.c       the log writer and its worker: group commit, full disks, and tasks
+ *   member_rollback.c  rollback of the data directory to an older copy
  *   member_snapshot.c  snapshots for members that the log cannot catch up
  *   member_state.c     the applier: ordered apply, results, freezing, and flushing
  */
