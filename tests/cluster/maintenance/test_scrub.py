@@ -57,7 +57,7 @@ def test_a_pass_is_rate_limited_and_resumes_after_a_restart(node):
 
     serve(node, scrub_interval="1d", scrub_bytes_per_second=64 << 10)
     assert 0.05 <= metric(node, "scrub_progress_ratio") < 1
-    assert "none yet; one runs" in node.cluster.strongroom("status").stdout
+    assert "none yet; in progress" in node.cluster.strongroom("status").stdout
     node.kill()
 
     serve(node, scrub_bytes_per_second=1 << 30)
