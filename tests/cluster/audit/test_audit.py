@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What gets an entry in the audit log, and what is refused for want of one."""
+"""Tests which requests get an audit entry, and that a request is rejected if its entry cannot be written."""
 
 import base64
 import contextlib
@@ -33,12 +33,12 @@ def audited(tmp_path_factory):
 
 
 def call(channel, method, *requests):
-    """The packed answers."""
+    """Returns an iterator over the serialized responses."""
     path = f"/{method}" if "." in method else f"/etcdserverpb.{method}"
     return channel.stream_stream(path)((one.SerializeToString() for one in requests), timeout=WAIT_TIMEOUT_S)
 
 
-def ask(cluster, method, request):
+def send(cluster, method, request):
     with cluster.nodes[0].channel() as channel:
         return next(call(channel, method, request))
 
@@ -55,7 +55,7 @@ def after(cluster, last, *words):
     return [entry for entry in search(cluster, *words) if entry["entry"] > last and entry["operation"] != "audit.read"]
 
 
-def test_an_entry_says_who_what_and_when(audited, tmp_path):
+def test_an_entry_records_the_caller_operation_and_time(audited, tmp_path):
     revision = audited.etcdctl_json("put", "person/ann-smith", "a-diagnosis")["header"]["revision"]
     entry, = search(audited, "--key", "person/ann-smith")
     serial = subprocess.check_output(["openssl", "x509", "-noout", "-serial", "-in", audited.pki.path("app.crt")], text=True)
@@ -87,8 +87,8 @@ def test_a_reused_request_id_has_an_entry(audited):
 
 
 def test_every_way_of_reading_has_an_entry(audited):
-    lease = m.LeaseGrantResponse.FromString(ask(audited, "Lease/LeaseGrant", m.LeaseGrantRequest(TTL=600))).ID
-    ask(audited, "v3electionpb.Election/Campaign", m.CampaignRequest(name=b"person/e", lease=lease))
+    lease = m.LeaseGrantResponse.FromString(send(audited, "Lease/LeaseGrant", m.LeaseGrantRequest(TTL=600))).ID
+    send(audited, "v3electionpb.Election/Campaign", m.CampaignRequest(name=b"person/e", lease=lease))
     one = m.RangeRequest(key=b"person/1")
     # The node evaluates the compares of a transaction with a range before it proposes it.
     delete_many = m.RequestOp(request_delete_range=m.DeleteRangeRequest(key=b"x", range_end=b"y"))
@@ -110,7 +110,7 @@ def test_every_way_of_reading_has_an_entry(audited):
             ("v3electionpb.Election/Leader", m.LeaderRequest(name=b"person/e"), "range"),
             ("v3electionpb.Election/Observe", m.LeaderRequest(name=b"person/e"), "range")):
         last = status(audited)["log"]["last"]
-        ask(audited, method, request)
+        send(audited, method, request)
         found = [(entry["operation"], entry["outcome"], bool(entry["address"])) for entry in after(audited, last)]
         assert found[:1] == ([(operation, "admitted", True)] if operation else []), method
 
@@ -118,22 +118,22 @@ def test_every_way_of_reading_has_an_entry(audited):
     body = json.dumps({"key": base64.b64encode(b"person/w0").decode()}).encode()
     urllib.request.urlopen(f"{audited.endpoints()}/v3/kv/range", body, context=audited.tls_context(alpn=None)).close()
     with audited.nodes[0].channel() as channel:
-        answers = call(channel, "Watch/Watch", *(watching(b"person/w%d" % i) for i in (1, 2, 3)))
-        assert [m.WatchResponse.FromString(next(answers)).watch_id for _ in range(3)] == [0, 1, 2]
+        responses = call(channel, "Watch/Watch", *(watching(b"person/w%d" % i) for i in (1, 2, 3)))
+        assert [m.WatchResponse.FromString(next(responses)).watch_id for _ in range(3)] == [0, 1, 2]
     assert [entry["keys"][0]["key"][-1] for entry in after(audited, last, "--prefix", "person/w")] == list("0123")
 
 
-def test_logins_and_refusals(audited, tmp_path):
+def test_logins_and_denials_are_recorded(audited, tmp_path):
     last = status(audited)["log"]["last"]
     for words in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
                   "user grant-role app root", "user add ann:right-horse", "role add nurse",
                   "role grant-permission nurse read person/7", "user grant-role ann nurse", "auth enable"):
         audited.etcdctl(*words.split())
-    for _ in range(3):  # also from the memory of logins
-        ask(audited, "Auth/Authenticate", m.AuthenticateRequest(name="ann", password="right-horse"))
+    for _ in range(3):  # the later ones hit the login cache
+        send(audited, "Auth/Authenticate", m.AuthenticateRequest(name="ann", password="right-horse"))
     for name in ("ann", "typed-horse"):
         with pytest.raises(grpc.RpcError):
-            ask(audited, "Auth/Authenticate", m.AuthenticateRequest(name=name, password="wrong-horse"))
+            send(audited, "Auth/Authenticate", m.AuthenticateRequest(name=name, password="wrong-horse"))
     assert [(entry["user"], entry["outcome"] == "AUTHENTICATION_FAILED") for entry in
             after(audited, last, "--operation", "auth.login")] == [("ann", False)] * 3 + [("ann", True), ("", True)]
     for words in ("get person/7", "get person/8", "put person/7 x", "watch person/8", "user add eve:new-horse"):
@@ -152,7 +152,7 @@ def test_logins_and_refusals(audited, tmp_path):
     audited.etcdctl("auth", "disable")
 
 
-def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
+def test_a_flood_of_denials_is_counted_and_hides_no_other_entry(audited):
     audited.pki.client("flood")
     Report(audited).expect_no("logins", "only counted")
     for client, count in (("flood", 400), ("app", 1), ("app", 1)):
@@ -162,7 +162,7 @@ def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
                     channel.unary_unary("/etcdserverpb.KV/DeleteRange")(b"", timeout=WAIT_TIMEOUT_S)
     recorded = len(search(audited, "--user", "flood", "--operation", "delete_range"))
     assert 200 <= recorded < 250
-    audited.etcdctl("auth", "enable")  # with the users of the test before
+    audited.etcdctl("auth", "enable")  # uses the users that the previous test created
     with audited.channel(audited.nodes[0].client_port, "flood") as channel:
         for _ in range(5):
             with pytest.raises(grpc.RpcError):
@@ -176,12 +176,12 @@ def test_a_flood_of_refusals_is_counted_and_hides_no_other(audited):
         return sum(int(entry["detail"].split()[0].split("=")[1]) for entry in counts)
     wait_for(lambda: recorded + left_out() == 400, "the count of the others")
     assert len(search(audited, "--user", "app", "--operation", "delete_range", "--denied")) == 2
-    page = Report(audited)
-    page.expect("logins", "attention", "Some denials were only counted.")
-    assert page["Denials that were only counted"] == search(audited, "--operation", "audit.left_out")
+    report = Report(audited)
+    report.expect("logins", "attention", "Some denials were only counted.")
+    assert report["Denials that were only counted"] == search(audited, "--operation", "audit.left_out")
 
 
-def test_a_full_disk_refuses_audited_reads_but_not_the_way_out(audited):
+def test_a_full_disk_rejects_audited_reads_but_allows_freeing_space(audited):
     node = audited.nodes[0]
     assert node.stop() == 0
     audited.storage = {"disk_reserve_bytes": 1 << 40}
@@ -190,8 +190,8 @@ def test_a_full_disk_refuses_audited_reads_but_not_the_way_out(audited):
     audited.start()
     wait_for(lambda: "NOSPACE" in audited.etcdctl("alarm", "list").stdout, "the alarm")
     with pytest.raises(grpc.RpcError, match="space exceeded"):
-        ask(audited, "KV/Range", m.RangeRequest(key=b"person/1"))
-    assert "space exceeded" in m.WatchResponse.FromString(ask(audited, "Watch/Watch", watching(b"person/1"))).cancel_reason
+        send(audited, "KV/Range", m.RangeRequest(key=b"person/1"))
+    assert "space exceeded" in m.WatchResponse.FromString(send(audited, "Watch/Watch", watching(b"person/1"))).cancel_reason
     audited.pki.client("busy")
     with audited.channel(node.client_port, "busy") as channel, pytest.raises(grpc.RpcError, match="space exceeded"):
         for done in range(100):
@@ -204,7 +204,7 @@ def test_a_full_disk_refuses_audited_reads_but_not_the_way_out(audited):
     wait_for(lambda: status(audited)["log"]["first"] > 1, "pruning")
 
 
-def test_files_that_disagree_and_pruning(cluster, tmp_path):
+def test_differing_node_policies_are_merged_and_entries_are_pruned(cluster, tmp_path):
     first, second, third = cluster.nodes
     early = tmp_path / "early"
 
@@ -242,30 +242,30 @@ def test_files_that_disagree_and_pruning(cluster, tmp_path):
         assert "unanchored" in Command(cluster).fails(1, "audit", "verify", *words)
 
 
-def test_what_must_be_recorded_is_not_read_before_the_audit_begins(tmp_path):
+def test_audited_reads_are_rejected_until_the_audit_log_starts(tmp_path):
     cluster = Cluster(tmp_path, 3)
     configure(cluster.nodes)
     try:
         cluster.bootstrap()
         cluster.nodes[0].start()
-        wait_for(cluster.nodes[0].status, "the node to answer")
-        ask(cluster, "KV/Range", m.RangeRequest(key=b"other", serializable=True))
+        wait_for(cluster.nodes[0].status, "the node to respond")
+        send(cluster, "KV/Range", m.RangeRequest(key=b"other", serializable=True))
         for method, request in (("KV/Range", m.RangeRequest(key=b"person/1", serializable=True)),
                                 ("Watch/Watch", watching(b"person/1"))):
             with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
-                ask(cluster, method, request)
+                send(cluster, method, request)
     finally:
         cluster.close()
 
 
-def test_a_node_names_the_entry_that_was_edited_on_its_disk(one_node):
+def test_a_node_reports_the_entry_that_was_edited_on_its_disk(one_node):
     node, = one_node.nodes
     configure([node])
     one_node.start()
     wait_on(one_node)
     one_node.put("person/1", "x")
     number = search(one_node, "--key", "person/1")[0]["entry"]
-    row = b"\x08\0" + number.to_bytes(8, "big")  # the size of its key in LMDB, and the key
+    row = b"\x08\0" + number.to_bytes(8, "big")  # the LMDB key's size, and the key
     path = node.data_dir / "state" / "data.mdb"
     wait_for(lambda: row in path.read_bytes(), "a flush")
     assert node.stop() == 0
@@ -275,10 +275,10 @@ def test_a_node_names_the_entry_that_was_edited_on_its_disk(one_node):
     path.write_bytes(content)
     node.start()
 
-    def has_ended():
+    def has_exited():
         assert one_node.strongroom("audit", "verify", check=False).returncode == 1
         return not node.is_running()
-    wait_for(has_ended, "verify or the scrub to meet it")
+    wait_for(has_exited, "verify or the scrub to detect the edit")
     assert node.wait_exit() == 4 and f"at entry {number}: edited" in node.log()
 
 
@@ -293,7 +293,7 @@ def test_the_report_lists_denied_key_and_policy_changes(tmp_path):
             with cluster.channel(cluster.nodes[0].client_port, "outsider") as channel, \
                     pytest.raises(grpc.RpcError, match="PERMISSION_DENIED"):
                 next(call(channel, f"strongroom.v1.{method}", m.RangeRequest()))
-        page = Report(cluster)
+        report = Report(cluster)
         for title, expected in (("Key rotations, including denied requests", {"keys.rewrap", "keys.rotate"}),
                                 ("Replacements of the policy", {"audit.replace"})):
-            assert {row["operation"] for row in page[title] if row["certificate"] == "outsider"} == expected
+            assert {row["operation"] for row in report[title] if row["certificate"] == "outsider"} == expected

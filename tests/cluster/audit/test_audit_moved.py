@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An audit log that approaches its budget moves to the backup targets, and stays searchable."""
+"""Tests that an audit log near its size budget moves to the backup targets and stays searchable."""
 
 import os
 
@@ -17,7 +17,7 @@ FIRST = "person/the-first-entry"
 
 
 @pytest.fixture
-def there(tmp_path):
+def deployment(tmp_path):
     """Three nodes with two targets."""
     site = BackedUpCluster(tmp_path)
     site.second = tmp_path / "second"
@@ -55,30 +55,30 @@ def segments(target):
 
 
 def audit(cluster, *words):
-    """Run the command again if a move interrupts it, as it advises."""
+    """Runs an audit command, and retries if a concurrent move interrupts it."""
     def attempt():
         result = cluster.strongroom("audit", *words, check=False)
-        assert result.returncode == 0 or "hint: run it again" in result.stderr, result.stderr
+        assert result.returncode == 0 or "hint: try again" in result.stderr, result.stderr
         return result if result.returncode == 0 else None
     return wait_for(attempt, "a pause between two moves")
 
 
-def assert_complete(there, *source):
-    entries = search(there.cluster, *(source or there.source))
+def assert_complete(deployment, *source):
+    entries = search(deployment.cluster, *(source or deployment.source))
     assert [entry["entry"] for entry in entries] == list(range(1, len(entries) + 1))
     assert sum(FIRST in str(entry["keys"]) for entry in entries if entry["operation"] == "put") == 1
 
 
-def test_moved_entries_are_searched_verified_and_restored(there):
-    cluster, sr = there.cluster, Command(there.cluster)
+def test_moved_entries_are_searched_verified_and_restored(deployment):
+    cluster, sr = deployment.cluster, Command(deployment.cluster)
     fill(cluster)
     wait_shrunk(cluster)
     partial = audit(cluster, "search", "--key", FIRST, "--operation", "put")
     assert partial.stdout == "" and "NOT included" in partial.stderr and "--from URL" in partial.stderr
-    assert_complete(there)
-    audit(cluster, "verify", *there.source, "--manifests", there.target)
+    assert_complete(deployment)
+    audit(cluster, "verify", *deployment.source, "--manifests", deployment.target)
 
-    with sr.start("audit", "search", *there.source) as slow:  # it blocks on its output, and a move overtakes it
+    with sr.start("audit", "search", *deployment.source) as slow:  # it blocks on its output, and a move overtakes it
         shown = slow.stdout.read(1)
         log = status(cluster)["log"]
         fill(cluster)
@@ -88,42 +88,42 @@ def test_moved_entries_are_searched_verified_and_restored(there):
         assert slow.returncode == 0 and numbers == list(range(1, len(numbers) + 1)), error
     wait_shrunk(cluster)
 
-    for name, source in (("complete", there.source), ("partial", ())):
-        audit(cluster, "export", there.path / name, *source)
-        found = cluster.strongroom("audit", "search", there.path / name, "--key", FIRST, "--operation", "put")
+    for name, source in (("complete", deployment.source), ("partial", ())):
+        audit(cluster, "export", deployment.path / name, *source)
+        found = cluster.strongroom("audit", "search", deployment.path / name, "--key", FIRST, "--operation", "put")
         assert (FIRST in found.stdout, "NOT included" in found.stderr) == (bool(source), not source)
 
-    wait_for(lambda: len(segments(there.target)) > 1, "a second segment")
-    oldest, other = segments(there.target)[:2]
+    wait_for(lambda: len(segments(deployment.target)) > 1, "a second segment")
+    oldest, other = segments(deployment.target)[:2]
     intact = oldest.read_bytes()
     assert FIRST.encode() not in intact
     for forged, kind in ((bytes([intact[0] ^ 1]) + intact[1:], "edited"), (other.read_bytes(), "swapped")):
         oldest.write_bytes(forged)
-        assert kind in sr.fails(1, "audit", "search", *there.source)
-    assert_complete(there, *there.source, "--from", f"file://{there.second}")
+        assert kind in sr.fails(1, "audit", "search", *deployment.source)
+    assert_complete(deployment, *deployment.source, "--from", f"file://{deployment.second}")
     oldest.unlink()
-    assert "deleted" in sr.fails(1, "audit", "verify", *there.source)
+    assert "deleted" in sr.fails(1, "audit", "verify", *deployment.source)
     oldest.write_bytes(intact)
 
     cluster.put("later", "x")
-    there.wait_backed_up()
-    there.end()
-    restored = there.restore()
+    deployment.wait_backed_up()
+    deployment.end()
+    restored = deployment.restore()
     assert restored.returncode == 0, restored.stderr
-    there.start()
+    deployment.start()
     assert status(cluster)["log"]["moved"] > 0
-    assert_complete(there, "--from", f"file://{there.second}", "--recovery-key", there.key)
-    assert verify(cluster, "--from", f"file://{there.second}", "--recovery-key", there.key)[0]["first"] == 1
+    assert_complete(deployment, "--from", f"file://{deployment.second}", "--recovery-key", deployment.key)
+    assert verify(cluster, "--from", f"file://{deployment.second}", "--recovery-key", deployment.key)[0]["first"] == 1
 
 
-def test_a_move_waits_for_every_target_and_segments_expire(there):
-    cluster = there.cluster
-    obstacle = there.second / "audit"
+def test_a_move_waits_for_every_target_and_segments_expire(deployment):
+    cluster = deployment.cluster
+    obstacle = deployment.second / "audit"
     obstacle.touch()
     fill(cluster)
     leader = cluster.wait_leader()
-    wait_for(lambda: segments(there.target), "a segment at the first target")
-    wait_for(lambda: any("failed to move audit entries" in line and str(there.second) in line
+    wait_for(lambda: segments(deployment.target), "a segment at the first target")
+    wait_for(lambda: any("failed to move audit entries" in line and str(deployment.second) in line
                          for node in cluster.nodes for line in node.log().splitlines()), "the failure at the second")
     assert status(cluster)["log"]["first"] == 1
 
@@ -134,13 +134,13 @@ def test_a_move_waits_for_every_target_and_segments_expire(there):
     wait_shrunk(cluster)
     signer = status(cluster)["log"]["signed_by"]
     cluster.strongroom("member", "remove", leader.name, "--force")
-    wait_for(lambda: status(cluster)["log"]["signed_by"] != signer, "the rotation of the archive secret")
-    assert_complete(there)
+    wait_for(lambda: status(cluster)["log"]["signed_by"] != signer, "the rotation of the backup secret")
+    assert_complete(deployment)
 
-    cluster.nodes.append(leader)  # the files must still name all founders
+    cluster.nodes.append(leader)  # the configuration files must still list all initial members
     configure(cluster.nodes, budget_bytes=1 << 30, retention="1s")
     cluster.untrack(leader)
     cluster.strongroom("cluster", "reload", "--endpoints-only")
     cluster.strongroom("audit", "apply-policy")
-    wait_for(lambda: not segments(there.target) and not segments(there.second), "the segments to expire")
+    wait_for(lambda: not segments(deployment.target) and not segments(deployment.second), "the segments to expire")
     wait_for(lambda: status(cluster)["log"]["moved"] == 0, "the status to show no moved entries")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The audit log outlives crashes, members, and its cluster."""
+"""Tests that the audit log survives crashes, membership changes, recovery, and restore."""
 
 import os
 import re
@@ -18,7 +18,7 @@ from harness.runbook import Runbook
 
 
 @pytest.fixture
-def there(tmp_path):
+def deployment(tmp_path):
     backed_up = BackedUpCluster(tmp_path)
     configure(backed_up.nodes)
     try:
@@ -29,62 +29,62 @@ def there(tmp_path):
         backed_up.cluster.close()
 
 
-def export_and_wait_anchored(there, name):
-    """Until the backups have all entries so far."""
-    path = there.path / name
-    there.cluster.strongroom("audit", "export", path)
-    last = verify(there.cluster, path)[0]["last"]
-    there.wait_backed_up()
+def export_and_wait_anchored(deployment, name):
+    """Exports the audit log, and waits until a backup manifest covers all its entries."""
+    path = deployment.path / name
+    deployment.cluster.strongroom("audit", "export", path)
+    last = verify(deployment.cluster, path)[0]["last"]
+    deployment.wait_backed_up()
 
     def anchored():
         time.sleep(0.5)
-        return verify(there.cluster, "--manifests", there.target)[0]["anchored_until"] >= last
+        return verify(deployment.cluster, "--manifests", deployment.target)[0]["anchored_until"] >= last
     wait_for(anchored, "a manifest with the head")
     return path
 
 
-def test_through_chaos_and_a_restore(there, record_property):
-    cluster, sr = there.cluster, Command(there.cluster)
+def test_the_audit_log_survives_faults_and_a_restore(deployment, record_property):
+    cluster, sr = deployment.cluster, Command(deployment.cluster)
     chaos = Chaos(cluster, 40 if os.environ.get("STRONGROOM_SOAK") else 2)
     for node in cluster.nodes:
         figures = chaos.check(cluster, node)
     record_property("figures", figures)
     assert len(verify(cluster)) == 3
-    there.wait_backed_up()
+    deployment.wait_backed_up()
     cluster.get("person/after-the-last-revision")
-    export = export_and_wait_anchored(there, "export")
+    export = export_and_wait_anchored(deployment, "export")
     signer = status(cluster)["log"]["signed_by"]
-    assert "person/0/0" in Runbook(cluster, "audit", None, PREFIX="person/0/", MANIFESTS=there.target,
-                                   EXPORT=there.path / "second", FINGERPRINT=signer).run()
+    assert "person/0/0" in Runbook(cluster, "audit", None, PREFIX="person/0/", MANIFESTS=deployment.target,
+                                   EXPORT=deployment.path / "second", FINGERPRINT=signer).run()
 
     def is_quiet():
-        before = set(there.target.rglob("*.srm"))
-        time.sleep(3)  # a flush, and a backup
-        return before == set(there.target.rglob("*.srm"))
-    wait_for(is_quiet, "backups to stop making each other due")
-    there.end()
+        before = set(deployment.target.rglob("*.srm"))
+        time.sleep(3)  # long enough for a flush and a backup
+        return before == set(deployment.target.rglob("*.srm"))
+    wait_for(is_quiet, "backups to stop triggering further backups")
+    deployment.end()
 
     assert "foreign" in sr.fails(1, "audit", "verify", export, "--signed-by", "0" * 64)
     assert "truncated" in sr.fails(1, "audit", "verify", export, "--anchor", "99999999:" + "0" * 64)
-    forged = there.path / "forged"
+    forged = deployment.path / "forged"
     forged.write_bytes(export.read_bytes().replace(b"the-last", b"the-lost"))
     first, last = re.search(r"at entry (\d+): edited.* entry (\d+)", sr.fails(1, "audit", "verify", forged)).groups()
     late_read = next(entry for entry in search(cluster, export) if "the-last" in str(entry))
     assert int(first) <= late_read["entry"] <= int(last)
 
-    cluster.strongroom("backup", "verify", "--from", there.url, "--recovery-key", there.key)
-    restored = there.restore()
+    cluster.strongroom("backup", "verify", "--from", deployment.url, "--recovery-key", deployment.key)
+    restored = deployment.restore()
     assert restored.returncode == 0, restored.stderr
-    cluster.nodes[0].audit = None  # the policy comes back, too
-    chaos.check(cluster, there.start())
+    cluster.nodes[0].audit = None  # the policy is restored too
+    chaos.check(cluster, deployment.start())
     assert "foreign" in sr.fails(1, "audit", "verify", export, "--nodes")
-    assert len(verify(cluster, export, "--nodes", "--signed-by", signer, "--manifests", there.target)) == 2
+    assert len(verify(cluster, export, "--nodes", "--signed-by", signer, "--manifests", deployment.target)) == 2
     assert late_read in search(cluster) and len(search(cluster, "--operation", "restore")) == 1
     assert status(cluster)["policy"]["read_prefixes"] == ["person/"]
 
 
-def test_through_a_lost_majority_and_new_members(there):
-    cluster = there.cluster
+def test_the_audit_log_survives_quorum_loss_and_new_members(deployment):
+    cluster = deployment.cluster
     survivor, second, third = cluster.nodes
     cluster.put("person/1", "x", nodes=[survivor])
     head = status(cluster)["log"]["head"]
@@ -103,11 +103,11 @@ def test_through_a_lost_majority_and_new_members(there):
     move(survivor, "recovered")
     recovered = recover(cluster, survivor, [left], "--i-know-they-are-gone")
     assert recovered.returncode == 0, recovered.stderr
-    there.start()
+    deployment.start()
     signer = status(cluster)["log"]["signed_by"]
 
-    new = cluster.new_node("n4", "b", there.path / "token")
-    add(cluster, new, "--token-file", there.path / "token", nodes=[survivor])
+    new = cluster.new_node("n4", "b", deployment.path / "token")
+    add(cluster, new, "--token-file", deployment.path / "token", nodes=[survivor])
     new.start()
     cluster.wait_caught_up()
     cluster.wait_ready()

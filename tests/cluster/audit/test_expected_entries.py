@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The check of expected.py finds what is wrong with a real audit log."""
+"""Tests that harness/audit/expected.py detects missing and extra entries in a real audit log."""
 
 import pytest
 
@@ -12,8 +12,8 @@ from harness.linearizability.recorded import RecordedLoad
 
 @pytest.fixture(scope="module")
 def run(tmp_path_factory):
-    """Calls that were all answered, and their entries."""
-    cluster = Cluster(tmp_path_factory.mktemp("owed"), 1)
+    """A history in which every call got a response, and its audit entries."""
+    cluster = Cluster(tmp_path_factory.mktemp("expected"), 1)
     configure(cluster.nodes)
     try:
         cluster.start()
@@ -30,7 +30,7 @@ def last_with(entries, *uses):
 
 
 @pytest.mark.parametrize("uses", ["put", "delete", "compare put", "compare read", "read"])
-def test_an_entry_that_is_lost_moved_or_doubled(run, uses):
+def test_a_lost_moved_or_duplicated_entry_is_detected(run, uses):
     ops, entries = run
     assert faults_of(ops, entries, "person/") == []
     entry = last_with(entries, *uses.split())
@@ -41,7 +41,7 @@ def test_an_entry_that_is_lost_moved_or_doubled(run, uses):
         assert faults_of(ops, [*entries, entry], "person/")[0].startswith("an entry too many")
 
 
-def test_a_write_without_an_answer(run):
+def test_a_write_with_unknown_outcome_has_at_most_one_entry(run):
     ops, entries = run
     put = last_with(entries, "put")
     first, second = ({**put, "revision": revision} for revision in (1 << 40, 1 << 41))

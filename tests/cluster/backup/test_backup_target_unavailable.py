@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster does not need the place of its backups: it starts, serves and stops whatever that does."""
+"""Tests that nodes start, serve, and stop while the backup target is missing or hangs."""
 
 import os
 import time
@@ -13,30 +13,30 @@ from harness.faults.disk_errors import faults
 __all__ = ["faults", "backup_cluster"]  # fixtures
 
 
-def test_nodes_start_while_the_file_server_is_late(backup_cluster):
-    there = backup_cluster(full_interval="1d")
-    cluster = there.cluster
-    there.target.rmdir()
+def test_nodes_start_before_the_target_exists(backup_cluster):
+    backups = backup_cluster(full_interval="1d")
+    cluster = backups.cluster
+    backups.target.rmdir()
     cluster.start()
     cluster.put("a", "1")
-    failure = wait_for(lambda: there.status()["full"].get("failure"), "the failure to be told")
+    failure = wait_for(lambda: backups.status()["full"].get("failure"), "the failure to be reported")
     assert "No such file" in failure
-    there.target.mkdir()
-    there.wait_snapshots(1)
+    backups.target.mkdir()
+    backups.wait_full_backups(1)
 
 
 @pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
-                    reason="a sanitizer's own calls come first")
+                    reason="a sanitizer intercepts the calls first")
 def test_a_node_stops_although_a_mount_hangs(backup_cluster, faults):
-    there = backup_cluster(full_interval="1d")
-    cluster = there.cluster
+    backups = backup_cluster(full_interval="1d")
+    cluster = backups.cluster
     for node in cluster.nodes:
         node.environment = {**os.environ, "LD_PRELOAD": str(faults),
                             "STRONGROOM_FAULTS": str(node.dir / "faults")}
         (node.dir / "faults").write_text("sync /target/ 0\n")
     cluster.start()
-    wait_for(lambda: there.status()["full"].get("claimed_by"), "somebody to ship")
-    time.sleep(1)  # until the first put ends, which is a probe
+    wait_for(lambda: backups.status()["full"].get("claimed_by"), "a node to claim the backup")
+    time.sleep(1)  # until the first upload, a probe, reaches its sync
     for node in cluster.nodes:
         began = time.monotonic()
         assert node.stop() == 0
@@ -45,4 +45,4 @@ def test_a_node_stops_although_a_mount_hangs(backup_cluster, faults):
         (node.dir / "faults").unlink()
         node.start()
     cluster.wait_ready()
-    there.wait_snapshots(1)
+    backups.wait_full_backups(1)

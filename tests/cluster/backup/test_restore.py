@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nothing is left of a cluster but what it has shipped, and a recovery key."""
+"""Tests restoring and verifying a cluster from only its backups and a recovery key."""
 
 import fcntl
 import os
@@ -24,21 +24,21 @@ BUMP = 1000000000
 
 @pytest.fixture
 def backed_up(tmp_path):
-    there = BackedUpCluster(tmp_path)
-    there.cluster.start()
-    yield there
-    there.cluster.close()
+    deployment = BackedUpCluster(tmp_path)
+    deployment.cluster.start()
+    yield deployment
+    deployment.cluster.close()
 
 
 def read_at(node, revision):
-    """What a client is told that reads as of a revision that it knows."""
-    with node.channel() as channel, pytest.raises(grpc.RpcError) as refused:
+    """Returns the error of a read at this revision."""
+    with node.channel() as channel, pytest.raises(grpc.RpcError) as rejected:
         rpc_pb2_grpc.KVStub(channel).Range(
             rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=20)
-    return refused.value.details()
+    return rejected.value.details()
 
 
-def test_a_cluster_comes_back_from_what_it_shipped(backed_up):
+def test_a_cluster_is_restored_from_its_backups(backed_up):
     cluster = backed_up.cluster
     write(cluster, 0, 200)
     backed_up.wait_backed_up()
@@ -56,7 +56,7 @@ def test_a_cluster_comes_back_from_what_it_shipped(backed_up):
     assert f"up to        revision {revision}" in result.stdout
     fingerprint = re.search(r"SHA256:[0-9a-f]{64}", result.stdout).group()
     assert findings(backed_up.restore("--dry-run", "-o", "json"))["plan"]["revision"] == revision
-    assert listing(backed_up.path) == files  # nothing was changed, or made
+    assert listing(backed_up.path) == files  # a dry run changes and creates nothing
     assert not node.data_dir.exists()
 
     made = findings(backed_up.restore("--to", node.dir / "for-a-program", "-o", "json"))["created"]
@@ -82,7 +82,7 @@ def test_a_cluster_comes_back_from_what_it_shipped(backed_up):
     cluster.put("after", "1")
     assert everything(node)[0] == revision + BUMP + 1
 
-    # Others join, and it is a cluster as any.
+    # Other nodes can join the restored cluster.
     cluster.wait_caught_up()
     joined = []
     for name, zone in (("n4", "b"), ("n5", "c")):
@@ -118,12 +118,12 @@ def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicat
         wait_blocked(node, int(first.stored_cluster_id(), 16))
 
 
-def test_a_restore_stops_where_it_is_told_to(backed_up):
+def test_a_restore_stops_at_the_requested_revision_or_time(backed_up):
     cluster = backed_up.cluster
     node = cluster.nodes[0]
     write(cluster, 0, 30)
     first = backed_up.wait_backed_up()
-    time.sleep(2.5)  # marks are made once a second
+    time.sleep(2.5)  # time markers are written once per second
     moment = time.time()
     time.sleep(2.5)
     write(cluster, 30, 30)
@@ -145,13 +145,13 @@ def test_a_restore_stops_where_it_is_told_to(backed_up):
         assert result.returncode == 2 and "must be a number from 1 to 32" in result.stderr
     assert not node.data_dir.exists()
 
-    places = {}
+    revisions = {}
     for name, at, parallel in (("revision", str(first + 7), "1"), ("time", when, "32")):
         result = backed_up.restore("--at", at, "--to", backed_up.path / name, "--bump", "0",
-                                 "--parallel", parallel)
+                                   "--parallel", parallel)
         assert result.returncode == 0, result.stderr
-        places[name] = int(re.search(r"continues    at revision (\d+)\n", result.stdout).group(1))
-    assert places == {"revision": first + 7, "time": first}
+        revisions[name] = int(re.search(r"continues    at revision (\d+)\n", result.stdout).group(1))
+    assert revisions == {"revision": first + 7, "time": first}
     node.data_dir = backed_up.path / "revision"
     backed_up.start()
     revision, records = everything(node)
@@ -160,7 +160,7 @@ def test_a_restore_stops_where_it_is_told_to(backed_up):
         [f"k/{i}".encode() for i in range(1, 30)] + [f"k/{30 + i}".encode() for i in range(7)])
 
 
-def test_it_goes_on_after_an_interruption(backed_up):
+def test_an_interrupted_restore_resumes(backed_up):
     cluster = backed_up.cluster
     node = cluster.nodes[0]
     with cluster.wait_leader().channel() as channel:
@@ -170,14 +170,14 @@ def test_it_goes_on_after_an_interruption(backed_up):
                      timeout=60)
     revision = backed_up.wait_backed_up()
     cluster.strongroom("backup", "create")
-    wait_for(lambda: len(list(backed_up.target.glob("*/full/*.srm"))) >= 2, "a large snapshot",
+    wait_for(lambda: len(list(backed_up.target.glob("*/full/*.srm"))) >= 2, "a large full backup",
              timeout=120)
     wait_equal(cluster.nodes)
     before = everything(node)
     backed_up.end()
     work = node.data_dir.with_name(node.data_dir.name + ".restoring")
 
-    # Again and again, a little later each time, until it has been left in peace for long enough.
+    # Interrupt the restore later each time, until it completes.
     interrupted = 0
     for wait_s in (0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.5):
         with subprocess.Popen(backed_up.words(), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
@@ -199,7 +199,7 @@ def test_it_goes_on_after_an_interruption(backed_up):
     assert everything(node) == (revision + BUMP, before[1])
 
 
-def test_what_is_wrong_is_refused_and_nothing_is_made(backed_up):
+def test_invalid_input_is_rejected_and_nothing_is_created(backed_up):
     cluster = backed_up.cluster
     node = cluster.nodes[0]
     write(cluster, 0, 20)
@@ -209,10 +209,10 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(backed_up):
     backed_up.end()
     work = node.data_dir.with_name(node.data_dir.name + ".restoring")
 
-    def refused(sentence, *options, code=1, **others):
+    def assert_rejected(message, *options, code=1, **others):
         result = backed_up.restore(*options, **others)
         assert result.returncode == code, result.stdout + result.stderr
-        assert sentence in result.stderr, result.stderr
+        assert message in result.stderr, result.stderr
         assert not node.data_dir.exists() and not (work / "new").exists()
 
     other = backed_up.path / "other.key"
@@ -220,38 +220,38 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(backed_up):
                           check=True, capture_output=True, text=True)
     other.touch(mode=0o600)
     other.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout).group())
-    refused("is not encrypted for recovery key", key=other)
-    refused("No such file", key=backed_up.path / "missing.key")
-    refused("signed by", "--signed-by", "SHA256:" + "ab" * 32)
-    refused("there are no backups of cluster 00000000000000aa", "--cluster", "aa")
-    refused("is known to have been backed up", "--known", "1000000")
+    assert_rejected("is not encrypted for recovery key", key=other)
+    assert_rejected("No such file", key=backed_up.path / "missing.key")
+    assert_rejected("signed by", "--signed-by", "SHA256:" + "ab" * 32)
+    assert_rejected("there are no backups of cluster 00000000000000aa", "--cluster", "aa")
+    assert_rejected("is known to have been backed up", "--known", "1000000")
     archive = next(iter(backed_up.target.glob("*/full/*.sra")))
     good = archive.read_bytes()
     archive.write_bytes(good[:-1])
-    refused("truncated: ")
+    assert_rejected("truncated: ")
     flipped = bytearray(good)
     flipped[len(good) // 2] ^= 1
     archive.write_bytes(flipped)
-    refused("edited: ")
+    assert_rejected("edited: ")
     archive.unlink()
-    refused("is missing, although its manifest exists")
+    assert_rejected("is missing, although its manifest exists")
     archive.write_bytes(good)
     (backed_up.target / "00000000000000aa/full").mkdir(parents=True)
     for path in archive.parent.iterdir():
         shutil.copy(path, backed_up.target / "00000000000000aa/full" / path.name)
-    refused("there are 2 clusters: specify which one")
-    refused("foreign: it belongs to cluster", "--cluster", "00000000000000aa")
+    assert_rejected("there are 2 clusters: specify which one")
+    assert_rejected("foreign: it belongs to cluster", "--cluster", "00000000000000aa")
     shutil.rmtree(backed_up.target / "00000000000000aa")
 
-    # What is damaged can be done without, as far as that goes.
-    shutil.rmtree(work)  # they were fetched beside the snapshot, and would do
+    # --salvage restores up to the first corrupt backup.
+    shutil.rmtree(work)  # it has intact downloads, which would be reused
     newest = sorted(backed_up.target.glob("*/incremental/*.sra"))[-1]
     newest.write_bytes(newest.read_bytes()[:-1])
-    refused("--salvage restores what is not corrupt")
+    assert_rejected("--salvage restores what is not corrupt")
     work.mkdir(exist_ok=True)
     with open(work / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        refused("another restore is running in", "--salvage")
+        assert_rejected("another restore is running in", "--salvage")
         assert (work / "lock").exists()
     result = backed_up.restore("--salvage")
     assert result.returncode == 0, result.stderr
@@ -259,8 +259,8 @@ def test_what_is_wrong_is_refused_and_nothing_is_made(backed_up):
     assert f"revision {revision - 1}, written at" in result.stdout
 
 
-def test_all_that_is_there_is_verified(backed_up):
-    """Where it lies, beside the nodes that go on shipping."""
+def test_verify_checks_every_backup(backed_up):
+    """Verifies the backups in place, while the cluster continues to write new ones."""
     write(backed_up.cluster, 0, 20)
     backed_up.wait_backed_up()
     backed_up.cluster.put("k/last", "1")
@@ -270,7 +270,7 @@ def test_all_that_is_there_is_verified(backed_up):
         keys = ["--recovery-key", key] if key else []
         return subprocess.run([str(word) for word in (
             STRONGROOM, "backup", "verify", "--from", url, *keys, *options)],
-            capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
+                              capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
 
     result = verify()
     assert result.returncode == 0, result.stdout + result.stderr
@@ -288,13 +288,13 @@ def test_all_that_is_there_is_verified(backed_up):
         assert "good full backup 1: revision " in result.stdout
     archive.write_bytes(good)
     assert verify("--known", 1000000).returncode == 1
-    for words, code, sentence in (
+    for words, code, message in (
             (("--known", "0"), 2, "--known 0: must be a number from 1 to"),
             (("--parallel", "33"), 2, "--parallel 33: must be a number from 1 to 32"),
             (("more",), 2, "too many arguments"),
             (("--cluster", "00000000000000aa"), 1, "there are no backups of cluster 00000000000000aa"),
             (("--signed-by", "SHA256:" + "ab" * 32), 1, "VERIFICATION FAILED")):
         result = verify(*words)
-        assert (result.returncode, sentence in result.stderr) == (code, True), result.stderr
+        assert (result.returncode, message in result.stderr) == (code, True), result.stderr
     result = verify(url=f"file://{backed_up.path}/missing")
     assert result.returncode == 1 and "No such file" in result.stderr

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A data directory that root makes, where the node is to run as somebody else: whose it is, behind
-links, and on a disk that is mounted there."""
+"""Tests data directories that root creates for a service user: ownership, symbolic links, and mount points."""
 
 import os
 import pathlib
@@ -15,12 +14,12 @@ from harness.consistency import everything
 
 SERVICE = 65534  # a user that owns nothing else here
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to give files away")
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to change file owners")
 
 
 @pytest.fixture
 def path():
-    """The service's user has to come here; pytest's directories are its own user's."""
+    """A directory that the service user can reach; those of pytest are private."""
     with tempfile.TemporaryDirectory(prefix="strongroom-") as name:
         pathlib.Path(name).chmod(0o755)
         yield pathlib.Path(name)
@@ -28,15 +27,15 @@ def path():
 
 @pytest.fixture
 def backed_up(path):
-    there = BackedUpCluster(path)
-    there.cluster.start()
-    yield there
-    there.cluster.close()
+    deployment = BackedUpCluster(path)
+    deployment.cluster.start()
+    yield deployment
+    deployment.cluster.close()
 
 
 @pytest.fixture
 def mounts():
-    """Bind a directory to another, as containers do: neither can be renamed."""
+    """Makes bind mounts, as containers do. A mount point cannot be renamed."""
     made = []
 
     def bind(what, where):
@@ -68,16 +67,16 @@ def check(node):
 
 
 def run_as_service(node):
-    """As its unit does: with User=."""
+    """Runs the node as the service user, like User= in its systemd unit."""
     subprocess.run(["chown", "-R", str(SERVICE), node.cluster.pki.path("")], check=True)
     node.prefix = ["setpriv", f"--reuid={SERVICE}", f"--regid={SERVICE}", "--clear-groups"]
 
 
-def made_by(result):
+def assert_succeeded(result):
     assert result.returncode == 0, result.stderr
 
 
-def test_a_restore_by_root_is_for_the_services_own_user(backed_up, mounts, path):
+def test_a_restore_by_root_is_owned_by_the_service_user(backed_up, mounts, path):
     cluster = backed_up.cluster
     write(cluster, 0, 20)
     backed_up.wait_backed_up()
@@ -86,46 +85,46 @@ def test_a_restore_by_root_is_for_the_services_own_user(backed_up, mounts, path)
     node = cluster.nodes[0]
     os.chown(node.master_key_path, SERVICE, SERVICE)
 
-    # There is a directory, made with the service.
+    # An existing directory keeps its owner and mode.
     service_dir(node.data_dir)
-    made_by(backed_up.restore())
+    assert_succeeded(backed_up.restore())
     assert all_owners(node.data_dir) == {(SERVICE, SERVICE)}
     assert node.data_dir.stat().st_mode & 0o7777 == 0o750
     check(node)
     assert all_owners(node.data_dir) == {(SERVICE, SERVICE)}
 
-    # There is none: it is for who can read the master key.
+    # A new directory belongs to the owner of the master key.
     subprocess.run(["rm", "-r", node.data_dir], check=True)
-    made_by(backed_up.restore())
+    assert_succeeded(backed_up.restore())
     assert all_owners(node.data_dir) == {(SERVICE, SERVICE)}
 
-    # A link to another disk: that is where it is made.
+    # A symbolic link is followed.
     subprocess.run(["rm", "-r", node.data_dir], check=True)
     disk = path / "disk"
     disk.mkdir()
     node.data_dir.symlink_to(disk / "node")
-    made_by(backed_up.restore())
+    assert_succeeded(backed_up.restore())
     assert node.data_dir.is_symlink()
     assert (disk / "node" / "format").exists()
     assert all_owners(disk / "node") == {(SERVICE, SERVICE)}
 
-    # A disk that is mounted there: it is filled.
+    # A mount point is filled in place.
     node.data_dir.unlink()
-    whole = service_dir(path / "whole-disk")
-    (whole / "lost+found").mkdir()
+    volume = service_dir(path / "whole-disk")
+    (volume / "lost+found").mkdir()
     node.data_dir.mkdir()
-    mounts(whole, node.data_dir)
-    made_by(backed_up.restore())
-    assert (whole / "format").exists()
-    assert not [entry for entry in whole.iterdir() if entry.name.startswith(".")]
-    assert all_owners(whole / "state") == {(SERVICE, SERVICE)}
+    mounts(volume, node.data_dir)
+    assert_succeeded(backed_up.restore())
+    assert (volume / "format").exists()
+    assert not [entry for entry in volume.iterdir() if entry.name.startswith(".")]
+    assert all_owners(volume / "state") == {(SERVICE, SERVICE)}
     assert "is not empty" in backed_up.restore().stderr
     run_as_service(node)
     restored = backed_up.start()
     assert everything(restored)[1] == before[1]
 
 
-def test_check_leaves_no_file_to_root_whose_master_key_it_is(one_node):
+def test_check_keeps_the_owner_when_root_owns_the_master_key(one_node):
     node = one_node.nodes[0]
     one_node.start()
     assert node.stop() == 0
@@ -134,7 +133,7 @@ def test_check_leaves_no_file_to_root_whose_master_key_it_is(one_node):
     assert all_owners(node.data_dir) == {(SERVICE, SERVICE)}
 
 
-def test_rebuild_fills_the_disk_that_a_link_leads_to(backed_up, mounts, path):
+def test_rebuild_follows_a_link_to_a_mount_point(backed_up, mounts, path):
     cluster = backed_up.cluster
     write(cluster, 0, 20)
     node = next(node for node in cluster.nodes if node is not cluster.wait_leader())
@@ -150,11 +149,11 @@ def test_rebuild_fills_the_disk_that_a_link_leads_to(backed_up, mounts, path):
     node.data_dir.symlink_to(mounted)
     others = [other for other in cluster.nodes if other is not node]
 
-    def know_it(status):
+    def reports_down(status):
         return status["has_progress"] and not status["members"][node.name]["up"]
-    for other in others:  # whichever is asked: it has to have heard of that from the leader
-        wait_for(lambda other=other: know_it(cluster.members(nodes=[other])),
-                 f"{other.name} to know that it is down")
+    for other in others:  # rebuild may query either, so both must have the leader's report
+        wait_for(lambda other=other: reports_down(cluster.members(nodes=[other])),
+                 f"{other.name} to report the node as down")
     output = subprocess.run([STRONGROOM, "node", "rebuild", "--config", node.config_path], check=True,
                             capture_output=True, text=True).stdout
     aside = [entry for entry in disk.iterdir() if entry.name.startswith("before.")]

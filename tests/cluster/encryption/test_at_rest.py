@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""No key name and no value is on a disk or in a log in the clear."""
+"""Tests that names, values, and keys do not leak into data files, logs, core dumps, or unprotected memory."""
 
 import os
 import pathlib
@@ -21,7 +21,7 @@ VALUE = "P<D<<MUSTERMANN<<ERIKA"
 
 
 def test_names_and_values_are_not_on_disk(cluster):
-    large = VALUE * 10000  # over many pieces of a record
+    large = VALUE * 10000  # spans many encrypted chunks
     for i in range(100):
         cluster.put(f"{NAME}-{i}", f"{VALUE}-{i}")
     cluster.etcdctl("put", f"{NAME}-large", stdin=large)
@@ -37,7 +37,7 @@ def test_names_and_values_are_not_on_disk(cluster):
         for needle in (NAME, VALUE, NAME[3:11], VALUE[4:12]):
             for directory in (node.data_dir, node.log_path.parent):
                 assert found_in(directory, needle.encode()) == []
-        # The search finds what is there, and what was searched is more than a few files of zeros.
+        # Controls: the search finds a known string, and the searched files are not trivially small.
         assert found_in(node.data_dir, b"strongroom data directory") == [
             str(node.data_dir / "format")]
         assert sum(os.path.getsize(path) for path in files(node.data_dir / "state")) > 200_000
@@ -48,21 +48,21 @@ def test_names_and_values_are_not_on_disk(cluster):
     assert cluster.get(f"{NAME}-large") == large
 
 
-def test_data_files_are_their_owners_alone(shared):
+def test_data_files_are_accessible_only_to_their_owner(shared):
     for node in shared.nodes:
         for path in [str(node.data_dir), *files(node.data_dir)]:
             assert os.stat(path).st_mode & 0o077 == 0, path
 
 
-# ---- Cores ----
+# ---- Core dumps ----
 
-# Where cores may be as large as they like, and go to the directory that the process is in.
+# Runs a command in the given directory with no limit on core dumps.
 UNLIMITED = ["bash", "-c", 'ulimit -c unlimited && cd "$0" && exec "$@"']
 
 
 @pytest.fixture
 def core_dir(tmp_path):
-    """A directory where who aborts leaves a core: tried with a process that is not ours."""
+    """A directory in which an aborting process leaves a core dump, as verified with Python."""
     path = tmp_path / "cores"
     path.mkdir()
     aborted = subprocess.run([*UNLIMITED, path, sys.executable, "-c", "import os; os.abort()"],
@@ -98,17 +98,17 @@ def test_a_command_with_a_recovery_key_leaves_no_core(one_node, core_dir):
     key.touch(mode=0o600)
     key.write_text(next(line for line in made.stdout.splitlines()
                         if line.startswith("strongroom-recovery-private-1 ")))
-    # A target that never answers.
+    # A target that never responds.
     with socket.create_server(("127.0.0.1", 0)) as server:
         with subprocess.Popen(
                 [*UNLIMITED, core_dir, STRONGROOM, "backup", "restore", "--from", "s3://bucket/prefix",
                  "--endpoint", f"http://127.0.0.1:{server.getsockname()[1]}", "--recovery-key",
                  key, "--config", node.config_path], stderr=subprocess.DEVNULL,
-                env={**os.environ, "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"}) as it:
+                env={**os.environ, "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"}) as process:
             server.settimeout(WAIT_TIMEOUT_S)
             server.accept()[0].recv(1)
-            it.send_signal(signal.SIGABRT)
-            assert it.wait(timeout=WAIT_TIMEOUT_S) == -signal.SIGABRT
+            process.send_signal(signal.SIGABRT)
+            assert process.wait(timeout=WAIT_TIMEOUT_S) == -signal.SIGABRT
     assert list(core_dir.iterdir()) == []
 
 
@@ -122,7 +122,7 @@ def test_data_keys_are_in_locked_memory_and_the_master_key_is_not_kept(one_node)
     smaps = pathlib.Path(f"/proc/{node.process.pid}/smaps").read_text(encoding="utf-8")
     mappings = re.findall(r"^([0-9a-f]+)-([0-9a-f]+) .*?^VmFlags:(.*?)$", smaps, re.M | re.S)
     wanted = {"dd"} if is_sanitized() or "failed to lock" in node.log() else {"dd", "lo"}  # sanitizers ignore mlock
-    for place in found["data 1"]:
-        address = int(place.split()[0], 16)
+    for location in found["data 1"]:
+        address = int(location.split()[0], 16)
         [flags] = [flags for begin, end, flags in mappings if int(begin, 16) <= address < int(end, 16)]
         assert wanted <= set(flags.split())

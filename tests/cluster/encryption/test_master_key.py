@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where a master key comes from, and how it changes."""
+"""Tests the sources of the master key, and its rotation."""
 
 import contextlib
 import http.server
@@ -55,16 +55,16 @@ def test_the_runbook_with_a_crash_after_each_step(one_node):
     node = start_with(one_node)
     old = search.master_key(node)
     before = search.data_keys(node, old)
-    with open(node.data_dir / "keyring", "rb") as former:
+    with open(node.data_dir / "keyring", "rb") as old_keyring:
         change_master_key(node, lambda _: crash(node))
-        assert set(former.read()) == {0}
+        assert set(old_keyring.read()) == {0}
     crash(node)
     assert search.data_keys(node) == before
     with pytest.raises(InvalidTag):
         search.data_keys(node, old)
 
 
-def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
+def test_a_systemd_credential_changes_only_on_restart(one_node, monkeypatch):
     node = one_node.nodes[0]
     node.environment = {"CREDENTIALS_DIRECTORY": str(node.dir)}
     start_with(one_node, credential="master.key")
@@ -77,15 +77,15 @@ def test_a_credential_changes_only_with_a_start(one_node, monkeypatch):
     assert node.run_once("--check").returncode == 0
 
 
-def test_the_evidence_does_not_vouch_for_a_command(one_node):
+def test_the_report_does_not_vouch_for_a_key_command(one_node):
     start_with(one_node, command=f"env TOKEN=hunter2 cat {one_node.nodes[0].master_key_path}")
-    page = Report(one_node)
-    page.expect("encryption", "unknown", "The master key of n1 comes from a command, whose source this report cannot determine")
-    page.expect_no("encryption", "is on its machine")
-    assert [row["source"] for row in page["Decryption keys"]] == ["encryption.master_key.command"]
-    assert "hunter2" not in str(page.report)
-    page = Report(one_node, "--key-service", "Vault in London")
-    page.expect("encryption", "ok", "The operator states that it uses the following service, which this report has not verified: Vault in London")
+    report = Report(one_node)
+    report.expect("encryption", "unknown", "The master key of n1 comes from a command, whose source this report cannot determine")
+    report.expect_no("encryption", "is on its machine")
+    assert [row["source"] for row in report["Decryption keys"]] == ["encryption.master_key.command"]
+    assert "hunter2" not in str(report.report)
+    report = Report(one_node, "--key-service", "Vault in London")
+    report.expect("encryption", "ok", "The operator states that it uses the following service, which this report has not verified: Vault in London")
 
 
 def test_a_command_that_misbehaves_changes_nothing(one_node):
@@ -97,13 +97,13 @@ def test_a_command_that_misbehaves_changes_nothing(one_node):
                          ("true", "0 bytes"), ("yes", "too large"), (f"{good};" * 5, "up to 4 lines"),
                          ("head -c 32 /dev/urandom", "a different master key each time")):
         script.write_text(text)
-        refused = one_node.strongroom("key", "rewrap", check=False)
+        rejected = one_node.strongroom("key", "rewrap", check=False)
         checked = node.run_once("--check")
-        assert refused.returncode == 1 and reason in refused.stderr
+        assert rejected.returncode == 1 and reason in rejected.stderr
         assert checked.returncode == 2 and "encryption.master_key.command" in checked.stderr
-        assert "hunter2" not in refused.stderr + checked.stderr + node.log()
+        assert "hunter2" not in rejected.stderr + checked.stderr + node.log()
     wait_for(lambda: "could not restart" in one_node.strongroom("key", "rotate", "data", check=False).stderr,
-             "a new data key to be refused")
+             "a new data key to be rejected")
     assert (node.data_dir / "keyring").read_bytes() == keyring
 
     script.write_text(good)
@@ -136,7 +136,7 @@ def test_a_running_node_tests_its_command(one_node):
     node = start_with(one_node, command=f"sh {script}")
     for text, reason in ("echo hunter2 >&2; exit 3", "exit code 3"), ("head -c 32 /dev/zero", "failed to decrypt keyring"):
         script.write_text(text)
-        wait_for(lambda: metric(node, "restart_check_failed") == 1, "the finding")
+        wait_for(lambda: metric(node, "restart_check_failed") == 1, "the check to fail")
         wait_for(lambda reason=reason: reason in node.log(), "its reason")
         script.write_text(good)
         wait_for(lambda: metric(node, "restart_check_failed") == 0, "the check to pass")
@@ -146,7 +146,7 @@ def test_a_running_node_tests_its_command(one_node):
     assert "hunter2" not in node.log() and "timed out after" not in node.log()
 
 
-def test_a_finding_stays_until_the_command_runs_again(one_node):
+def test_a_failed_check_persists_until_the_command_runs_again(one_node):
     runs = one_node.dir / "runs"
     one_node.storage["scrub_interval"] = "100ms"
     node = start_with(one_node)
@@ -154,16 +154,16 @@ def test_a_finding_stays_until_the_command_runs_again(one_node):
     node.master_key = {"command": f"echo >>{runs}; test $(wc -l <{runs}) = 1 && cat {node.master_key_path}"}  # works once
     node.write_config()
     node.start()
-    wait_for(lambda: "the next restart may fail" in node.log(), "the finding")
+    wait_for(lambda: "the next restart may fail" in node.log(), "the check to fail")
     missing = node.config_path.rename(node.dir / "away")
-    wait_for(lambda: node.log().count("the next restart may fail") == 2, "another finding")
+    wait_for(lambda: node.log().count("the next restart may fail") == 2, "another check to fail")
     missing.rename(node.config_path)
     wait_for(lambda: "passes again" in node.log(), "the other check to pass")
     assert metric(node, "restart_check_failed") == 1 and runs.read_text() == "\n\n"
 
 
 def test_a_rewrap_waits_for_a_slow_command(one_node):
-    """Twice 5.5 s is more than the timeout of other calls."""
+    """The command runs twice, and 11 s exceeds the timeout of other calls."""
     slow = one_node.dir / "slow"
     node = start_with(one_node, command=f"test -e {slow} && sleep 5.5; cat {one_node.nodes[0].master_key_path}")
     write_keys(node.master_key_path, os.urandom(32), search.master_key(node))
@@ -171,9 +171,9 @@ def test_a_rewrap_waits_for_a_slow_command(one_node):
     one_node.strongroom("key", "rewrap")
 
 
-# ---- The examples ----
+# ---- The scripts in deploy/master-key ----
 
-def serve_and_change(cluster, example, *words):
+def serve_and_rotate(cluster, example, *words):
     wrapped = cluster.dir / "wrapped"
     wrapped.write_text(old := run(EXAMPLES / example, "new", *words))
     node = start_with(cluster, command=f"{EXAMPLES / example} open {wrapped}")
@@ -252,7 +252,7 @@ def test_pkcs11(one_node, tmp_path, monkeypatch):
            PKCS11_PIN_FILE=tmp_path / "pin", PKCS11_HASH="SHA-1")
     run(*"softhsm2-util --init-token --free --label strongroom --pin 123456 --so-pin 654321".split())
     run(*f"pkcs11-tool --module {SOFTHSM} --pin 123456 --keypairgen --key-type rsa:2048 --id 01".split())
-    node = serve_and_change(one_node, "pkcs11")
+    node = serve_and_rotate(one_node, "pkcs11")
     (tmp_path / "pin").write_text("000000\n")
     assert "exit code" in node.run_once("--check").stderr
 
@@ -265,7 +265,7 @@ def test_aws_kms(one_node, monkeypatch):
            AWS_ACCESS_KEY_ID="a", AWS_SECRET_ACCESS_KEY="b")
     with server(port, "moto_server", "-p", str(port)):
         key = run(*"aws kms create-key --query KeyMetadata.KeyId --output text".split())
-        serve_and_change(one_node, "aws-kms", key.strip())
+        serve_and_rotate(one_node, "aws-kms", key.strip())
 
 
 @soak
@@ -280,5 +280,5 @@ def test_vault_transit(one_node, tmp_path, monkeypatch):
         wait_for(lambda: subprocess.run([vault, "secrets", "enable", "transit"], check=False).returncode == 0,
                  "the transit engine")
         run(vault, "write", "-f", "transit/keys/strongroom")
-        node = serve_and_change(one_node, "vault-transit")
+        node = serve_and_rotate(one_node, "vault-transit")
     assert "exit code" in node.run_once("--check").stderr

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""No hash that is stored or shown unencrypted confirms a guess of records or audit entries."""
+"""Tests that no unencrypted hash can confirm a guess of records or audit entries."""
 
 import hashlib
 import re

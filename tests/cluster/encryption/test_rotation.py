@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Data keys and the archive secret change while the cluster serves, and the old ones are gone."""
+"""Tests that data keys and the backup secret rotate while the cluster serves, and that old keys are destroyed."""
 
 import contextlib
 import os
@@ -41,8 +41,8 @@ def fill(cluster, count):
     return records
 
 
-def assert_whole(cluster, records, load=None):
-    """After a crash of all, so that each reads its disk with the keys that are left."""
+def assert_intact(cluster, records, load=None):
+    """Kills all nodes first, so that each must read its disk with the remaining keys."""
     cluster.close()
     for node in cluster.nodes:
         cluster.strongroom("node", "check", "--config", node.config_path)
@@ -54,12 +54,12 @@ def assert_whole(cluster, records, load=None):
         assert "failed to install" not in node.log()
 
 
-def former(node):
+def previous_key(node):
     return next((key for key in reversed(keys(node.cluster, "data", node)) if key["state"] != "active"), {})
 
 
 def log_keys(node):
-    """The ids of the data keys in the preambles of its log's files."""
+    """Returns the IDs of the data keys in the preambles of the node's Raft log files."""
     found = set()
     for path in (node.data_dir / "log").iterdir():
         with open(path, "rb") as file:
@@ -67,23 +67,23 @@ def log_keys(node):
     return found - {0}
 
 
-def assert_took_turns(cluster):
+def assert_restarts_did_not_overlap(cluster):
     absences = sorted(absence for node in cluster.nodes for absence in re.findall(
         r'ts=(\S+)[^\n]*msg="?draining.*?ts=(\S+)[^\n]*msg="?up\b', node.log(), re.S))
     assert len(absences) == len(cluster.nodes)
     assert all(back < gone for (_, back), (gone, _) in zip(absences, absences[1:]))
 
 
-def test_all_keys_change_under_load(three, record_property):
+def test_all_keys_rotate_under_load(three, record_property):
     start(three)
     records = fill(three, 3000 if SOAK else 30)
     old = {node: search.node_keys(node) for node in three.nodes}
-    for node, needles in old.items():  # the searches find what is there
+    for node, needles in old.items():  # control: the searches find the current keys
         found = search.in_memory(node.process.pid, needles)
         assert {name.split()[0] for name in found} >= {"data", "names", "log", "records"}
         assert set(search.in_directory(node.dir, needles)) == {"master as text"}
         check = (node.data_dir / "log" / "vote").read_bytes()[40:48]
-        needles["what the old key has sealed"] = check  # each file of the log has it
+        needles["check value of the old key"] = check  # every Raft log file has it
         assert search.in_directory(node.data_dir, needles)
 
     for node, needles in old.items():
@@ -101,19 +101,19 @@ def test_all_keys_change_under_load(three, record_property):
     record_property("figures", f"{len(load.threads)} clients, {len(load.written)} writes, {load.reads} reads, "
                     f"{load.retries} retries, longest gap {load.longest_gap():.2f} s")
 
-    assert_took_turns(three)
+    assert_restarts_did_not_overlap(three)
     for node, needles in old.items():
         assert search.in_directory(node.dir, needles) == {}
-        del needles["what the old key has sealed"]  # no secret
+        del needles["check value of the old key"]  # it is not a secret
         wait_for(lambda: "tls little" not in search.in_memory(node.process.pid, needles) or time.sleep(1),
-                 "the connections of the old certificate to end")
+                 "the connections of the old certificate to close")
         assert search.in_memory(node.process.pid, needles) == {}
         assert list(search.data_keys(node)) == [2] and log_keys(node) == {2}
         with pytest.raises(InvalidTag):
             search.data_keys(node, needles["master"])
         assert not (node.data_dir / "reencrypt").exists()
         assert "needs a snapshot" not in node.log()
-    assert_whole(three, records, load)
+    assert_intact(three, records, load)
     assert len(audited.verify(three)) == 3
     for change in ("rewrap", "rotate", "destroy"):
         entries = audited.search(three, "--operation", f"keys.{change}")
@@ -140,37 +140,37 @@ def test_planned_stops_wait_for_the_restart_lock(three):
 
 
 @soak
-def test_it_waits_while_no_node_can_be_spared_and_goes_on_after_each_crash(three):
+def test_a_rotation_waits_for_a_safe_restart_and_resumes_after_crashes(three):
     node, _, other = three.nodes
     node.encryption = {"reencrypt_bytes_per_second": 400000}
     three.client = {"drain_timeout": "1s"}
     start(three)
     records = fill(three, 40)
     other.kill()
-    wait_for(lambda: not three.members([node])["members"][other.name]["up"], "the loss to be known")
+    wait_for(lambda: not three.members([node])["members"][other.name]["up"], "the node to be reported as down")
     three.strongroom("key", "rotate", "data", node.name)
     three.put("new", "key", nodes=[node])
     assert log_keys(node) == {1, 2}
 
-    wait_for((node.data_dir / "reencrypt" / "state" / "data.mdb").exists, "the copy to begin")
+    wait_for((node.data_dir / "reencrypt" / "state" / "data.mdb").exists, "re-encryption to start")
     node.kill()
     node.start()
-    wait_for(lambda: "cannot safely restart" in former(node).get("blocked_reason", ""), "the node to wait")
-    assert former(node)["state"] == "waiting" and "re-encrypted state installed" not in node.log()
+    wait_for(lambda: "cannot safely restart" in previous_key(node).get("blocked_reason", ""), "the node to wait")
+    assert previous_key(node)["state"] == "waiting" and "re-encrypted state installed" not in node.log()
     assert "cannot safely restart" in three.strongroom("key", "wait", node.name, "--wait-timeout", "1", check=False).stderr
-    three.strongroom("key", "rotate", "data", node.name)  # its copy is of no use now
+    three.strongroom("key", "rotate", "data", node.name)  # this makes the re-encrypted copy obsolete
 
     hidden = node.master_key_path.rename(node.dir / "hidden")
     other.start()
-    wait_for(lambda: "key file" in former(node).get("blocked_reason", ""), "the source to be missed")
-    assert former(node)["state"] == "waiting"  # it keeps its copy, and does not stop
+    wait_for(lambda: "key file" in previous_key(node).get("blocked_reason", ""), "the missing key file to be reported")
+    assert previous_key(node)["state"] == "waiting"  # it keeps its copy and does not restart
     hidden.rename(node.master_key_path)
-    wait_for(lambda: "re-encrypted state installed" in node.log(), "the exchange")
+    wait_for(lambda: "re-encrypted state installed" in node.log(), "the re-encrypted state to be installed")
     node.kill()
     node.start()
     wait_destroyed(three)
     assert list(search.data_keys(node)) == [3]
-    assert_whole(three, records)
+    assert_intact(three, records)
 
 
 @soak
@@ -178,13 +178,13 @@ def test_crashes_at_any_moment(three):
     start(three)
     records = fill(three, 50)
     for node in three.nodes:
-        node.encryption = {"data_key.max_age": "1ms"}  # one change follows the other
+        node.encryption = {"data_key.max_age": "1ms"}  # rotate continuously
         reload(node, {})
-    marks = ["data key rotated", "draining", "re-encrypted state", "storage open", "destroyed"]
+    messages = ["data key rotated", "draining", "re-encrypted state", "storage open", "destroyed"]
     with Load(three.nodes, 4, 0, 0.005) as load:
-        for mark in marks * 4:
-            seen = {node: node.log().count(mark) for node in three.nodes}
-            node = wait_for(lambda: next((n for n in three.nodes if n.log().count(mark) > seen[n]), None), mark)
+        for message in messages * 4:
+            seen = {node: node.log().count(message) for node in three.nodes}
+            node = wait_for(lambda: next((n for n in three.nodes if n.log().count(message) > seen[n]), None), message)
             time.sleep(random.choice([0, random.random() / 10, random.random()]))
             three.check_alive()
             node.kill()
@@ -197,10 +197,10 @@ def test_crashes_at_any_moment(three):
     wait_destroyed(three)
     assert len(audited.verify(three)) == 3
     assert all(min(search.data_keys(node)) > 2 for node in three.nodes)
-    assert_whole(three, records, load)
+    assert_intact(three, records, load)
 
 
-def test_a_single_node_counts_uses_across_starts_and_needs_room(one_node):
+def test_key_uses_persist_across_restarts_and_a_rotation_needs_space(one_node):
     node = one_node.nodes[0]
     start(one_node)
     records = fill(one_node, 150)
@@ -208,10 +208,10 @@ def test_a_single_node_counts_uses_across_starts_and_needs_room(one_node):
     node.encryption = {"data_key.max_uses": 250}
     one_node.storage = {"disk_reserve_bytes": min(shutil.disk_usage(node.dir).free * 3 // 4, 1 << 40)}
     start(one_node)
-    wait_for(lambda: "of free disk" in former(node).get("blocked_reason", ""), "the lack of room")
+    wait_for(lambda: "of free disk" in previous_key(node).get("blocked_reason", ""), "the lack of space")
     one_node.put("still", "writes")
     wait_for(lambda: any(name.startswith("records 2.") for name in search.node_keys(node)),
-             "the old state to seal under the new key")
+             "the old state to be written with the new key")
     with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/metrics") as page:
         assert re.findall(rb'key_overdue{kind="(.*)"} 1', page.read()) == [b"data"]
     assert node.stop() == 0
@@ -220,19 +220,19 @@ def test_a_single_node_counts_uses_across_starts_and_needs_room(one_node):
     node.start()
     wait_destroyed(one_node)
     assert list(search.data_keys(node)) == [2]
-    assert_whole(one_node, records)
+    assert_intact(one_node, records)
 
 
 @soak
-def test_a_seal_wipes_both_keys_and_the_change_goes_on_afterwards(one_node):
+def test_a_seal_wipes_both_keys_and_the_rotation_resumes(one_node):
     node = one_node.nodes[0]
     node.encryption = {"reencrypt_bytes_per_second": 65536}
     start(one_node)
     records = fill(one_node, 100)
-    assert node.stop() == 0  # so that its disk has all of them
+    assert node.stop() == 0  # flushes all records to the database
     one_node.start()
     one_node.strongroom("key", "rotate", "data")
-    wait_for(lambda: former(node).get("percent"), "the copy to be under way")
+    wait_for(lambda: previous_key(node).get("percent"), "re-encryption to make progress")
     needles = search.node_keys(node)
     assert {"data 1", "data 2", "names 1", "names 2"} <= set(search.in_memory(node.process.pid, needles))
     reload(node, {"cluster.sealers": ["app"]})
@@ -242,19 +242,19 @@ def test_a_seal_wipes_both_keys_and_the_change_goes_on_afterwards(one_node):
     node.write_config()
     one_node.strongroom("node", "unseal", "--config", node.config_path)
     wait_destroyed(one_node)
-    assert_whole(one_node, records)
+    assert_intact(one_node, records)
 
 
 def test_only_administrators_manage_keys(one_node):
     node = one_node.nodes[0]
     node.administrators = ["app"]
     start(one_node)
-    one_node.pki.client("guest")
+    one_node.pki.client("outsider")
     for words in (["list"], ["rewrap"], ["rotate", "data"], ["rotate", "backup"]):
-        assert "PERMISSION_DENIED" in one_node.strongroom("key", *words, client="guest", check=False).stderr
+        assert "PERMISSION_DENIED" in one_node.strongroom("key", *words, client="outsider", check=False).stderr
 
 
-def test_a_restore_follows_the_archive_secrets(one_node):
+def test_a_restore_follows_backup_secret_rotations(one_node):
     node = one_node.nodes[0]
     target, public, private = (one_node.dir / name for name in ("target", "public", "private"))
     target.mkdir()
@@ -262,7 +262,7 @@ def test_a_restore_follows_the_archive_secrets(one_node):
     made = one_node.strongroom("key", "generate", "recovery", "--out", public).stdout
     private.write_text(re.search("^strongroom-recovery-private-1 .*", made, re.M)[0])
     node.backup = {"recovery_keys": [public], "jitter": "0", "incremental_interval": "500ms", "restore_test": {"enabled": "false"},
-                    "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}]}
+                   "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}]}
     node.encryption = {"backup_secret.max_uses": 8, "backup_secret.max_age": "1d"}
     audited.configure([node])
     start(one_node)

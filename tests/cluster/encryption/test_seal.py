@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""strongroom cluster seal and unseal."""
+"""Tests the emergency stop: `strongroom cluster seal` and `strongroom node unseal`."""
 
 import os
 import shutil
@@ -28,7 +28,7 @@ from harness.settings import SOAK, configure, reload
 from harness.workload import Workload
 
 SEALERS = {"cluster.sealers": ["app"], "audit.enabled": True}
-RECORD = "a diagnosis that nobody may see"
+RECORD = "a strictly confidential finding"
 
 
 def secrets_of(node):
@@ -38,7 +38,7 @@ def secrets_of(node):
 
 
 def open_ports(node):
-    """Its client and peer sockets that listen or are connected."""
+    """Returns the node's listening and connected client and peer sockets."""
     rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
     return [row for row in rows if int(row[1][-4:], 16) in (node.client_port, node.peer_port)
             and row[3] in ("01", "0A")]
@@ -67,12 +67,12 @@ def three(tmp_path):
 
 
 class Timed(Workload):
-    """Knows when the last answer came."""
+    """A Workload that records the time of the last response."""
 
     def __setattr__(self, name, value):
         super().__setattr__(name, value)
         if name in ("reads", "writes"):
-            self.answered = time.monotonic()
+            self.last_response_at = time.monotonic()
 
 
 def test_sealed_under_load(three, record_property):
@@ -87,19 +87,19 @@ def test_sealed_under_load(three, record_property):
                 assert {"data 1", "tls", "record"} <= set(search.in_memory(node.process.pid, secrets[node]))
                 assert open_ports(node)
             began = time.monotonic()
-            Runbook(three, "seal", None, REASON="a drill",
+            Runbook(three, "seal", None, REASON="an exercise",
                     STRONGROOM_ENDPOINTS=three.nodes[0].endpoint).run_block(blocks("seal")[0])
             for node in three.nodes:
                 wait_sealed(node)
-                wait_for(lambda: not children(node), "the wiper to end")
-            answered = workload.answered
+                wait_for(lambda: not children(node), "the wiper to exit")
+            last_response_at = workload.last_response_at
             for node in three.nodes:
-                assert list(search.in_memory(node.process.pid, {**secrets[node], "control": b"a drill"})) == ["control"]
+                assert list(search.in_memory(node.process.pid, {**secrets[node], "control": b"an exercise"})) == ["control"]
                 assert not open_ports(node)
                 assert "data.mdb" not in subprocess.getoutput(f"ls -l /proc/{node.process.pid}/fd")
                 assert admin(node, "/livez")[0] == 200 and "strongroom_sealed 1" in admin(node, "/metrics")[1]
-            assert workload.answered == answered
-            slowest = max(slowest, answered - began)
+            assert workload.last_response_at == last_response_at
+            slowest = max(slowest, last_response_at - began)
             for node in three.nodes:
                 unseal(node)
             three.wait_ready()
@@ -107,15 +107,15 @@ def test_sealed_under_load(three, record_property):
     for node in three.nodes:
         workload.check_end(node)
         assert "strongroom_sealed 0" in admin(node, "/metrics")[1]
-        wait_entry(node, "node.seal", "by app: a drill")
+        wait_entry(node, "node.seal", "by app: an exercise")
         wait_entry(node, "node.unseal", f"by uid {os.getuid()}")
     audited.verify(three)
     assert three.nodes[0].stop() == 0
-    record_property("figures", f"{workload.writes} writes; the last answer {slowest:.2f} s after the command began")
-    assert slowest < 1 or not SOAK  # the default run shares its machine
+    record_property("figures", f"{workload.writes} writes; the last response {slowest:.2f} s after the command began")
+    assert slowest < 1 or not SOAK  # only a soak run has the machine to itself
 
 
-def test_it_needs_no_majority_and_names_whom_it_has_not_reached(three):
+def test_a_seal_needs_no_quorum_and_lists_unreachable_nodes(three):
     hung, dead, last = three.nodes
     hung.process.send_signal(signal.SIGSTOP)
     dead.kill()
@@ -130,7 +130,7 @@ def test_it_needs_no_majority_and_names_whom_it_has_not_reached(three):
     dead.start()
     wait_sealed(dead)
     unseal(last)
-    last.kill()  # before there is a majority
+    last.kill()  # before there is a quorum
     last.start()
     unseal(dead)
     hung.start()
@@ -138,7 +138,7 @@ def test_it_needs_no_majority_and_names_whom_it_has_not_reached(three):
     wait_entry(last, "node.seal", "by app")
 
 
-def test_a_member_that_lies_cannot_confirm_for_another(tmp_path):
+def test_a_malicious_member_cannot_confirm_for_another(tmp_path):
     with closing(Cluster(tmp_path, 3)) as cluster:
         honest, away, liar = cluster.nodes
         cluster.bootstrap()
@@ -166,7 +166,7 @@ def test_a_member_that_lies_cannot_confirm_for_another(tmp_path):
         assert "n2: sealed" in result.stdout and "n2: NOT CONFIRMED" in result.stdout and result.returncode == 1
 
 
-def test_it_is_a_permission_of_its_own(one_node):
+def test_sealing_is_a_separate_permission(one_node):
     [node] = one_node.nodes
     one_node.pki.client("officer")
     one_node.start()
@@ -186,7 +186,7 @@ def test_it_is_a_permission_of_its_own(one_node):
     assert not seals("officer") and seals("app")
 
 
-def test_it_stays_sealed_until_an_unseal_works(one_node):
+def test_a_node_stays_sealed_until_an_unseal_succeeds(one_node):
     [node] = one_node.nodes
     one_node.start()
     one_node.put("record", RECORD)
@@ -213,11 +213,11 @@ def test_it_stays_sealed_until_an_unseal_works(one_node):
     node.config_path.write_text(node.config_path.read_text().replace(
         f"file: {node.master_key_path}", f"command: until test -e {away}; do sleep 0.1; done; false"))
     with Command(one_node).start("node", "unseal", "--config", node.config_path) as command:
-        wait_for(lambda: is_sealed(node, "unsealing"), "it to say that it may have keys")
+        wait_for(lambda: is_sealed(node, "unsealing"), "the node to report that it is unsealing")
         away.touch()
         assert command.wait() == 1
     node.write_config()
-    with socket.create_server((node.address, node.peer_port)):  # it fails when it has its keys
+    with socket.create_server((node.address, node.peer_port)):  # the unseal fails after it has loaded the keys
         assert "in use" in fails()
     wait_for(lambda: 'msg="sealed"' in node.log().partition("in use")[2], "a new seal")
     assert not search.in_memory(node.process.pid, secrets)
@@ -228,7 +228,7 @@ def test_it_stays_sealed_until_an_unseal_works(one_node):
     assert one_node.get("record") == RECORD
 
 
-def test_under_systemd_after_an_upgrade_with_a_target_that_hangs(one_node, monkeypatch):
+def test_a_seal_works_under_systemd_after_an_upgrade_with_a_hung_target(one_node, monkeypatch):
     [node] = one_node.nodes
     binary = shutil.copy(STRONGROOMD, node.dir)
     monkeypatch.setattr("harness.cluster.STRONGROOMD", Path(binary))
@@ -246,7 +246,7 @@ def test_under_systemd_after_an_upgrade_with_a_target_that_hangs(one_node, monke
         assert Path(f"/proc/{node.process.pid}/comm").read_text() == "strongroomd\n"
 
 
-def test_with_a_disk_that_hangs(one_node):
+def test_a_seal_works_with_a_hung_disk(one_node):
     if disk.missing() or b"san_init" in STRONGROOMD.read_bytes():
         pytest.skip(disk.missing() or "a sanitized build has no wiper")
     [node] = one_node.nodes

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """P4: an attacker without keys modifies the data directory of a stopped node.
 
-The node must then either refuse to serve, or serve exactly the records, history, leases, and
-permissions that it had. A single node is used, so that no other member can repair it.
+The node must then either not serve, or serve exactly the records, history, leases, and permissions that it had. A
+single node is used, so that no other member can repair it.
 """
 
 import itertools
@@ -42,7 +42,7 @@ class Victim:
         self.data = self.node.data_dir
         self.database = self.data / "state" / "data.mdb"
         self.earlier, self.intact = directory / "earlier", directory / "intact"
-        for name in ("root", "stranger"):
+        for name in ("root", "outsider"):
             self.cluster.pki.client(name)
 
     def write(self, round_number):
@@ -85,27 +85,27 @@ class Victim:
         shutil.copytree(self.data, self.intact)
 
     def observe(self):
-        """The response to each question, or None if the node failed to answer it."""
-        def ask(client, method, request, response):
+        """Returns the response to each of a fixed set of reads, or None for a read that failed."""
+        def read(client, method, request, response_type):
             try:
-                answer = response.FromString(call(channels[client], method, request))
+                response = response_type.FromString(call(channels[client], method, request))
             except grpc.RpcError as error:
-                is_verdict = error.details().endswith(("permission denied", "user name not found", "user name is empty"))
-                return error.details() if is_verdict else None
-            revision = answer.header.revision
-            answer.ClearField("header")
-            return (revision, answer.grantedTTL, list(answer.keys)) if "Lease" in method else (revision, answer)
+                is_denial = error.details().endswith(("permission denied", "user name not found", "user name is empty"))
+                return error.details() if is_denial else None
+            revision = response.header.revision
+            response.ClearField("header")
+            return (revision, response.grantedTTL, list(response.keys)) if "Lease" in method else (revision, response)
 
-        channels = {name: self.node.channel(client=name) for name in ("root", "app", "stranger")}
+        channels = {name: self.node.channel(client=name) for name in ("root", "app", "outsider")}
         reads = [("root", EVERYTHING), ("root", {**EVERYTHING, "revision": self.old_revision}),
                  ("app", {"key": b"open/", "range_end": b"open0"}), ("app", {"key": b"person/1/note"}),
-                 ("stranger", {"key": b"open/4"})]
-        answers = [ask(client, "KV/Range", m.RangeRequest(**fields), m.RangeResponse) for client, fields in reads]
-        answers.append(ask("root", "Lease/LeaseTimeToLive", m.LeaseTimeToLiveRequest(ID=LEASE, keys=True),
-                           m.LeaseTimeToLiveResponse))
+                 ("outsider", {"key": b"open/4"})]
+        responses = [read(client, "KV/Range", m.RangeRequest(**fields), m.RangeResponse) for client, fields in reads]
+        responses.append(read("root", "Lease/LeaseTimeToLive", m.LeaseTimeToLiveRequest(ID=LEASE, keys=True),
+                              m.LeaseTimeToLiveResponse))
         for channel in channels.values():
             channel.close()
-        return answers
+        return responses
 
     def start_after(self, what, tamper):
         """Runs tamper() on the intact directory and starts the node. Returns whether it served."""
@@ -118,13 +118,13 @@ class Victim:
         while self.node.is_running() and 'msg="up"' not in self.node.log():
             assert time.monotonic() < deadline, f"{what}: the node neither starts nor exits"
             time.sleep(0.005)
-        answers = self.observe() if self.node.is_running() else [None]
+        responses = self.observe() if self.node.is_running() else [None]
         code = self.node.process.poll()
         self.node.kill()
         assert code is None or code in STORED_DATA_ERRORS, f"{what}: exit code {code}\n{self.node.log()}"
-        for answer, expected in zip(answers, self.expected):
-            assert answer in (None, expected), f"{what}\n{self.node.log()}"
-        return None not in answers
+        for response, expected in zip(responses, self.expected):
+            assert response in (None, expected), f"{what}\n{self.node.log()}"
+        return None not in responses
 
     def start_with(self, what, tables):
         return self.start_after(what, lambda: lmdb_file.write(self.database, tables))

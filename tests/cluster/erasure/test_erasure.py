@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A person is erased: no copy gives the records back, and everybody else's are whole."""
+"""Tests that no copy yields an erased subject's records, and that all other records stay intact."""
 
 import concurrent.futures
 import json
@@ -29,39 +29,39 @@ from harness.faults.inject import give_clocks, set_clock
 from harness.runbook import Runbook
 from harness.settings import SOAK, reload
 
-HER = b"person/4711/"
+SUBJECT = b"person/4711/"
 SECRET = b"diagnosis of 4711"
 
 
 def others(state):
-    return {key: value for key, value in state.items() if not key.startswith(HER)}
+    return {key: value for key, value in state.items() if not key.startswith(SUBJECT)}
 
 
-def live_a_year(deployment, count):
-    """{revision: records} of as many full backups."""
+def back_up_for_a_year(deployment, count):
+    """Spreads count full backups over a year, and returns {revision: records} for them."""
     states = {}
-    for turn in range(count):
+    for i in range(count):
         for node in deployment.nodes:
-            set_clock(node, turn * 366 * 86400 / (count - 1))
-        node = deployment.nodes[turn % 3]
-        put(node, b"person/%d/notes" % turn, b"notes of %d" % turn)
-        put(node, b"person/47110/notes", b"her neighbour in %d" % turn)
-        put(node, b"ward/1", b"nobody's in %d" % turn)
-        put(node, HER + b"notes", SECRET + b" before %d" % turn)
-        # Her value is in a compare, in a branch that is not taken, and in a remembered answer.
-        write = {"request_put": {"key": HER + b"notes", "value": SECRET + b" %d" % turn, "prev_kv": True}}
-        expected = {"key": HER + b"notes", "target": "VALUE", "value": SECRET + b" before %d" % turn}
-        answer = send(node, messages.TxnRequest(compare=[expected], success=[write], failure=[write]),
-                     metadata=[("strongroom-request-id", f"{turn:032x}")])
-        assert answer.succeeded
-        revision = answer.header.revision
+            set_clock(node, i * 366 * 86400 / (count - 1))
+        node = deployment.nodes[i % 3]
+        put(node, b"person/%d/notes" % i, b"notes of %d" % i)
+        put(node, b"person/47110/notes", b"a neighbor in %d" % i)
+        put(node, b"ward/1", b"ward data in %d" % i)
+        put(node, SUBJECT + b"notes", SECRET + b" before %d" % i)
+        # The subject's value is also in a compare, in a branch that is not taken, and in a deduplication entry.
+        write = {"request_put": {"key": SUBJECT + b"notes", "value": SECRET + b" %d" % i, "prev_kv": True}}
+        expected = {"key": SUBJECT + b"notes", "target": "VALUE", "value": SECRET + b" before %d" % i}
+        response = send(node, messages.TxnRequest(compare=[expected], success=[write], failure=[write]),
+                        metadata=[("strongroom-request-id", f"{i:032x}")])
+        assert response.succeeded
+        revision = response.header.revision
         states[revision] = records(node)
         deployment.cluster.strongroom("backup", "create")
         wait_for(lambda: list(deployment.target.glob(f"*/full/*-{revision}.srm")), "its backup")
     return states
 
 
-def test_a_year_of_backups_is_noise_for_her_alone(deployment, record_property):
+def test_only_the_erased_subject_is_unreadable_in_a_year_of_backups(deployment, record_property):
     cluster = deployment.cluster
     give_clocks(cluster)
     deployment.nodes[0].backup.update(retention={"last": 200, "incremental_days": 400}, restore_test={"enabled": SOAK})
@@ -69,26 +69,26 @@ def test_a_year_of_backups_is_noise_for_her_alone(deployment, record_property):
     start_with_subjects(cluster)
     audited.wait_on(cluster)
     deployment.wait_backed_up()
-    states = live_a_year(deployment, 53 if SOAK else 3)
+    states = back_up_for_a_year(deployment, 53 if SOAK else 3)
     last = deployment.wait_backed_up()
 
-    # The control: before the erasure, the same search gets everything.
+    # Control: before the erasure, the same search finds everything.
     away = cluster.followers()[0]
     here = [node for node in cluster.nodes if node is not away]
     assert away.stop() == 0
     before = Investigator(deployment.key).read_target(deployment.target).read_node(away)
-    hers = before.decrypts(HER)
-    assert len(hers) == 2 * len(states) and all(SECRET in value for value in hers)
-    keys = {"her key": hers[SECRET + b" 0"], "epoch key": derive(bytes(32), b"E", before.seed())}
-    needles = {**keys, "seed": before.seed(), "her value": SECRET, "unsealed": b"nobody's"}
-    assert before.finds(needles) == set(needles) - {"her value"}
+    values = before.decrypts(SUBJECT)
+    assert len(values) == 2 * len(states) and all(SECRET in value for value in values)
+    keys = {"subject key": values[SECRET + b" 0"], "epoch key": derive(bytes(32), b"E", before.seed())}
+    needles = {**keys, "seed": before.seed(), "subject value": SECRET, "no subject": b"ward data"}
+    assert before.finds(needles) == set(needles) - {"subject value"}
     traces = os.geteuid() == 0
     assert not traces or set(search.in_memory(here[0].process.pid, keys)) == set(keys)
     backups = {name: digest for name, digest in listing(deployment.target).items()
                if name.endswith((".sra", ".srm"))}
 
-    told = erase(cluster, HER.decode(), "--wait", "1", code=5)
-    assert told["records"] == 1 and told["had_key"] and not told["complete"]
+    result = erase(cluster, SUBJECT.decode(), "--wait", "1", code=5)
+    assert result["records"] == 1 and result["had_key"] and not result["complete"]
     wait_for(lambda: [one.name for one in status(here[0]).holders if not one.destroyed] == [away.name],
              "all but the member that is away")
     assert status(here[0]).state.completed == 0
@@ -98,7 +98,7 @@ def test_a_year_of_backups_is_noise_for_her_alone(deployment, record_property):
         assert records(node) == records(node, revision=last) == others(states[last])
         assert not traces or search.in_memory(node.process.pid, keys) == {}
 
-    if traces:  # a seal also wipes everybody else's keys, and what lies in freed memory
+    if traces:  # a seal also wipes the other subjects' keys, and freed memory
         kept = {"a kept key": before.decrypts(b"person/0/")[b"notes of 0"], "seed": needles["seed"]}
         assert "a kept key" in search.in_memory(here[0].process.pid, kept)
         here[0].process.send_signal(signal.SIGUSR2)
@@ -108,9 +108,9 @@ def test_a_year_of_backups_is_noise_for_her_alone(deployment, record_property):
         cluster.wait_ready()
         assert records(here[0]) == others(states[last])
 
-    asked, completed = [entry for entry in audited.search(cluster, "--key", HER.decode() + "notes")
+    requested, completed = [entry for entry in audited.search(cluster, "--key", SUBJECT.decode() + "notes")
                         if entry["operation"].startswith("erasure")]
-    assert asked["operation"] == "erasure.erase" and "article 17" in asked["detail"]
+    assert requested["operation"] == "erasure.erase" and "article 17" in requested["detail"]
     assert completed["operation"] == "erasure.complete" and completed["outcome"] == "ok"
 
     after = Investigator(deployment.key)
@@ -129,46 +129,46 @@ def test_a_year_of_backups_is_noise_for_her_alone(deployment, record_property):
         assert records(node) == records(node, revision=revision) == others(state)
     audited.verify(cluster)
     assert after.encrypted >= before.encrypted
-    assert after.finds(needles) == {"unsealed"} and after.decrypts(HER) == {}
+    assert after.finds(needles) == {"no subject"} and after.decrypts(SUBJECT) == {}
     assert len(after.decrypts(b"person/47110/")) == len(states)
-    record_property("figures", f"{len(backups) // 2} archives, {len(states)} restored; 0 of her "
-                               f"{len(hers)} values open with any of {len(after.keys)} keys")
+    record_property("figures", f"{len(backups) // 2} archives, {len(states)} restored; 0 of "
+                               f"{len(values)} erased values decrypt with any of {len(after.keys)} keys")
 
 
 def fingerprint(cluster):
     return json.loads(cluster.strongroom("backup", "status", "--json").stdout)["fingerprint"]
 
 
-def test_the_keys_at_the_target_and_a_restored_cluster(deployment):
+def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deployment):
     cluster = deployment.cluster
     node, section = deployment.nodes[0], deployment.nodes[0].backup
     cluster.nodes = [node]
     node.write_config()
     cluster.start()
-    put(node, HER + b"old", b"from before the pattern")
+    put(node, SUBJECT + b"old", b"from before the pattern")
     deployment.wait_backed_up()
-    # The only full backup knows no pattern.
+    # The only full backup predates the pattern.
     reload(node, {"erasure.subjects": ["person/*/"], "erasure.grace_period": "0"})
     wait_for(lambda: status(node).state.patterns, "the pattern")
-    put(node, HER + b"notes", SECRET)
+    put(node, SUBJECT + b"notes", SECRET)
     put(node, b"person/1/notes", b"one")
-    put(node, b"ward/1", b"nobody's")
+    put(node, b"ward/1", b"ward data")
     early = deployment.wait_backed_up()
     [first] = deployment.target.glob("subjects/*/*")
     old_keys = first.read_bytes()
-    unfinished = deployment.target / ".incoming-keys-0"  # of a writer that was killed
+    unfinished = deployment.target / ".incoming-keys-0"  # left by a killed upload
     unfinished.write_bytes(old_keys)
-    output = Runbook(cluster, "erasure", node, SUBJECT=HER.decode(), REASON="article 17").run()
+    output = Runbook(cluster, "erasure", node, SUBJECT=SUBJECT.decode(), REASON="article 17").run()
     assert "2 records deleted" in output and "1 erasures, 1 complete" in output
     assert not first.exists() and not unfinished.exists()
 
-    first.write_bytes(old_keys)  # a late writer
-    put(node, HER + b"notes", b"she is back")
+    first.write_bytes(old_keys)  # a delayed upload
+    put(node, SUBJECT + b"notes", b"she is back")
     put(node, b"person/2/notes", b"newer than the keys at the target")
     deployment.wait_backed_up()
     [second] = deployment.target.glob("subjects/*/*")
-    second.unlink()  # somebody's mistake
-    put(node, b"ward/1", b"nobody's")
+    second.unlink()  # an operator's mistake
+    put(node, b"ward/1", b"ward data")
     deployment.wait_backed_up()
     put(node, b"person/3/notes", b"newer again")
     deployment.wait_backed_up()
@@ -181,7 +181,7 @@ def test_the_keys_at_the_target_and_a_restored_cluster(deployment):
         second.write_bytes(content)
         assert word in restore_new_cluster(deployment).stderr and not node.data_dir.exists()
     second.unlink()
-    first.write_bytes(old_keys)  # they would bring her back
+    first.write_bytes(old_keys)  # these keys would restore the erased subject
     assert "nor a newer one" in restore_new_cluster(deployment, "--at", str(early)).stderr
     assert "subject keys" in cluster.strongroom("backup", "verify", "--from", deployment.url, check=False).stdout
     assert "4 whose keys are lost" in restore_new_cluster(deployment, "--drop-keyless").stdout
@@ -192,7 +192,7 @@ def test_the_keys_at_the_target_and_a_restored_cluster(deployment):
 
     assert restore_new_cluster(deployment).returncode == 0
     node.subjects = "[]"  # no pattern, but the grace period of 0
-    assert records(deployment.start(section)) == state  # the patterns come with it
+    assert records(deployment.start(section)) == state  # the patterns are restored too
     deployment.wait_backed_up()
     erase(cluster, "person/1/", "--wait", "0")
     wait_for(lambda: status(node).holders[0].destroyed == 2, "the member")
@@ -202,14 +202,14 @@ def test_the_keys_at_the_target_and_a_restored_cluster(deployment):
     wait_complete(node, 2)
     options = ["--cluster", old_cluster, "--keys-signed-by", fingerprint(cluster)]
     assert restore_new_cluster(deployment, *options, "--at", str(early)).returncode == 0
-    assert records(deployment.start()) == {b"ward/1": b"nobody's"}
+    assert records(deployment.start()) == {b"ward/1": b"ward data"}
     assert restore_new_cluster(deployment, *options).returncode == 0
     del state[b"person/1/notes"]
     assert records(deployment.start()) == state
 
 
 @pytest.mark.skipif(not SOAK, reason="takes long: STRONGROOM_SOAK")
-def test_the_keys_follow_a_new_recovery_key(deployment):
+def test_subject_keys_follow_a_new_recovery_key(deployment):
     cluster, node, newer = deployment.cluster, deployment.nodes[0], deployment.path / "newer.key"
     start_with_subjects(cluster)
     put(node, b"person/1/notes", b"one")
@@ -239,11 +239,11 @@ def test_the_keys_follow_a_new_recovery_key(deployment):
     assert len(records(deployment.start())) == 2
 
 
-def test_a_cluster_that_was_set_back_takes_nobodys_key(deployment):
+def test_a_rolled_back_cluster_does_not_destroy_newer_subject_keys(deployment):
     cluster, node = deployment.cluster, deployment.nodes[0]
     cluster.nodes = [node]
     start_with_subjects(cluster)
-    put(node, HER + b"notes", SECRET)
+    put(node, SUBJECT + b"notes", SECRET)
     deployment.wait_backed_up()
     assert node.stop() == 0
     shutil.copytree(node.data_dir, node.dir / "monday")
@@ -255,8 +255,8 @@ def test_a_cluster_that_was_set_back_takes_nobodys_key(deployment):
     shutil.rmtree(node.data_dir)
     (node.dir / "monday").rename(node.data_dir)
     cluster.start()
-    erase(cluster, HER.decode(), "--wait", "0")
-    wait_for(lambda: "rolled back" in status(node).holders[-1].error, "the hold")
+    erase(cluster, SUBJECT.decode(), "--wait", "0")
+    wait_for(lambda: "rolled back" in status(node).holders[-1].error, "the rollback to be detected")
     for _ in range(10):  # past the old revisions
         put(node, b"ward/1", b"")
     assert node.stop() == 0
@@ -267,7 +267,7 @@ def test_a_cluster_that_was_set_back_takes_nobodys_key(deployment):
 
 
 @pytest.mark.skipif(not SOAK, reason="takes long: STRONGROOM_SOAK")
-def test_erasures_while_keys_change(deployment):
+def test_erasures_complete_during_key_rotations(deployment):
     cluster, node = deployment.cluster, deployment.nodes[0]
     start_with_subjects(cluster)
     for number in range(20):

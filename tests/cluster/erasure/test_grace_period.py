@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An erasure hides its subject at once, and can be canceled until its key is destroyed."""
+"""Tests that an erasure hides its subject immediately, and can be canceled until the key is destroyed."""
 
 import json
 import shutil
@@ -26,8 +26,8 @@ from harness.faults.clock import DAY_S, confirm, wait_rounds
 from harness.faults.inject import give_clocks, set_clock
 from harness.settings import reload
 
-HER = "person/1/"
-EVERYONE = {b"person/1/notes": b"gout", b"person/2/notes": b"flu"}
+SUBJECT = "person/1/"
+ALL_RECORDS = {b"person/1/notes": b"gout", b"person/2/notes": b"flu"}
 OTHERS = {b"person/2/notes": b"flu"}
 
 
@@ -43,18 +43,18 @@ def node(deployment):
     give_clocks(deployment.cluster)
     start_with_subjects(deployment.cluster)
     audited.wait_on(deployment.cluster)
-    for key, value in EVERYONE.items():
+    for key, value in ALL_RECORDS.items():
         put(node, key, value)
     deployment.wait_backed_up()
     return node
 
 
 def as_client(cluster, name, *words):
-    return cluster.strongroom("erase", HER, "--reason", "checked", "--yes", *words, client=name, check=False)
+    return cluster.strongroom("erase", SUBJECT, "--reason", "checked", "--yes", *words, client=name, check=False)
 
 
 def steps(cluster):
-    return [(entry["operation"], entry["outcome"]) for entry in audited.search(cluster, "--key", HER + "notes")
+    return [(entry["operation"], entry["outcome"]) for entry in audited.search(cluster, "--key", SUBJECT + "notes")
             if entry["operation"].startswith("erasure")]
 
 
@@ -63,9 +63,9 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp
     repeat = {"request": messages.PutRequest(key=b"person/1/notes", value=b"gout", prev_kv=True),
               "metadata": [("strongroom-request-id", "1" * 32)]}
     before = send(node, **repeat).header.revision
-    told = erase(cluster, HER)
-    assert told["hidden"] and told["uploaded"] and told["records"] == 1
-    assert told["due_ms"] - told["time_ms"] == pytest.approx(7 * DAY_S * 1000, abs=5000)
+    result = erase(cluster, SUBJECT)
+    assert result["hidden"] and result["uploaded"] and result["records"] == 1
+    assert result["due_ms"] - result["time_ms"] == pytest.approx(7 * DAY_S * 1000, abs=5000)
     assert metric(node, "erasure_requests_total") == metric(node, "hidden_subjects") == 1
     node.kill()
     cluster.start()
@@ -74,20 +74,20 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp
     assert [(event.type, event.kv.key, event.kv.value, event.prev_kv.value) for event in history(node, 2)] == [
         (0, b"person/2/notes", b"flu", b""), (1, b"person/1/notes", b"", b"")]
     assert "response" in rejection(node, **repeat)
-    assert "being erased" in cluster.strongroom("put", HER + "new", "v", check=False).stderr
+    assert "being erased" in cluster.strongroom("put", SUBJECT + "new", "v", check=False).stderr
     cluster.etcdctl("snapshot", "save", tmp_path / "etcd.db")
     exported = (tmp_path / "etcd.db").read_bytes()
     assert b"person/2/notes" in exported and b"person/1/" not in exported
     assert "hidden person/1/: 1 records" in cluster.strongroom("erase", "--status").stdout
     assert "grace period: 1." in cluster.strongroom("audit", "report", check=False).stdout
 
-    assert not erase(cluster, HER, "--cancel")["hidden"]
-    assert records(node) == records(node, revision=before) == EVERYONE
+    assert not erase(cluster, SUBJECT, "--cancel")["hidden"]
+    assert records(node) == records(node, revision=before) == ALL_RECORDS
     assert send(node, **repeat).prev_kv.value == b"gout"
     assert "no erasure in its grace period" in as_client(cluster, "root", "--cancel").stderr
     assert steps(cluster) == [("erasure.erase", "ok"), ("erasure.cancel", "ok"),
                               ("erasure.cancel", "SUBJECT_NOT_HIDDEN")]
-    assert restore_new_cluster(deployment).returncode == 0 and records(deployment.start()) == EVERYONE
+    assert restore_new_cluster(deployment).returncode == 0 and records(deployment.start()) == ALL_RECORDS
 
 
 def test_only_a_second_listed_administrator_confirms(deployment, node):
@@ -97,31 +97,31 @@ def test_only_a_second_listed_administrator_confirms(deployment, node):
     assert "other than its requester" in as_client(cluster, "root", "--confirm").stderr
 
     node.administrators = None
-    reload(node, {})  # now the role root administers, and root can grant that
+    reload(node, {})  # now the root role defines the administrators, and root can grant it
     for user in ("root", "app"):
         cluster.strongroom("user", "add", user, "--no-password")
         cluster.strongroom("user", "grant-role", user, "root")
     cluster.strongroom("auth", "enable")
     assert "other than its requester" in as_client(cluster, "app", "--confirm").stderr
-    assert status(node).state.erasures == 0 and Investigator(deployment.key).read_target(deployment.target).decrypts(HER.encode())
+    assert status(node).state.erasures == 0 and Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
 
     reload(node, {"cluster.administrators": ["root", "app"]})
     assert "complete." in as_client(cluster, "app", "--confirm").stdout
-    assert records(node) == OTHERS and not Investigator(deployment.key).read_target(deployment.target).decrypts(HER.encode())
+    assert records(node) == OTHERS and not Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
     assert steps(cluster)[-2:] == [("erasure.confirm", "ok"), ("erasure.complete", "ok")]
     put(node, b"person/1/notes", b"a new record")
 
 
 def test_a_full_disk_rejects_a_request_but_not_a_cancellation(deployment, node):
     cluster = deployment.cluster
-    erase(cluster, HER)
+    erase(cluster, SUBJECT)
     assert node.stop() == 0
     cluster.storage["disk_reserve_bytes"] = 1 << 40
     node.write_config()
     node.start()
     wait_for(lambda: "NOSPACE" in cluster.etcdctl("alarm", "list", check=False).stdout, "the alarm")
     assert "space exceeded" in rejection(node, messages.EraseRequest(subject=b"person/2/", reason="article 17"))
-    assert [hidden.subject for hidden in status(node).state.hidden] == [HER.encode()]
+    assert [hidden.subject for hidden in status(node).state.hidden] == [SUBJECT.encode()]
     assert "visible again" in as_client(cluster, "app", "--cancel", "--wait", "0").stdout
     assert not status(node).state.hidden
 
@@ -133,7 +133,7 @@ def test_a_new_leader_ends_the_grace_period(deployment):
     start_with_subjects(cluster)
     leader = cluster.wait_leader()
     put(leader, b"person/1/notes", b"gout")
-    assert send(leader, messages.EraseRequest(subject=HER.encode(), reason="x")).hidden.records == 1
+    assert send(leader, messages.EraseRequest(subject=SUBJECT.encode(), reason="x")).hidden.records == 1
     leader.kill()
     successor = cluster.wait_leader()
     wait_for(lambda: status(successor).state.erasures == 1, "the grace period to expire")
@@ -144,7 +144,7 @@ def test_a_new_leader_ends_the_grace_period(deployment):
 
 
 def test_a_clock_jump_does_not_end_the_grace_period(deployment, node):
-    erase(deployment.cluster, HER)
+    erase(deployment.cluster, SUBJECT)
     set_clock(node, 8 * DAY_S)
     wait_rounds(node)
     assert status(node).state.erasures == 0
@@ -156,7 +156,7 @@ def test_a_clock_jump_does_not_end_the_grace_period(deployment, node):
 
 def test_a_restored_cluster_hides_the_subject_and_restarts_the_grace_period(deployment, node):
     cluster, early = deployment.cluster, deployment.revision()
-    erase(cluster, HER)
+    erase(cluster, SUBJECT)
     erase(cluster, "person/2/")
     assert restore_new_cluster(deployment, "--at", str(early)).returncode == 0
     set_clock(node, 30 * DAY_S)  # long after the due date, and a new data directory trusts its clock
@@ -190,16 +190,16 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(dep
     wait_for(lambda: len(status(node).state.patterns) == 2, "the second pattern")
     assert not status(node).readable_backups and records(node, revision=old)
 
-    told = erase(cluster, HER)
-    assert told["complete"] and told["compacted"]
+    result = erase(cluster, SUBJECT)
+    assert result["complete"] and result["compacted"]
     assert "compacted" in rejection(node, messages.RangeRequest(key=b"person/1/old", revision=old))
-    full = [one for one in told["readable_backups"] if one["type"] == "full"]
+    full = [one for one in result["readable_backups"] if one["type"] == "full"]
     assert full and all(one["target"] == "far" and one["expires_ms"] > time.time() * 1000 for one in full)
 
-    def verdict():
+    def erasure_findings():
         report = json.loads(cluster.strongroom("audit", "report", "-o", "json", check=False).stdout)
         return json.dumps(next(one for one in report["sections"] if one["id"] == "erasure")["findings"])
-    assert "The last backup with such values expires by 2" in verdict()
+    assert "The last backup with such values expires by 2" in erasure_findings()
     assert "MAY HOLD READABLE VALUES" in cluster.strongroom("erase", "--status").stdout
     assert node.stop() == 0
     assert not Investigator(deployment.key).read_node(node).finds(needles)
@@ -218,7 +218,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(dep
         cluster.strongroom("backup", "create")
         return not status(node).readable_backups
     wait_for(have_expired, "the old backups to expire")
-    assert "recovery key" not in verdict()
+    assert "recovery key" not in erasure_findings()
     wait_for(lambda: not list(deployment.target.glob(f"*/full/*-{old}.sra")), "their removal")
     assert not Investigator(deployment.key).read_target(deployment.target).finds(needles)
 
@@ -239,8 +239,8 @@ def test_values_that_were_put_again_and_compacted_leave_the_log_too(deployment):
     cluster.etcdctl("compact", str(put(node, b"person/1/old", b"encrypted by subject")))
     cluster.strongroom("backup", "create")
 
-    told = erase(cluster, HER)
-    assert told["complete"] and not told["compacted"]
+    result = erase(cluster, SUBJECT)
+    assert result["complete"] and not result["compacted"]
     assert node.stop() == 0
     assert not Investigator(deployment.key).read_node(node).finds({"value": b"legacy value"})
 
@@ -261,5 +261,5 @@ def test_a_restore_to_before_the_pattern_keeps_track_of_older_values(deployment)
 
     assert restore_new_cluster(deployment, "--at", str(old), "--bump", "0").returncode == 0
     assert put(deployment.start(), b"person/1/old", b"encrypted by subject") < old + 3
-    cluster.strongroom("erase", HER, "--reason", "article 17", "--yes", "--wait", "0")
+    cluster.strongroom("erase", SUBJECT, "--reason", "article 17", "--yes", "--wait", "0")
     assert "compacted" in rejection(node, messages.RangeRequest(key=b"person/1/old", revision=old))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clients do not notice that values are sealed, nor that others are erased meanwhile."""
+"""Tests that per-subject encryption, and the erasure of other subjects, are invisible to clients."""
 
 import concurrent.futures
 import itertools
@@ -16,6 +16,7 @@ from harness.cluster import Cluster, wait_for
 from harness.command import Command
 from harness.erasure.cluster import (PATTERN, send, call, erase, history, put, records, rejection, start_with_subjects,
                                      status, wait_complete)
+from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.investigator import Investigator
 
 soak = pytest.mark.skipif("STRONGROOM_SOAK" not in os.environ, reason="takes long: STRONGROOM_SOAK")
@@ -26,7 +27,7 @@ def random_request(chooser):
         return chooser.choice([b"person/1/a", b"person/1/", b"person/2/a", b"person/3", b"person//a"])
 
     def value():
-        return chooser.choice([b"", b"a", b"b", bytes(28) + b"\0\0\0\1\0\x09"])  # as if sealed
+        return chooser.choice([b"", b"a", b"b", bytes(28) + b"\0\0\0\1\0\x09"])  # looks like an encrypted value
 
     def operation(depth):
         return chooser.choice([
@@ -46,14 +47,14 @@ def random_request(chooser):
 
 def outcome(channel, request, **options):
     try:
-        answer = call(channel, request, **options)
+        response = call(channel, request, **options)
     except grpc.RpcError as error:
         return error.details()
-    answer.ClearField("header")
-    return answer
+    response.ClearField("header")
+    return response
 
 
-def test_answers_are_those_of_a_cluster_without_subjects(one_node, tmp_path):
+def test_responses_match_those_of_a_cluster_without_subjects(one_node, tmp_path):
     (tmp_path / "plain").mkdir()
     plain = Cluster(tmp_path / "plain", 1)
     [node], [other] = one_node.nodes, plain.nodes
@@ -78,7 +79,7 @@ def test_answers_are_those_of_a_cluster_without_subjects(one_node, tmp_path):
         plain.close()
 
 
-def test_the_command_and_what_is_left_afterwards(one_node, tmp_path):
+def test_erase_validates_its_input_and_removes_only_the_subject(one_node, tmp_path):
     start_with_subjects(one_node)
     [node], command = one_node.nodes, Command(one_node)
     repeats = {}
@@ -115,7 +116,7 @@ def test_the_command_and_what_is_left_afterwards(one_node, tmp_path):
     node.subjects = [PATTERN, "person/*/visit/*/"]
     node.write_config()
     assert "erasure.subjects[1]: overlaps" in node.run_once("--check").stderr
-    node.subjects, node.administrators = ["'*/1/'"], ["somebody"]
+    node.subjects, node.administrators = ["'*/1/'"], ["officer"]
     node.write_config()
     one_node.start()
     assert "has not applied its pattern" in rejection(node, messages.PutRequest(key=b"ward/1/a"))
@@ -123,7 +124,7 @@ def test_the_command_and_what_is_left_afterwards(one_node, tmp_path):
     assert records(node) == {b"person/2/a": b"second"}
 
 
-def test_writes_that_erasures_overtake_are_sealed_again(one_node):
+def test_writes_that_race_with_erasures_are_encrypted_again(one_node):
     audited.configure(one_node.nodes)
     start_with_subjects(one_node)
     audited.wait_on(one_node)
@@ -142,9 +143,9 @@ def test_writes_that_erasures_overtake_are_sealed_again(one_node):
 
 
 @soak
-def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
-    cluster = there.cluster
-    there.nodes[0].backup.update(full_interval="10s", claim_timeout="2s")
+def test_other_subjects_keep_their_keys_through_crashes(deployment, record_property):
+    cluster = deployment.cluster
+    deployment.nodes[0].backup.update(full_interval="10s", claim_timeout="2s")
     cluster.storage["memtable_entries"] = 32
     start_with_subjects(cluster)
     kept, gone, until = {}, [], time.monotonic() + 40
@@ -161,7 +162,7 @@ def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
                 elif not isinstance(outcome(channel, messages.EraseRequest(subject=subject, reason="x")), str):
                     gone.append(subject)
 
-    def is_whole(node):
+    def is_intact(node):
         found = records(node)
         return kept.items() <= found.items() and not found.keys() & gone
 
@@ -175,7 +176,7 @@ def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
             cluster.wait_ready()
         list(writers)
 
-    # A member is rebuilt from a snapshot. Its old self is removed, so another key signs.
+    # Rebuild a member from a snapshot. Removing the old member rotates the signing key.
     first, second, third = cluster.nodes
     wait_complete(first, len(gone))
     assert second.stop() == 0
@@ -183,23 +184,23 @@ def test_nobody_else_loses_a_key_whatever_is_killed(there, record_property):
     second.start()
     cluster.wait_ready()
     cluster.wait_caught_up()
-    erase(cluster, "person/nobody/")
-    assert len(gone) > 10 and all(map(is_whole, cluster.nodes))
+    erase(cluster, "person/absent/")
+    assert len(gone) > 10 and all(map(is_intact, cluster.nodes))
     put(first, b"ward/1", b"last")
-    there.wait_backed_up()
+    deployment.wait_backed_up()
     assert not any("restore test failed" in node.log() for node in cluster.nodes)
     cluster.close()
-    left = Investigator(there.key).read_target(there.target).read_node(third)
+    left = Investigator(deployment.key).read_target(deployment.target).read_node(third)
     assert left.decrypts(next(iter(kept))) and not any(map(left.decrypts, gone[:20]))
 
     first.data_dir.rename(first.dir / "old")
-    assert there.restore().returncode == 0
-    assert is_whole(there.start())
+    assert deployment.restore().returncode == 0
+    assert is_intact(deployment.start())
     first.kill()
     first.data_dir.rename(first.dir / "restored")
     cluster.strongroom("cluster", "recover", "--config", first.config_path, "--from-dir",
                        f"{first.dir}/old={first.master_key_path}", "--i-know-they-are-gone")
-    assert is_whole(there.start())
-    wait_for(lambda: status(first).state.previous_clusters, "the record to be its own")
+    assert is_intact(deployment.start())
+    wait_for(lambda: status(first).state.previous_clusters, "the erasure state to list the previous cluster")
     assert erase(cluster, next(iter(kept)).decode())["had_key"]
     record_property("figures", f"{len(kept)} subjects kept, {len(gone)} erased")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Leases: they live as long as their clients renew them, whoever leads, and take their keys along."""
+"""Tests that leases last while they are renewed, across leader changes, and that their keys are deleted on expiry."""
 
 import collections
 import os
@@ -37,8 +37,8 @@ def time_to_live(node, lease, keys=False):
 
 
 class Renewals:
-    """Renews a lease all the time, at any node that answers, until it is told that it is gone. Knows
-    until when it must live by what it was told."""
+    """Renews a lease continuously, at any node that responds, until it is reported as expired. alive_until is the
+    earliest time at which the lease may expire."""
 
     def __init__(self, nodes, lease, ttl):
         self.nodes = nodes
@@ -46,7 +46,7 @@ class Renewals:
         self.ttl = ttl
         self.alive_until = time.monotonic() + ttl
         self.gone_at = None
-        self.answers = 0
+        self.responses = 0
         self.stopping = threading.Event()
         self.thread = threading.Thread(target=self.run)
 
@@ -61,16 +61,16 @@ class Renewals:
     def renew_at(self, node):
         requests = queue.Queue()
         with node.channel() as channel:
-            answers = rpc_pb2_grpc.LeaseStub(channel).LeaseKeepAlive(iter(requests.get, None),
-                                                                     timeout=2)
+            responses = rpc_pb2_grpc.LeaseStub(channel).LeaseKeepAlive(iter(requests.get, None),
+                                                                       timeout=2)
             while not self.stopping.wait(0.2):
-                asked_at = time.monotonic()
+                sent_at = time.monotonic()
                 requests.put(rpc_pb2.LeaseKeepAliveRequest(ID=self.lease))
-                if next(answers).TTL <= 0:
+                if next(responses).TTL <= 0:
                     self.gone_at = time.monotonic()
                     return
-                self.alive_until = asked_at + self.ttl
-                self.answers += 1
+                self.alive_until = sent_at + self.ttl
+                self.responses += 1
             requests.put(None)
 
     def run(self):
@@ -83,7 +83,7 @@ class Renewals:
                 self.stopping.wait(0.05)
 
 
-# ---- Clients as they are ----
+# ---- Unmodified clients ----
 
 def test_etcdctl(shared):
     granted = shared.etcdctl("lease", "grant", "60").stdout
@@ -92,13 +92,13 @@ def test_etcdctl(shared):
     shared.etcdctl("put", "lease/b", "1", f"--lease={lease}")
     shared.etcdctl("put", "lease/c", "1", f"--lease={lease}")
     for node in shared.nodes:
-        told = shared.etcdctl("lease", "timetolive", lease, "--keys", nodes=[node]).stdout
+        result = shared.etcdctl("lease", "timetolive", lease, "--keys", nodes=[node]).stdout
         match = re.fullmatch(r"lease \w+ granted with TTL\(60s\), remaining\((\d+)s\), "
-                             r"attached keys\(\[lease/b lease/c\]\)\n", told)
-        assert match and 50 <= int(match.group(1)) <= 60, told
+                             r"attached keys\(\[lease/b lease/c\]\)\n", result)
+        assert match and 50 <= int(match.group(1)) <= 60, result
         assert lease in shared.etcdctl("lease", "list", nodes=[node]).stdout
-        told = shared.etcdctl("lease", "keep-alive", "--once", lease, nodes=[node]).stdout
-        assert told == f"lease {lease} keepalived with TTL(60)\n"
+        result = shared.etcdctl("lease", "keep-alive", "--once", lease, nodes=[node]).stdout
+        assert result == f"lease {lease} keepalived with TTL(60)\n"
     assert shared.etcdctl("lease", "revoke", lease).stdout == f"lease {lease} revoked\n"
     assert shared.etcdctl("get", "lease/", "--prefix", "--keys-only").stdout.split() == ["lease/a"]
     assert "already expired" in shared.etcdctl("lease", "timetolive", lease).stdout
@@ -110,7 +110,7 @@ def test_etcdctl(shared):
 
 
 def test_etcdctl_lock_and_elect(shared):
-    """Each waits for the one before it, and takes over when that is gone."""
+    """A waiter acquires the lock when its holder dies."""
     assert shared.etcdctl("lock", "lock/a", "echo", "held").stdout == "held\n"
     holder = subprocess.Popen(shared.etcdctl_command("lock", "lock/a"), stdout=subprocess.PIPE,
                               text=True)
@@ -120,7 +120,7 @@ def test_etcdctl_lock_and_elect(shared):
     wait_for(lambda: len(shared.etcdctl("get", "lock/a", "--prefix", "--keys-only").stdout.split())
              == 2, "the second to queue")
     assert waiter.poll() is None
-    holder.kill()  # its lease ends by itself
+    holder.kill()  # its lease expires
     holder.wait()
     assert waiter.communicate(timeout=60)[0] == "mine\n"
     leader = subprocess.Popen(shared.etcdctl_command("elect", "election", "first"),
@@ -139,42 +139,42 @@ def test_python_etcd3(shared):
     client.put("py/lease", "1", lease=lease)
     assert lease.granted_ttl == 30 and 20 <= lease.remaining_ttl <= 30
     assert lease.keys == [b"py/lease"]
-    assert [answer.TTL for answer in lease.refresh()] == [30]
+    assert [response.TTL for response in lease.refresh()] == [30]
     lease.revoke()
     assert client.get("py/lease")[0] is None
     client.close()
 
 
-# ---- They end ----
+# ---- Expiry ----
 
-def test_a_lease_ends_with_its_keys(shared):
+def test_an_expired_lease_deletes_its_keys(shared):
     leases = [grant(node, 2) for node in shared.nodes]
     granted_at = time.monotonic()
     for lease in leases:
         put(shared.nodes[0], f"ends/{lease}/1", lease)
         put(shared.nodes[0], f"ends/{lease}/2", lease)
     revision = shared.revision()
-    wait_for(lambda: shared.etcdctl("get", "ends/", "--prefix").stdout == "", "all leases to end")
+    wait_for(lambda: shared.etcdctl("get", "ends/", "--prefix").stdout == "", "all leases to expire")
     assert time.monotonic() - granted_at >= 2
     assert shared.revision() == revision + len(leases)  # one for each lease
     for lease in leases:
         assert time_to_live(shared.nodes[0], lease).TTL == -1
 
 
-def test_renewed_leases_live(shared):
+def test_a_renewed_lease_does_not_expire(shared):
     node = shared.followers()[0]
     lease = grant(node, 2)
     put(node, "lives", lease)
     with Renewals([node], lease, 2) as renewals:
         time.sleep(5)  # more than twice its TTL
         assert shared.get("lives") == "1"
-        assert renewals.answers > 5 and renewals.gone_at is None
-    wait_for(lambda: shared.get("lives") is None or shared.get("lives") == "", "the lease to end")
+        assert renewals.responses > 5 and renewals.gone_at is None
+    wait_for(lambda: shared.get("lives") is None or shared.get("lives") == "", "the lease to expire")
     assert time.monotonic() >= renewals.alive_until
 
 
-def lives_through(cluster, key, renewals, seconds):
-    """Never without its key while a client was told that it lives."""
+def assert_alive_for(cluster, key, renewals, seconds):
+    """Asserts that the key exists as long as the renewals guarantee its lease."""
     until = time.monotonic() + seconds
     while time.monotonic() < until:
         began_at = time.monotonic()
@@ -182,15 +182,14 @@ def lives_through(cluster, key, renewals, seconds):
             value = cluster.get(key, timeout=10)
         except Exception:  # noqa: BLE001 - no leader for a moment
             continue
-        assert value == "1" or began_at >= renewals.alive_until, "the lease ended early"
+        assert value == "1" or began_at >= renewals.alive_until, "the lease expired early"
         assert renewals.gone_at is None
 
 
-def test_leases_live_through_changes_of_the_leader(cluster):
-    """One is renewed and outlives two leaders that are killed, and a third that is paused. One is not
-    renewed, and ends all the same."""
+def test_leases_survive_leader_changes(cluster):
+    """A renewed lease survives two killed leaders and a paused one. An idle lease still expires."""
     cluster.wait_ready()
-    lease = grant(cluster.nodes[0], 10)  # also on a slow machine, a client finds another node in time
+    lease = grant(cluster.nodes[0], 10)  # long enough to fail over on a slow machine
     idle = grant(cluster.nodes[0], 4)
     put(cluster.nodes[0], "held", lease)
     put(cluster.nodes[0], "idle", idle)
@@ -198,26 +197,26 @@ def test_leases_live_through_changes_of_the_leader(cluster):
         for _ in range(2):
             leader = cluster.wait_leader()
             leader.kill()
-            lives_through(cluster, "held", renewals, 5)
+            assert_alive_for(cluster, "held", renewals, 5)
             leader.start()
             cluster.wait_ready()
-        wait_for(lambda: not cluster.get("idle"), "the lease that nobody renews to end")
+        wait_for(lambda: not cluster.get("idle"), "the idle lease to expire")
         leader = cluster.wait_leader()
         leader.process.send_signal(signal.SIGSTOP)
         try:
-            lives_through(cluster, "held", renewals, 6)
+            assert_alive_for(cluster, "held", renewals, 6)
         finally:
             leader.process.send_signal(signal.SIGCONT)
-        lives_through(cluster, "held", renewals, 5)
-        assert renewals.answers > 10
-    wait_for(lambda: not cluster.get("held"), "the lease to end once nobody renews it")
+        assert_alive_for(cluster, "held", renewals, 5)
+        assert renewals.responses > 10
+    wait_for(lambda: not cluster.get("held"), "the lease to expire without renewals")
     assert time.monotonic() >= renewals.alive_until
 
 
-def test_leases_survive_a_restart_of_all(cluster):
+def test_leases_survive_a_restart_of_all_nodes(cluster):
     cluster.wait_ready()
     lease = grant(cluster.nodes[0], 1000)
-    for i in range(100):  # more than a memtable has
+    for i in range(100):  # more than a memtable holds
         put(cluster.nodes[0], f"kept/{i:03}", lease)
     for node in cluster.nodes:
         node.kill()
@@ -225,18 +224,18 @@ def test_leases_survive_a_restart_of_all(cluster):
         node.start()
     cluster.wait_ready()
     for node in cluster.nodes:
-        told = time_to_live(node, lease, keys=True)
-        assert told.grantedTTL == 1000 and 990 <= told.TTL <= 1000
-        assert sorted(told.keys) == [f"kept/{i:03}".encode() for i in range(100)]
+        result = time_to_live(node, lease, keys=True)
+        assert result.grantedTTL == 1000 and 990 <= result.TTL <= 1000
+        assert sorted(result.keys) == [f"kept/{i:03}".encode() for i in range(100)]
     cluster.etcdctl("lease", "revoke", f"{lease:x}")
     assert cluster.get("kept/000") in (None, "")
 
 
-# ---- Many ----
+# ---- Many leases ----
 
 @pytest.fixture
-def roomy(tmp_path):
-    """As any cluster: the tables of the fixture "cluster" are tiny."""
+def default_cluster(tmp_path):
+    """A cluster with default settings; the fixture "cluster" has tiny buffers."""
     cluster = Cluster(tmp_path, 3)
     try:
         cluster.start()
@@ -245,9 +244,9 @@ def roomy(tmp_path):
         cluster.close()
 
 
-def test_many_leases(roomy, record_property):
-    """Each with a key. They are renewed through a follower, and survive a change of the leader."""
-    cluster = roomy
+def test_many_leases(default_cluster, record_property):
+    """Each lease has a key, is renewed through a follower, and survives a leader change."""
+    cluster = default_cluster
     count = 100000 if os.environ.get("STRONGROOM_SOAK") else 5000
     cluster.wait_ready()
     follower = cluster.followers()[0]
@@ -271,9 +270,9 @@ def test_many_leases(roomy, record_property):
         in_flight(puts.Put.future(rpc_pb2.PutRequest(key=b"many/%d" % i, lease=i), timeout=60)
                   for i in range(1, count + 1))
         began_at = time.monotonic()
-        answers = leases.LeaseKeepAlive(
+        responses = leases.LeaseKeepAlive(
             rpc_pb2.LeaseKeepAliveRequest(ID=i) for i in range(1, count + 1))
-        assert [answer.TTL for answer in answers] == [600] * count
+        assert [response.TTL for response in responses] == [600] * count
         renewed_s = time.monotonic() - began_at
     cluster.wait_leader().kill()
     cluster.wait_leader()

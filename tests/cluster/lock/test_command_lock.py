@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""strongroom lock: the command runs only while the lock is held."""
+"""Tests that `strongroom lock` runs its command only while the lock is held."""
 
 import os
 import signal
@@ -18,7 +18,7 @@ HOLD = ("--", "sh", "-c", "echo $STRONGROOM_LOCK_TOKEN $STRONGROOM_LOCK_KEY; rea
 STUBBORN = ("--", "sh", "-c", "trap '' TERM; (setsid sleep 100 & echo $!); read line")
 
 
-def test_the_command_runs_as_without_us(sr):
+def test_the_command_keeps_its_input_umask_signals_and_exit_code(sr):
     assert sr("lock", "a", "--", "sh", "-c", "cat; umask; exit 42", stdin=b"in", code=42) == \
         b"in" + subprocess.check_output(["sh", "-c", "umask"])
     sr("lock", "a", "--", "sh", "-c", "kill $$", code=143)
@@ -33,14 +33,14 @@ def test_the_command_runs_as_without_us(sr):
     assert sr("list", "a/") == b""
 
 
-def test_records_below_the_name_are_no_holder(sr):
+def test_records_below_the_lock_name_are_rejected(sr):
     sr("put", "person/1/name", "Ann")
     for option in (["--try"], []):
         assert "record below it" in sr.fails(2, "lock", "person/1", *option, "--", "true")
     wait_for(lambda: sr("list", "person/1/", "--count") == b"1\n", "the candidates' keys to go")
 
 
-def test_one_at_a_time(sr):
+def test_holders_are_exclusive_and_fenced(sr):
     def queue_has(count):
         wait_for(lambda: int(sr("list", "b/", "--count")) == count, "the queue")
 
@@ -60,17 +60,17 @@ def test_one_at_a_time(sr):
             assert int(next_line(second).split()[0]) > int(token)
             sr.fails(6, "put", "fenced", "too late", "--fence", **fence)
             second.kill()
-            assert next_line(second) == ""  # its command has died with it
+            assert next_line(second) == ""  # its command was killed with it
     assert sr("get", "fenced") == b"held"
 
 
-def test_a_lock_that_is_taken_away(sr):
+def test_a_deleted_lock_stops_the_command(sr):
     with sr.start("lock", "c", "--ttl", "600", *HOLD) as holder:
         sr("del", next_line(holder).split()[1])
         assert holder.wait(WAIT_TIMEOUT_S) == 6 and b"lost" in holder.stderr.read()
 
 
-def test_a_lock_that_cannot_be_renewed(sr):
+def test_a_failed_renewal_kills_the_command(sr):
     with sr.start("lock", "d", "--ttl", "3", *STUBBORN) as holder:
         orphan = int(next_line(holder))
         sr.nodes[0].process.send_signal(signal.SIGSTOP)

@@ -157,6 +157,6 @@ class Client:
 
     def login(self, name, password=None):
         response = self.call("etcdserverpb.Auth/Authenticate",
-                           field(1, name) + field(2, password or name))
+                             field(1, name) + field(2, password or name))
         assert isinstance(response, bytes), response
         return etcdrpc.AuthenticateResponse.FromString(response).token

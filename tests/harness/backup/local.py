@@ -59,7 +59,7 @@ class BackupCluster:
         assert complete <= archives
         return sorted(complete), sorted(archives - complete)
 
-    def wait_snapshots(self, count):
+    def wait_full_backups(self, count):
         return wait_for(lambda: len(found := self.list()) >= count and found,
                         f"{count} full backups", timeout=120)
 

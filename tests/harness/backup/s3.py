@@ -108,7 +108,7 @@ class Client:
             "Action": "AssumeRole", "RoleArn": f"arn:aws:iam:::role/{role}",
             "RoleSessionName": "test", "DurationSeconds": seconds}).encode()
         response = self.call("POST", "/", body=body, service="sts", when=when,
-                           headers={"content-type": "application/x-www-form-urlencoded"})
+                             headers={"content-type": "application/x-www-form-urlencoded"})
         assert response.status == 200, response.body
         return tuple(response.values(tag)[0]
                      for tag in ("AccessKeyId", "SecretAccessKey", "SessionToken"))

@@ -109,7 +109,7 @@ class Investigator:
                 size, key_id, salt = struct.unpack_from(">II32s", file, at)
                 key = search.hkdf(search.data_keys(node)[key_id], "subjects", salt)
                 self.take_table(decrypt(key, 16, file[at + 40:at + 56 + size],
-                                       struct.pack(">QQ", int(path.suffix[1:]), at)))
+                                        struct.pack(">QQ", int(path.suffix[1:]), at)))
                 at += (size + 56 + 511) // 512 * 512
         self.take_chunks(subprocess.run([BUILD / "tests" / "harness" / "programs" / "dump_datadir",
                                          node.config_path], check=True, capture_output=True).stdout)

@@ -142,11 +142,11 @@ class RecordedLoad:
             History.ok(op, revision=response.header.revision, **seen_in(response))
         elif op.kind == PUT:
             response = stub.Put(rpc_pb2.PutRequest(key=name, value=op.value.encode()),
-                              timeout=self.call_timeout_s)
+                                timeout=self.call_timeout_s)
             History.ok(op, revision=response.header.revision)
         elif op.kind == DELETE:
             response = stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=name),
-                                      timeout=self.call_timeout_s)
+                                        timeout=self.call_timeout_s)
             History.ok(op, revision=response.header.revision, deleted=response.deleted)
         else:
             response = stub.Txn(compare_and_swap(name, op), timeout=self.call_timeout_s)
@@ -186,7 +186,7 @@ class RecordedLoad:
         op = self.history.begin(f"end/{node.name}", GET, key)
         try:
             response = stub.Range(rpc_pb2.RangeRequest(key=key.encode(), serializable=self.lie),
-                                timeout=30)
+                                  timeout=30)
         except grpc.RpcError as error:
             if error.code() not in (grpc.StatusCode.UNAVAILABLE,
                                     grpc.StatusCode.DEADLINE_EXCEEDED):
