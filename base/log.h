@@ -17,7 +17,8 @@
 enum sr_log_level { SR_LOG_DEBUG, SR_LOG_INFO, SR_LOG_WARN, SR_LOG_ERROR, SR_LOG_FATAL };
 enum sr_log_format { SR_LOG_LOGFMT, SR_LOG_JSON };
 
-/* Call once, before there are threads. @node (may be NULL) names this node in every line. */
+/* Configures logging. Call once, before there are threads. @node (may be NULL) names this node in
+ * every line. */
 void sr_log_init(enum sr_log_level level, enum sr_log_format format, const char *node);
 /* Changes the log level and format. Thread-safe. */
 void sr_log_set(enum sr_log_level level, enum sr_log_format format);

@@ -32,7 +32,8 @@ struct sr_mailbox {
     atomic_int waiter;    /* for sr_mailbox_wait only: a futex */
 };
 
-/* @count_max bounds the queue. If @wake is NULL, the consumer uses sr_mailbox_wait. */
+/* Initializes @box. @count_max bounds the queue. If @wake is NULL, the consumer uses
+ * sr_mailbox_wait. */
 void sr_mailbox_init(struct sr_mailbox *box, size_t count_max, void (*wake)(void *arg),
                      void *wake_arg);
 void sr_mailbox_close(struct sr_mailbox *box); /* must be empty */

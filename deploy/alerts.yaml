@@ -204,7 +204,7 @@ groups:
         expr: (strongroom_rollback_check_conflicts_total > 0 and (increase(strongroom_rollback_check_conflicts_total[1h]) > 0 or on (job, instance) time() - process_start_time_seconds < 3600)) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info
         labels: {severity: warning}
         annotations:
-          summary: A skipped voter returned with entries that the cluster discards.
+          summary: A voter that missed the rollback check has entries that the cluster discards.
           description: "{{ $labels.member }} of {{ $labels.cluster }} had skipped that voter. If its disk was rolled back, acknowledged writes are lost."
           runbook_url: "docs/operations/alerts.md#strongroomrollbackcheckconflict"
       - alert: StrongroomDiskStalled

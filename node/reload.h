@@ -9,14 +9,14 @@
 #include "node/config/merge.h"
 #include "node/node.h"
 
-/* The process runs with @config, from the file @path. Both are borrowed. */
+/* Records the running configuration, @config, and its file, @path. Both are borrowed. */
 void sr_reload_open(const char *path, const struct sr_config *config);
 const char *sr_reload_path(void);
 /* The current configuration. Main thread, while no node runs. */
 const struct sr_config *sr_reload_config(void);
 /* Free what reloads have made, after the last node has stopped. */
 void sr_reload_close(void);
-/* For the admin port. */
+/* Returns the results of configuration reloads, for the admin port. */
 const struct sr_admin_reloads *sr_reload_results(void);
 
 /* Rereads and applies the file, and logs the outcome. After an error nothing has changed. @changes

@@ -19,12 +19,12 @@
 void sr_shutdown(const struct sr_config *config, uint64_t self, struct sr_store *store,
                  struct sr_consensus *consensus, struct sr_rpc *rpc, bool waits_for_lock);
 
-/* For a node that restarts in this process to install a snapshot. It lags too far to be the leader,
- * so it only drains its clients. */
+/* Shuts down a node that restarts in this process to install a snapshot. It lags too far to be the
+ * leader, so it only drains its clients. */
 void sr_shutdown_for_restart(struct sr_rpc *rpc);
 
-/* For a node that has failed. It drops its clients immediately, unless it was removed: the client
- * that requested the removal may be connected to this node, and needs its response. */
+/* Shuts down a node that has failed. It drops its clients immediately, unless it was removed: the
+ * client that requested the removal may be connected to this node, and needs its response. */
 void sr_shutdown_failed(struct sr_rpc *rpc, const struct sr_err *failure);
 /* Records the failure in @dir. A removal is recorded only if the node's own log confirms it: other
  * members may be wrong or malicious, and the next startup queries them again. */

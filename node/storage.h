@@ -17,9 +17,9 @@ struct sr_storage {
     struct sr_raftlog_state log_state;
 };
 
-/* @dir must be open. A pending snapshot or restore is installed first. SR_REJECTED: the cluster's
- * feature level is higher than the configuration allows. Otherwise the errors of sr_install,
- * sr_store_open, and sr_raftlog_open. */
+/* Opens the store and the Raft log. @dir must be open. A pending snapshot or restore is installed
+ * first. SR_REJECTED: the cluster's feature level is higher than the configuration allows.
+ * Otherwise the errors of sr_install, sr_store_open, and sr_raftlog_open. */
 int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, struct sr_storage *ret,
                     struct sr_err *err);
 /* Runs the startup checks on the state and log of a stopped node, without changing them. @dir needs

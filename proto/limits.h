@@ -99,11 +99,11 @@
 /* Bytes of large pending requests on one connection. At this limit, the HTTP/2 windows of further
  * requests stay closed. */
 #define SR_CONNECTION_BODY_BYTES_MAX (16 * 1024 * 1024)
-/* Request bodies that are arriving on all connections. Beyond, the slowest are rejected, and
- * beyond one and a half times as much, all but the smallest. */
+/* Maximum total size of the request bodies that are arriving on all connections. Above it, the
+ * slowest requests are rejected; above 1.5 times the limit, all but the smallest are. */
 #define SR_BODY_BYTES_MAX ((size_t)256 * 1024 * 1024)
-/* Request bodies being served. At this limit, complete requests wait. It is below
- * SR_PROPOSAL_BYTES_WAITING_MAX, at which they would be rejected. */
+/* Maximum total size of the request bodies being served. At this limit, further requests wait. It
+ * is below SR_PROPOSAL_BYTES_WAITING_MAX, so that they are not rejected. */
 #define SR_BODY_BYTES_SERVED_MAX ((size_t)48 * 1024 * 1024)
 /* Responses being built or sent on all connections: enough for two of the largest. At this limit,
  * reads wait and very slow clients are disconnected. */
@@ -121,13 +121,14 @@
 #define SR_RANGE_CHUNK_BYTES_MAX ((size_t)256 * 1024)
 /* Minimum request body rate in bytes per second. Slower bodies are rejected after 30 seconds. */
 #define SR_BODY_RATE_MIN UINT64_C(8192)
-/* From the first byte of a request's headers to the last. */
+/* Maximum time from the first byte of a request's headers to the last. */
 #define SR_HEAD_TIMEOUT_MS 10000
 /* Header block of one request. */
 #define SR_HEADER_BYTES_MAX (16 * 1024)
-/* From TCP accept to the end of TLS handshake and HTTP/2 preface, or to a member's hello. */
+/* Maximum time from TCP accept to the end of TLS handshake and HTTP/2 preface, or to a member's
+ * hello. */
 #define SR_HANDSHAKE_TIMEOUT_MS 10000
-/* From TCP accept to the first byte. Every client sends immediately. */
+/* Maximum time from TCP accept to the first byte. Every client sends immediately. */
 #define SR_FIRST_BYTE_TIMEOUT_MS 3000
 
 /* ---- Consensus ---- */
@@ -271,7 +272,8 @@
 /* Records are split into chunks of this size in LMDB. Two fill a page, which avoids overflow
  * pages. */
 #define SR_RECORD_CHUNK_BYTES 2012
-/* LMDB readers: a view for each client loop, snapshots, tools. */
+/* Maximum number of open views (LMDB readers): one for each client loop, plus snapshots and
+ * tools. */
 #define SR_VIEWS_MAX 126
 /* The keys, or KiB of values, that a long read processes before it yields its event loop. */
 #define SR_READ_BATCH_KEYS 1000

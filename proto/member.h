@@ -16,7 +16,8 @@
 #define SR_ADDRESS_BYTES_MAX 261 /* a host in brackets, ':' and a port */
 #define SR_URL_BYTES_MAX     (SR_ADDRESS_BYTES_MAX + 8)
 
-/* A name of a member, a zone or a cluster: a-z, 0-9 and '-', the first and last not '-'. */
+/* Whether @text is a valid member, zone, or cluster name: a-z, 0-9 and '-', the first and last not
+ * '-'. */
 bool sr_is_name(const char *text);
 /* Get the host of "host:port" or "[v6]:port", with a port from 1 to 65535. False if @text is
  * neither. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks and matches patterns, segment by segment.
+ * Validates subject patterns and matches keys against them, segment by segment.
  */
 #include "proto/subject.h"
 

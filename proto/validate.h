@@ -13,7 +13,7 @@
 #include "proto/api_error.h"
 #include "proto/rpc.pb-c.h"
 
-/* All return SR_API_NONE when the request is valid. */
+/* These validate a request, and return SR_API_NONE if it is valid. */
 enum sr_api_error sr_validate_range(const Etcdserverpb__RangeRequest *request);
 enum sr_api_error sr_validate_put(const Etcdserverpb__PutRequest *request);
 enum sr_api_error sr_validate_delete_range(const Etcdserverpb__DeleteRangeRequest *request);
@@ -21,7 +21,7 @@ enum sr_api_error sr_validate_delete_range(const Etcdserverpb__DeleteRangeReques
 enum sr_api_error sr_validate_txn(const Etcdserverpb__TxnRequest *request);
 enum sr_api_error sr_validate_compaction(const Etcdserverpb__CompactionRequest *request);
 
-/* @size: of the packed Command. @bytes_max: the configured limit, or 0 for the default. */
+/* Checks the @size of a packed Command. @bytes_max: the configured limit, or 0 for the default. */
 enum sr_api_error sr_validate_size(size_t size, size_t bytes_max);
 
 /* Whether every operation of both branches is a Range, and, for the second, a serializable one. A

@@ -11,7 +11,7 @@ extern const struct method method_member_status;
 extern const struct method method_member_list;
 extern const struct method method_status;
 
-/* Begin a probe of the connected @endpoint, if one is due. */
+/* Starts a probe of the connected @endpoint, if one is due. */
 void probe_tick(struct endpoint *endpoint);
 
 #endif

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A cluster counts as replaced when an endpoint responds for another cluster while no node of the
- * client's own cluster has a leader. Both must last for a while, so that one wrong endpoint and an
- * election are not mistaken for it. A surviving minority of the old cluster has no leader.
+ * Detects that the client's cluster was replaced by one with another ID. A cluster counts as
+ * replaced when an endpoint responds for another cluster while no node of the client's own cluster
+ * has a leader. Both must last for a while, so that one wrong endpoint and an election are not
+ * mistaken for it. A surviving minority of the old cluster has no leader.
  *
  * Calls, streams, and caches remember the generation in which they began, and fail in a later one.
  */

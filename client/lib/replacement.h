@@ -7,7 +7,8 @@
 
 #include "client/lib/client.h"
 
-/* Call this on every tick. It may fail calls and close connections. */
+/* Checks whether the cluster was replaced. Call it on every tick. It may fail calls and close
+ * connections. */
 void replacement_tick(struct strongroom *client);
 
 #endif

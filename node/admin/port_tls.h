@@ -9,7 +9,7 @@
 #include "node/config/config.h"
 #include "node/net/certificates.h"
 
-/* The paths are borrowed from @tls. */
+/* Returns the TLS file paths configured in @tls. They are borrowed. */
 struct sr_tls_files sr_tls_files_of(const struct sr_config_tls *tls);
 /* Returns the files of @port, which must have TLS, and the names that its certificate needs. All
  * strings are borrowed from @config. */

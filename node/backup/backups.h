@@ -14,13 +14,14 @@
 
 struct sr_backups;
 
-/* Call this before consensus starts. All arguments but @ret and @err must outlive the result. Fails
- * like sr_backup_scheduler_open and sr_restore_tests_open. */
+/* Opens the backup scheduler and the restore tests. Call this before consensus starts. All
+ * arguments but @ret and @err must outlive the result. Fails like sr_backup_scheduler_open and
+ * sr_restore_tests_open. */
 int sr_backups_open(const struct sr_config *config, const struct sr_datadir *dir,
                     struct sr_store *store, struct sr_origins *origins, struct sr_backups **ret,
                     struct sr_err *err);
 void sr_backups_start(struct sr_backups *backups, struct sr_consensus *consensus);
-/* Both accept NULL. */
+/* Stop, and free, the backup scheduler and the restore tests. Both functions accept NULL. */
 void sr_backups_stop(struct sr_backups *backups); /* before consensus stops */
 void sr_backups_free(struct sr_backups *backups); /* after consensus stops */
 

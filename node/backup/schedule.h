@@ -24,7 +24,7 @@ struct sr_schedule {
     uint64_t shift_ms;
 };
 
-/* @config must be valid. */
+/* Initializes the backup schedule from @config, which must be valid. */
 void sr_schedule_init(struct sr_schedule *schedule, const struct sr_config_backup *config,
                       uint64_t cluster_id);
 /* The last scheduled time at or before @now_ms (0 if the clock was never set), and the first one

@@ -53,7 +53,7 @@ struct sr_backup_scheduler_view {
     } targets[SR_BACKUP_TARGETS_MAX];
     uint64_t next_ms; /* when the next full backup is scheduled */
 };
-/* Any thread. @scheduler may be NULL. */
+/* Fills @ret with the scheduler's status. Any thread. @scheduler may be NULL. */
 void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
                               struct sr_backup_scheduler_view *ret);
 

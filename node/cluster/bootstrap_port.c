@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs node/peer without other members, so that the limits on pending handshakes apply here too.
+ * Serves the peer port during bootstrap. It runs node/peer without other members, so that the
+ * limits on pending handshakes apply here too.
  */
 #include "node/cluster/bootstrap_port.h"
 
@@ -31,7 +32,7 @@ static void respond(void *arg, const char *address, const Strongroom__Hello *req
     uint64_t none = 0;
     if (request->cluster_id != 0 &&
         atomic_compare_exchange_strong(&port->shared->dialed_by, &none, request->cluster_id)) {
-        sr_log(SR_LOG_INFO, "bootstrap", "a member of a running cluster connected",
+        sr_log(SR_LOG_INFO, "bootstrap", "existing cluster detected: one of its members connected",
                "cluster=%016" PRIx64 " address=%s", request->cluster_id, address);
     }
     if (request->purpose == STRONGROOM__HELLO__PURPOSE__PROBE && request->member_id == 0) {

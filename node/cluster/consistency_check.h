@@ -22,8 +22,8 @@ struct sr_consistency_check {
     _Atomic uint64_t inconclusive;
 };
 
-/* Runs one round, on every member. May block for as long as env.change does. The membership must
- * exist. */
+/* Advances the consistency check. Every member calls it once per controller round. May block while
+ * it proposes a change (env.change). The membership must exist. */
 void sr_consistency_check_tick(struct sr_consistency_check *check,
                                const struct sr_controller_options *options, uint64_t now_ms,
                                bool is_leader, const Strongroom__Membership *membership);

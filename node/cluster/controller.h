@@ -91,7 +91,7 @@ struct sr_controller_counts {
     uint64_t inconclusive; /* checks in which no state had a majority */
     uint64_t transfers;    /* leadership transfers to a preferred zone */
 };
-/* Any thread. */
+/* Copies the controller's counters. Any thread. */
 void sr_controller_counts(const struct sr_controller *controller, struct sr_controller_counts *ret);
 
 #endif

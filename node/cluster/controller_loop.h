@@ -28,7 +28,8 @@ struct sr_controller_loop_options {
 
 struct sr_controller_loop *
 sr_controller_loop_start(const struct sr_controller_loop_options *options);
-/* Call after sr_proposer_stop, and before consensus stops. Accepts NULL. */
+/* Stops the controller's thread. Call after sr_proposer_stop, and before consensus stops. Accepts
+ * NULL. */
 void sr_controller_loop_stop(struct sr_controller_loop *loop);
 const struct sr_controller *sr_controller_loop_controller(const struct sr_controller_loop *loop);
 

@@ -165,7 +165,7 @@ static void reject_request(struct sr_join_server *server, struct sr_bulk *bulk, 
     reply.retryable = retryable;
     if (sr_log_rate_allows(&server->rejections, &suppressed)) {
         sr_log(SR_LOG_WARN, "join", retryable ? "join request deferred" : "join request rejected",
-               "name=%.64s address=%s reason=\"%s\" not_logged=%u", name, sr_bulk_address(bulk),
+               "name=%.64s address=%s reason=\"%s\" suppressed=%u", name, sr_bulk_address(bulk),
                text, suppressed);
     }
     (void)send_reply(bulk, &reply, NULL);
@@ -274,7 +274,7 @@ static const Strongroom__JoinRequest *receive(struct sr_join_server *server, str
     }
     if (status != SR_OK && sr_log_rate_allows(&server->rejections, &suppressed)) {
         sr_log(SR_LOG_WARN, "join", "failed to receive a join request",
-               "address=%s reason=\"%s\" not_logged=%u", sr_bulk_address(bulk), err.text,
+               "address=%s reason=\"%s\" suppressed=%u", sr_bulk_address(bulk), err.text,
                suppressed);
     }
     if (status != SR_OK) {

@@ -16,13 +16,13 @@
 
 struct sr_join_server;
 
-/* Call before consensus starts. Adds SR_PEER_BULK_MAX origins to @origins, one for each possible
- * concurrent claim. */
+/* Creates the server for join requests. Call before consensus starts. Adds SR_PEER_BULK_MAX origins
+ * to @origins, one for each possible concurrent claim. */
 struct sr_join_server *sr_join_server_new(struct sr_origins *origins, struct sr_store *store,
                                           uint64_t cluster_id);
 /* Until this is called, requests are rejected as retryable. */
 void sr_join_server_set_consensus(struct sr_join_server *server, struct sr_consensus *consensus);
-/* Call after consensus has stopped. Accepts NULL. */
+/* Frees @server. Call after consensus has stopped. Accepts NULL. */
 void sr_join_server_free(struct sr_join_server *server);
 
 /* Serves the request on @bulk, on that connection's thread. At most SR_PEER_BULK_MAX calls may be

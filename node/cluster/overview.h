@@ -20,7 +20,8 @@ struct sr_cluster_overview {
     struct sr_controller_counts controller;
 };
 
-/* @progress is the leader's report from @age_ms ago. Any thread. */
+/* Builds an overview of the cluster. @progress is the leader's report from @age_ms ago. Any
+ * thread. */
 void sr_cluster_overview(struct sr_store *store, const struct sr_controller *controller,
                          const struct sr_member_progress *progress, size_t progress_count,
                          uint64_t age_ms, struct sr_cluster_overview *ret);

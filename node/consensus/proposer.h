@@ -16,14 +16,15 @@
 
 struct sr_proposer;
 
-/* Call before consensus starts, because it adds an origin. */
+/* Creates a proposer. Call before consensus starts, because it adds an origin. */
 struct sr_proposer *sr_proposer_new(struct sr_origins *origins);
-/* Call after consensus has stopped; results can arrive until then. Accepts NULL. */
+/* Frees @proposer. Call after consensus has stopped; results can arrive until then. Accepts
+ * NULL. */
 void sr_proposer_free(struct sr_proposer *proposer);
 
-/* Call once, when consensus is running. */
+/* Enables proposals. Call once, when consensus is running. */
 void sr_proposer_start(struct sr_proposer *proposer, struct sr_consensus *consensus);
-/* Call before consensus stops. Pending and later calls return STOPPED. */
+/* Disables proposals. Call before consensus stops. Pending and later calls return STOPPED. */
 void sr_proposer_stop(struct sr_proposer *proposer);
 
 /* Proposes @change on behalf of @actor, which the command records. Waits until this node has

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Generates origins and posts results to their mailboxes. Results ignore the mailbox's limit, and
- * are dropped if the origin is unknown.
+ * Assigns each client loop an origin (a random ID), and posts results to the mailbox of their
+ * origin. A result is posted even if the mailbox is full, and is dropped if its origin is unknown.
  */
 #include "node/consensus/result.h"
 

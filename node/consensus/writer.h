@@ -28,7 +28,8 @@ struct sr_writer *sr_writer_start(const struct sr_writer_options *options);
  * are not freed: they belong to the core. */
 void sr_writer_stop(struct sr_writer *writer);
 
-/* Call both from one thread, in order. libraft limits the number of ops. */
+/* Queue a log write or a background task. Call both from one thread, in order. libraft limits the
+ * number of ops. */
 void sr_writer_op(struct sr_writer *writer, struct sr_core_op *op);
 void sr_writer_task(struct sr_writer *writer, struct sr_core_task *task);
 

@@ -30,7 +30,8 @@ uint64_t sr_bootstrap_cluster_id(uint64_t config_id, const struct sr_incarnation
 
 /* SR_NOT_FOUND (without @err), SR_CORRUPT, SR_IO. */
 int sr_bootstrap_file_read(const char *dir, struct sr_bootstrap_state *ret, struct sr_err *err);
-/* Both are durable when they return. SR_IO, SR_NO_SPACE. Removing a missing file succeeds. */
+/* These durably write or remove the bootstrap file. Errors: SR_IO, SR_NO_SPACE. Removing a missing
+ * file succeeds. */
 int sr_bootstrap_file_write(const char *dir, const struct sr_bootstrap_state *state,
                             struct sr_err *err);
 int sr_bootstrap_file_remove(const char *dir, struct sr_err *err);

@@ -67,7 +67,8 @@ static void save(struct sr_clock_guard *guard)
     sr_put_u32(bytes + 8, sr_crc32(bytes, 8));
     guard->saved_ms = guard->reference_ms;
     if (sr_file_replace(guard->path, bytes, sizeof(bytes), &err) != SR_OK) {
-        sr_log(SR_LOG_WARN, "node", "failed to save the reference time", "reason=\"%s\"", err.text);
+        sr_log(SR_LOG_WARN, "node", "failed to save the reference time for clock jump detection",
+               "reason=\"%s\"", err.text);
     }
 }
 

@@ -47,7 +47,7 @@ struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_creat
  * the configuration. */
 int sr_create_finish(struct sr_create *create, struct sr_store_point *ret_point,
                      struct sr_err *err);
-/* An unfinished directory is left in dest->work. */
+/* Releases @create. An unfinished directory is left in dest->work. */
 void sr_create_close(struct sr_create *create);
 
 #endif

@@ -37,7 +37,7 @@ int sr_recovery_source_open(const char *dir, struct sr_master_key_source master_
 /* The same without a copy. Like a node's startup, this truncates a torn tail of the log. */
 int sr_recovery_source_open_in_place(const char *dir, struct sr_master_key_source master_key,
                                      struct sr_recovery_source *ret, struct sr_err *err);
-/* The copy stays on disk. */
+/* Closes the recovery source. The copy stays on disk. */
 void sr_recovery_source_close(struct sr_recovery_source *source);
 
 /* Returns the source whose log would win an election: the highest last term, then the longest

@@ -54,7 +54,7 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
 /* Rotates the master key if it is due. SR_NOT_FOUND: the source has no new one. */
 int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err);
 /* Gets the master keys from their source. SR_KEY: also if none of them wraps the keyring. Always
- * free @ret. This and the next require rotate_mutex. */
+ * free @ret. This function and the next one require rotate_mutex. */
 int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret,
                                 struct sr_err *err);
 int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys *master_keys,

@@ -30,15 +30,15 @@ struct sr_rotation_options {
 
 struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
                                       const struct sr_config *config);
-/* The node is serving on all its ports, so the restart lock may be released. */
+/* Reports that the node is serving on all its ports, so the restart lock may be released. */
 void sr_rotation_set_serving(struct sr_rotation *rotation);
 /* Applies @config, which must outlive the rotation. Reads files, so not on an event loop. */
 void sr_rotation_configure(struct sr_rotation *rotation, const struct sr_config *config);
 /* Stops the thread and rejects further rotations. Call it after the proposer has stopped, and
  * before consensus does. Accepts NULL. */
 void sr_rotation_stop(struct sr_rotation *rotation);
-/* Call it right before the store and log are closed. After on_reencrypted, and if the node
- * @is_healthy, this installs the re-encrypted state. Accepts NULL. */
+/* Frees @rotation. Call it right before the store and log are closed. After on_reencrypted, and if
+ * the node @is_healthy, this installs the re-encrypted state. Accepts NULL. */
 void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy);
 
 /* Rotates the master key, the data key, or the backup secret on behalf of @actor. Returns when the

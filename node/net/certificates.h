@@ -21,7 +21,8 @@ enum sr_port { SR_PORT_CLIENT, SR_PORT_PEER, SR_PORT_ADMIN, SR_PORT_COUNT };
 /* Returns "client", "peer", or "admin". */
 const char *sr_port_name(enum sr_port port);
 
-/* Takes ownership of @bundles. A NULL entry means that the port has no TLS. */
+/* Creates the set of certificates for all ports. Takes ownership of @bundles. A NULL entry means
+ * that the port has no TLS. */
 struct sr_certificates *sr_certificates_new(struct sr_tls_bundle *bundles[SR_PORT_COUNT]);
 /* For sr_tls_files.port. NULL: @port has no TLS. */
 struct sr_tls_port *sr_certificates_port(const struct sr_certificates *certificates,

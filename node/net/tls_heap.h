@@ -7,7 +7,7 @@
 
 #include <stdbool.h>
 
-/* Call before any other use of OpenSSL. */
+/* Installs the allocator for OpenSSL. Call before any other use of OpenSSL. */
 void sr_tls_heap_init(void);
 /* Sets whether memory that OpenSSL frees on this thread is wiped. */
 void sr_tls_heap_wipe(bool on);

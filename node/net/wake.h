@@ -24,8 +24,8 @@ bool sr_wake_open(struct sr_wake *wake, uv_loop_t *loop, void (*on_wake)(void *a
 /* Wakes the loop; @wake is a struct sr_wake. The callback starts at least once after this call, and
  * sees the sender's earlier writes. Any thread. */
 void sr_wake_send(void *wake);
-/* Call on the loop, after all senders have stopped. The loop must run once more before @wake is
- * freed. */
+/* Closes @wake. Call on the loop, after all senders have stopped. The loop must run once more
+ * before @wake is freed. */
 void sr_wake_close(struct sr_wake *wake);
 
 #endif

@@ -190,7 +190,8 @@ static inline bool rpc_is_unauthenticated(const struct rpc_connection *connectio
     return connection->is_anonymous && !connection->has_logged_in;
 }
 
-/* Takes ownership of @fd, which comes from @host and is already counted in the metrics. */
+/* Opens a client connection. Takes ownership of @fd, which comes from @host and is already counted
+ * in the metrics. */
 void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host);
 /* Sends pending output and dispatches waiting calls. */
 void rpc_connection_flush(struct rpc_connection *connection);

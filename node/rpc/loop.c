@@ -435,7 +435,7 @@ void rpc_loop_log_client(struct rpc_loop *loop, const char *message, const char 
     }
     bool is_admin = loop->rpc->is_admin;
     sr_log(is_admin ? SR_LOG_DEBUG : SR_LOG_INFO, is_admin ? "admin" : "rpc", message,
-           "client=%s reason=\"%s\" not_logged=%u", address, reason, loop->suppressed_logs);
+           "client=%s reason=\"%s\" suppressed=%u", address, reason, loop->suppressed_logs);
     loop->logged_ns = now_ns;
     loop->suppressed_logs = 0;
 }

@@ -99,7 +99,7 @@ static void *run_seal(void *arg)
     }
     sr_seal_begin("a signal", "");
     if (!is_urgent) {
-        sr_log(SR_LOG_WARN, "node", "sealing", "note=\"%s\"", note);
+        sr_log(SR_LOG_WARN, "node", "sealing the node (emergency stop)", "note=\"%s\"", note);
         usleep(SR_SEAL_GRACE_MS * 1000);
     }
     char dir_variable[PATH_MAX + 64];

@@ -18,7 +18,7 @@
 /* The time allowed for the response and the audit entry before the process re-executes. */
 #define SR_SEAL_GRACE_MS 300
 
-/* Call this first. From then on SIGUSR2 is queued. */
+/* Installs the seal signal handler. Call this first. From then on SIGUSR2 is queued. */
 void sr_seal_listen(void);
 /* Discards signals that arrived while the node was already sealed. Call it before sr_seal_arm. */
 void sr_seal_discard_signals(void);

@@ -18,8 +18,8 @@ bool sr_node_is_sealed(const struct sr_config *config);
  * @stop became true. SR_REJECTED: another process holds the directory. */
 int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_bool *stop,
                    struct sr_err *err);
-/* Releases the admin port for startup. This and the next do nothing unless an unseal is in
- * progress. */
+/* Releases the admin port for startup. This function and the next one do nothing unless an unseal
+ * is in progress. */
 void sr_sealed_close_port(void);
 /* Sends the result of startup to the unseal client. On @failure it seals again, and does not
  * return. */

@@ -64,13 +64,14 @@ struct sr_snapshot_receiver_metrics {
 struct sr_snapshot_receiver *
 sr_snapshot_receiver_start(const struct sr_snapshot_receiver_options *options);
 /* Stops the receiver's thread. Blocks until the current chunk is done, or until an entire snapshot
- * has been verified. Later calls of sr_snapshot_receiver_request do nothing. This and the next
- * accept NULL. */
+ * has been verified. Later calls of sr_snapshot_receiver_request do nothing. This function and
+ * sr_snapshot_receiver_free accept NULL. */
 void sr_snapshot_receiver_stop(struct sr_snapshot_receiver *receiver);
 void sr_snapshot_receiver_free(struct sr_snapshot_receiver *receiver); /* stops it first */
 
-/* Call this each time the leader, @member, reports that this node needs a snapshot. A few seconds
- * after the last call, the receiver starts no new attempt. Thread-safe, and does not block. */
+/* Requests a snapshot. Call this each time the leader, @member, reports that this node needs a
+ * snapshot. A few seconds after the last call, the receiver starts no new attempt. Thread-safe, and
+ * does not block. */
 void sr_snapshot_receiver_request(struct sr_snapshot_receiver *receiver, uint64_t member);
 
 const struct sr_snapshot_receiver_metrics *

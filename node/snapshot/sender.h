@@ -32,7 +32,7 @@ struct sr_snapshot_sender_metrics {
 /* Also starts a thread that closes abandoned snapshots. */
 struct sr_snapshot_sender *
 sr_snapshot_sender_start(const struct sr_snapshot_sender_options *options);
-/* Call it after all bulk connections have closed. Accepts NULL. */
+/* Stops the sender. Call it after all bulk connections have closed. Accepts NULL. */
 void sr_snapshot_sender_stop(struct sr_snapshot_sender *sender);
 
 /* Serves the request of @member, the peer of @bulk. Call it on the thread of @bulk. */

@@ -147,7 +147,7 @@ static void sweep(struct sr_sender_slots *slots)
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
         struct sr_sender_slot *slot = &slots->slots[i];
         if (slot->reader != NULL && !slot->is_used && now_ms() >= slot->expires_ms) {
-            sr_log(SR_LOG_INFO, "snapshot", "idle snapshot expired",
+            sr_log(SR_LOG_INFO, "snapshot", "closing outgoing snapshot after idle timeout",
                    "member=%016" PRIx64 " index=%" PRIu64, slot->member, slot->info.index);
             sr_snapshot_reader_close(slot->reader);
             *slot = (struct sr_sender_slot){0};

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tracks the snapshots that are being sent. The states of each:
+ * Tracks the snapshots that are being sent. Each is in one of these states:
  *
- *   (none) ──open──► IN USE ──it failed──► closed
+ *   (none) ──open──► IN USE ──on error───► closed
  *                     ▲   │ connection lost, or the last chunk sent
  *     requested again │   ▼
  *                     IDLE ──a minute──► closed
@@ -40,7 +40,7 @@ struct sr_sender_slots {
     struct sr_sender_slot slots[SR_PEER_BULK_MAX];
 };
 
-/* @keep_ms: how long an idle snapshot stays open. */
+/* Initializes the slots. @keep_ms: how long an idle snapshot stays open. */
 void sr_sender_slots_start(struct sr_sender_slots *slots, unsigned keep_ms);
 void sr_sender_slots_stop(struct sr_sender_slots *slots); /* none may be in use */
 
@@ -49,7 +49,8 @@ void sr_sender_slots_stop(struct sr_sender_slots *slots); /* none may be in use 
  * in use. */
 struct sr_sender_slot *sr_sender_slot_acquire(struct sr_sender_slots *slots, uint64_t member,
                                               const struct sr_snapshot_position *position);
-/* @keep: the member may reconnect to resume. */
+/* Releases a slot. With @keep, its snapshot stays open so that the member can reconnect and
+ * resume. */
 void sr_sender_slot_release(struct sr_sender_slots *slots, struct sr_sender_slot *slot, bool keep);
 /* Put @reader into the slot, and close the one that was there. NULL: none. */
 void sr_sender_slot_set(struct sr_sender_slots *slots, struct sr_sender_slot *slot,

@@ -24,13 +24,15 @@ struct sr_snapshots_options {
     void *arg;
 };
 
-/* Call it before consensus starts. All pointers are borrowed. */
+/* Starts the snapshot sender and receiver. Call it before consensus starts. All pointers are
+ * borrowed. */
 struct sr_snapshots *sr_snapshots_start(const struct sr_snapshots_options *options);
-/* Call it once consensus runs. Until then nothing is fetched. */
+/* Enables fetching. Call it once consensus runs. Until then nothing is fetched. */
 void sr_snapshots_set_consensus(struct sr_snapshots *snapshots, struct sr_consensus *consensus);
-/* Stops fetching. Call it before consensus stops. This and the next accept NULL. */
+/* Stops fetching. Call it before consensus stops. This function and sr_snapshots_free accept
+ * NULL. */
 void sr_snapshots_stop_fetching(struct sr_snapshots *snapshots);
-/* Call it after consensus has stopped, and before the store is closed. */
+/* Frees @snapshots. Call it after consensus has stopped, and before the store is closed. */
 void sr_snapshots_free(struct sr_snapshots *snapshots);
 
 /* Serves a snapshot request from @member. Call it on the thread of @bulk. */

@@ -128,7 +128,7 @@ const struct sr_archive_header *sr_archive_reader_header(const struct sr_archive
  * archive was modified, truncated, or has trailing data; the message names the block. */
 int sr_archive_reader_next(struct sr_archive_reader *reader, struct sr_snapshot_chunk *ret,
                            struct sr_err *err);
-/* Call this after the last chunk. */
+/* Gets the archive's metadata. Call this after the last chunk. */
 void sr_archive_reader_info(const struct sr_archive_reader *reader, struct sr_archive_info *ret);
 void sr_archive_reader_close(struct sr_archive_reader *reader); /* wipes; accepts NULL */
 

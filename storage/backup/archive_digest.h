@@ -13,7 +13,8 @@
 
 struct sr_archive_digest;
 
-/* @next: the sink that gets the bytes afterwards; NULL: none. Borrowed. */
+/* Creates a digest of an archive's bytes. @next: the sink that gets the bytes afterwards; NULL:
+ * none. Borrowed. */
 struct sr_archive_digest *sr_archive_digest_new(const struct sr_archive_sink *next);
 void sr_archive_digest_free(struct sr_archive_digest *digest); /* accepts NULL */
 /* The sink to write to. It counts and hashes the bytes, and passes them on. Valid until free. */

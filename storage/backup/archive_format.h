@@ -37,7 +37,8 @@ struct sr_archive_cipher {
     uint64_t block; /* the next one */
 };
 
-/* @header: the entire header, including the wrapped keys. SR_CRYPTO. */
+/* Initializes the cipher of an archive. @header: the entire header, including the wrapped keys.
+ * SR_CRYPTO. */
 int sr_archive_cipher_init(struct sr_archive_cipher *cipher,
                            const uint8_t archive_key[SR_KEY_BYTES], struct sr_bytes header,
                            struct sr_err *err);

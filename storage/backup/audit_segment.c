@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Names, finds, and reads segments. They are found backward from a known link, so segments of other
- * clusters, of an abandoned fork, and of an interrupted move are ignored.
+ * Names, finds, and reads the audit log segments at a backup target. The search follows the hash
+ * chain backward from a known entry, so segments of other clusters, of an abandoned fork, and of an
+ * interrupted move are ignored.
  */
 #include "storage/backup/audit_segment.h"
 

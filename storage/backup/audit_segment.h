@@ -16,7 +16,7 @@
 #include "storage/target/target.h"
 
 #define SR_AUDIT_SEGMENT_PREFIX "audit/"
-/* Of the targets, and of the recovery keys, of one reader. */
+/* Maximum number of targets, and of recovery keys, per reader. */
 #define SR_AUDIT_SOURCES_MAX 8
 
 /* The entries after @after, up to @last. The hashes are the first 8 bytes of those links. */
@@ -32,7 +32,8 @@ void sr_audit_segment_name(const struct sr_audit_segment *segment, char out[SR_T
 /* False: @name is not that of a segment. */
 bool sr_audit_segment_parse(const char *name, struct sr_audit_segment *ret);
 
-/* All zeros at first. The caller adds targets and keys, and the reader owns them. */
+/* Reads audit segments from backup targets. Initialize to zero. The caller adds targets and keys,
+ * and the reader owns them. */
 struct sr_audit_segment_reader {
     struct sr_target *targets[SR_AUDIT_SOURCES_MAX];
     size_t target_count;

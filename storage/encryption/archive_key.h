@@ -46,7 +46,7 @@ struct sr_backup_secret {
 int sr_backup_secret_generate(struct sr_backup_secret **ret, struct sr_err *err);
 int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
                             struct sr_backup_secret **ret, struct sr_err *err);
-/* The caller wipes @out. */
+/* Serializes @secret. The caller wipes @out. */
 void sr_backup_secret_pack(const struct sr_backup_secret *secret,
                            uint8_t out[SR_BACKUP_SECRET_BYTES]);
 void sr_backup_secret_free(struct sr_backup_secret *secret); /* wipes; NULL is fine */
@@ -91,7 +91,7 @@ int sr_recovery_keys_id(const struct sr_recovery_public *keys, size_t count,
 #define SR_RECOVERY_TEXT_CHARS_MAX 160
 void sr_recovery_public_format(const struct sr_recovery_public *key,
                                char ret_text[SR_RECOVERY_TEXT_CHARS_MAX]);
-/* The caller wipes @ret_text. */
+/* Formats @key as text. The caller wipes @ret_text. */
 void sr_recovery_private_format(const struct sr_recovery_private *key,
                                 char ret_text[SR_RECOVERY_TEXT_CHARS_MAX]);
 /* Parse a key, ignoring surrounding whitespace. SR_KEY describes the problem, such as @text being

@@ -27,8 +27,8 @@ int sr_ed25519_verify(const uint8_t public_key[SR_CURVE_KEY_BYTES], struct sr_by
 
 int sr_x25519_public(const uint8_t private_key[SR_CURVE_KEY_BYTES],
                      uint8_t ret_public[SR_CURVE_KEY_BYTES], struct sr_err *err);
-/* The caller wipes @ret_shared. SR_KEY when @public_key gives no shared secret (RFC 7748, section
- * 6.1). */
+/* Computes the X25519 shared secret. The caller wipes @ret_shared. SR_KEY when @public_key gives no
+ * shared secret (RFC 7748, section 6.1). */
 int sr_x25519(const uint8_t private_key[SR_CURVE_KEY_BYTES],
               const uint8_t public_key[SR_CURVE_KEY_BYTES], uint8_t ret_shared[SR_CURVE_KEY_BYTES],
               struct sr_err *err);

@@ -66,7 +66,7 @@ struct sr_keyring_metadata {
         data_keys[SR_DATA_KEYS_MAX]; /* oldest first: the last is the active one */
     size_t count;
 };
-/* Any thread. */
+/* Copies the keyring's metadata. Any thread. */
 void sr_keyring_metadata(const struct sr_keyring *keyring, struct sr_keyring_metadata *ret);
 /* Finds which of @master_keys wraps @keyring, or returns SR_KEY. Only for the thread that changes
  * the keyring. */

@@ -59,7 +59,8 @@ void sr_name_cipher_free(struct sr_name_cipher *cipher); /* wipes; NULL is fine 
 /* The size that a name of @size bytes, without links, has when encrypted: 16 for every 15 bytes or
  * part of them, and at least 16. */
 size_t sr_encrypted_name_size(size_t size);
-/* @size is at most SR_KEY_BYTES_MAX. Returns the number of bytes written to @ret_encrypted_name. */
+/* Encrypts a name. @size is at most SR_KEY_BYTES_MAX. Returns the number of bytes written to
+ * @ret_encrypted_name. */
 size_t sr_name_encrypt(const struct sr_name_cipher *cipher, const uint8_t *name, size_t size,
                        uint8_t ret_encrypted_name[SR_ENCRYPTED_NAME_BYTES_MAX]);
 /* The same, and append the name's links, if it has any, to @links. */

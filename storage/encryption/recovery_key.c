@@ -305,7 +305,7 @@ static int read_text(const char *path, bool secret, char *text, size_t *ret_size
         if (size < 0) {
             status = sr_err_errno(err, SR_IO, (int)-size, "read");
         } else if (size == FILE_BYTES_MAX) {
-            status = sr_err_set(err, SR_KEY, "larger than any recovery key");
+            status = sr_err_set(err, SR_KEY, "the file is larger than any recovery key");
         } else {
             *ret_size = (size_t)size;
         }

@@ -32,14 +32,16 @@ struct sr_bolt_sink {
 
 struct sr_bolt_writer;
 
-/* @shape NULL: only find the shape; @sink is not used. Both are copied. The sink may get its first
- * bytes before this returns, so an error of it is returned by the next call. */
+/* Creates a writer. If @shape is NULL, it only computes the shape and does not use @sink. Both are
+ * copied. The sink may get its first bytes before this returns, so an error of it is returned by
+ * the next call. */
 struct sr_bolt_writer *sr_bolt_writer_new(const struct sr_bolt_shape *shape,
                                           const struct sr_bolt_sink *sink);
 /* Add a pair to the bucket that is being written. Keys ascend and are not empty. */
 int sr_bolt_writer_add(struct sr_bolt_writer *writer, struct sr_bytes key, struct sr_bytes value,
                        struct sr_err *err);
-/* The bucket is complete, and may be empty. The names of buckets ascend. */
+/* Finishes the current bucket, which may be empty, and names it. Names must be in ascending
+ * order. */
 int sr_bolt_writer_end_bucket(struct sr_bolt_writer *writer, const char *name, struct sr_err *err);
 /* Finishes the file. SR_CORRUPT: its shape differs from the first pass, because the buckets
  * differed. */

@@ -98,7 +98,7 @@ struct sr_outcome_sink {
  * any storage failure, are fatal to the node. */
 int sr_store_apply(struct sr_store *store, uint64_t index, const uint8_t *data, size_t size,
                    const struct sr_outcome_sink *sink, struct sr_err *err);
-/* An entry of @term without commands (a barrier). It only advances the applied index. */
+/* Applies an entry of @term without commands (a barrier). It only advances the applied index. */
 int sr_store_apply_empty(struct sr_store *store, uint64_t index, uint64_t term, struct sr_err *err);
 /* Applies a Raft configuration entry. @data is in libraft's format and opaque to the store, which
  * keeps a copy because a snapshot must contain the configuration at its index. SR_FORMAT if it is

@@ -23,7 +23,7 @@ int64_t sr_view_compact_revision(const struct sr_view *view);
  * revision. Candidates, count, filters, sort, and limit work as in etcd (docs/api.md). */
 struct sr_range;
 
-/* @request must stay valid until sr_range_free. */
+/* Creates a range read. @request must stay valid until sr_range_free. */
 struct sr_range *sr_range_new(const Etcdserverpb__RangeRequest *request);
 void sr_range_free(struct sr_range *range); /* accepts NULL */
 
@@ -55,7 +55,7 @@ void sr_range_chunk_taken(struct sr_range *range);
  * the branch taken. Like a Range, it runs in batches at one revision, with equivalent functions. */
 struct sr_txn_read;
 
-/* @request is valid and only reads; it must stay valid until sr_txn_read_free. */
+/* Creates a read-only transaction. @request must be valid, and outlive the result. */
 struct sr_txn_read *sr_txn_read_new(const Etcdserverpb__TxnRequest *request);
 void sr_txn_read_free(struct sr_txn_read *read); /* accepts NULL */
 int sr_txn_read_step(struct sr_txn_read *read, struct sr_view *view, size_t work_max,
@@ -68,7 +68,7 @@ size_t sr_txn_read_held_bytes(const struct sr_txn_read *read);
  * now. The node checks this before it proposes the transaction. */
 struct sr_txn_cost;
 
-/* @request is valid; it must stay valid until sr_txn_cost_free. */
+/* Creates a cost estimate for a transaction. @request must be valid, and outlive the result. */
 struct sr_txn_cost *sr_txn_cost_new(const Etcdserverpb__TxnRequest *request);
 void sr_txn_cost_free(struct sr_txn_cost *cost); /* accepts NULL */
 /* As sr_range_step. SR_API_TXN_TOO_LONG: it would examine more than SR_TXN_COST_MAX keys.

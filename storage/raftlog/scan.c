@@ -282,14 +282,14 @@ int sr_raftlog_scan_segment(struct sr_raftlog *log, struct sr_raftlog_index *ind
     if (index->count == 0) {
         index->last_index = found.header.next_index - 1;
     } else if (found.header.next_index != index->last_index + 1) {
-        status = sr_err_set(err, SR_CORRUPT, "starts at index %llu instead of %llu",
+        status = sr_err_set(err, SR_CORRUPT, "the segment starts at index %llu instead of %llu",
                             (unsigned long long)found.header.next_index,
                             (unsigned long long)index->last_index + 1);
         goto out;
     }
     if (end == 0 && found.header.size != scan.file_size) {
         status =
-            sr_err_set(err, SR_CORRUPT, "%llu bytes instead of %llu",
+            sr_err_set(err, SR_CORRUPT, "the segment has %llu bytes instead of %llu",
                        (unsigned long long)scan.file_size, (unsigned long long)found.header.size);
         goto out;
     }

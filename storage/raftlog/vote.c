@@ -114,8 +114,8 @@ int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err 
             log->vote_fd = -1;
             return SR_OK;
         }
-        return sr_err_set(err, SR_CORRUPT, "vote file: %lld bytes instead of %zu", (long long)size,
-                          FILE_BYTES);
+        return sr_err_set(err, SR_CORRUPT, "vote file: size is %lld bytes instead of %zu",
+                          (long long)size, FILE_BYTES);
     }
     status = choose_slot(log, file, &log->vote, err);
     if (status != SR_OK) {
@@ -138,9 +138,10 @@ int sr_raftlog_vote_verify(struct sr_raftlog *log, uint64_t sequence, struct sr_
     if (size < 0) {
         return sr_err_errno(err, SR_IO, (int)-size, "read " NAME);
     }
-    status = (size_t)size == FILE_BYTES ? choose_slot(log, file, &stored, err)
-                                        : sr_err_set(err, SR_CORRUPT, "%lld bytes instead of %zu",
-                                                     (long long)size, FILE_BYTES);
+    status = (size_t)size == FILE_BYTES
+                 ? choose_slot(log, file, &stored, err)
+                 : sr_err_set(err, SR_CORRUPT, "size is %lld bytes instead of %zu", (long long)size,
+                              FILE_BYTES);
     if (status == SR_OK && stored.sequence < sequence) {
         status = sr_err_set(err, SR_CORRUPT, "it was overwritten with an older copy");
     }

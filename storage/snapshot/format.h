@@ -68,7 +68,8 @@ struct sr_snapshot_header {
     } system_records[SR_SYSTEM_RECORDS];
 };
 void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_buf *out);
-/* @chunk is the entire chunk; ret->system_records point into it. SR_CORRUPT, SR_FORMAT. */
+/* Parses a snapshot's header. @chunk is the entire chunk; ret->system_records point into it.
+ * SR_CORRUPT, SR_FORMAT. */
 int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *ret,
                               struct sr_err *err);
 
@@ -91,7 +92,7 @@ struct sr_snapshot_version {
 };
 size_t sr_snapshot_version_bytes(const struct sr_snapshot_version *version);
 void sr_snapshot_version_pack(const struct sr_snapshot_version *version, struct sr_buf *chunk);
-/* @ret points into the chunk. SR_CORRUPT. */
+/* Parses the next version. @ret points into the chunk. SR_CORRUPT. */
 int sr_snapshot_version_read(struct sr_reader *reader, struct sr_snapshot_version *ret,
                              struct sr_err *err);
 

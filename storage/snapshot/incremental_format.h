@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Defines the incremental backup stream. As in a snapshot (storage/snapshot/format.h), a chunk is one
- * byte for its kind, then records up to its end. Versions, requests and trailer have the same
+ * Defines the incremental backup stream. As in a snapshot (storage/snapshot/format.h), a chunk is
+ * one byte for its kind, then records up to its end. Versions, requests and trailer have the same
  * format as there. Integers are big-endian. Inside storage/ only.
  *
  *   'C' header   magic 8, format u32, compatible u32, incompatible u32, cluster u64;
@@ -43,7 +43,7 @@ struct sr_incremental_header {
     struct sr_incremental_info info;
 };
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out);
-/* @chunk is the entire chunk. SR_CORRUPT, SR_FORMAT. */
+/* Parses the header of an incremental backup. @chunk is the entire chunk. SR_CORRUPT, SR_FORMAT. */
 int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_header *ret,
                                  struct sr_err *err);
 

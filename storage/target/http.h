@@ -91,7 +91,8 @@ struct sr_http_exchange {
 
 struct sr_http;
 
-/* Errors: SR_NETWORK if libcurl fails to initialize, SR_INVALID if it cannot sign. */
+/* Creates an HTTP client. Errors: SR_NETWORK if libcurl fails to initialize, SR_INVALID if it
+ * cannot sign. */
 int sr_http_new(const struct sr_http_options *options, struct sr_http **ret, struct sr_err *err);
 void sr_http_free(struct sr_http *http); /* nothing may be running; NULL is fine */
 /* Starts @exchange. Zero-initialize it before its first use; later starts clear the old results.

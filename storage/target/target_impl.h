@@ -58,8 +58,8 @@ struct sr_target {
 /* Whether @name is of the form that target.h describes. */
 bool sr_target_name_is_valid(const char *name);
 
-/* @config is for this kind of target, and its residency is checked. The caller sets title and
- * region. *@ret is an object whose first member is a struct sr_target. */
+/* These open one kind of target. @config is for this kind of target, and its residency is checked.
+ * The caller sets title and region. *@ret is an object whose first member is a struct sr_target. */
 int sr_target_open_file(const struct sr_target_config *config, struct sr_target **ret,
                         struct sr_err *err);
 int sr_target_open_s3(const struct sr_target_config *config, struct sr_target **ret,

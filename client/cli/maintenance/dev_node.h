@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Runs a disposable strongroomd as a child process on the loopback address, with new keys in a
- * temporary directory. Both are removed when this process exits, even if it is killed.
+ * temporary directory. The child is stopped and the directory is removed when this process exits,
+ * even if it is killed.
  */
 #ifndef SR_CLIENT_CLI_MAINTENANCE_DEV_NODE_H
 #define SR_CLIENT_CLI_MAINTENANCE_DEV_NODE_H

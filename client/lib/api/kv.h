@@ -25,7 +25,7 @@ void kv_send(struct call *call, Etcdserverpb__RequestOp *op, unsigned traits, ca
 bool kv_read_response(struct call *call);
 /* A step that only calls kv_read_response. */
 void kv_finish(struct call *call);
-/* @kv may be NULL. The record points into it. */
+/* Converts @kv, which may be NULL, to a record that points into it. */
 struct strongroom_record kv_record(const Mvccpb__KeyValue *kv);
 /* The same for @count of them, in the arena of @call. */
 const struct strongroom_record *kv_records(struct call *call, Mvccpb__KeyValue *const *kvs,

@@ -46,7 +46,8 @@ const char *key_range_validate(struct strongroom_bytes key,
 bool key_range_make(struct sr_arena *arena, struct strongroom_bytes key,
                     const struct strongroom_options *options, struct key_range *ret);
 
-/* Each fills in @operation, and returns its `op`. @options may be NULL. */
+/* These build one operation of a transaction in @operation, and return its `op`. @options may be
+ * NULL. */
 Etcdserverpb__RequestOp *operation_get(struct operation *operation, struct key_range range,
                                        const struct strongroom_options *options);
 Etcdserverpb__RequestOp *operation_put(struct operation *operation, ProtobufCBinaryData key,

@@ -71,7 +71,8 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code 
 void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const char *user,
                         const char *outcome);
 
-/* Whether @call may add an entry. With full disks, non-administrators have a budget for that. */
+/* Whether @call may add an audit entry. While disks are full, this charges a non-administrator's
+ * limited allowance. */
 bool api_audit_has_space(struct sr_api *api, const struct sr_call *call);
 /* Whether there is space for the entry of an audited read. While the audit log exceeds its size
  * budget, each client gets a small allowance, which this charges. */

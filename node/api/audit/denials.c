@@ -91,10 +91,10 @@ bool api_audit_charge_read(struct sr_api *api, const struct sr_call *call)
     if (!sr_store_audit_is_over_budget(api->env->store) || charge_entry(api, call, "read")) {
         return true;
     }
-    unsigned not_logged = 0;
-    if (sr_log_rate_allows(&api_audit(api)->denials, &not_logged)) {
+    unsigned suppressed = 0;
+    if (sr_log_rate_allows(&api_audit(api)->denials, &suppressed)) {
         sr_log(SR_LOG_WARN, "audit", "read rejected: the audit log exceeds audit.budget_bytes",
-               "actor=\"%s\" not_logged=%u", client_name(api, call), not_logged);
+               "actor=\"%s\" suppressed=%u", client_name(api, call), suppressed);
     }
     return false;
 }

@@ -209,7 +209,7 @@ static bool is_administrator(struct sr_api *api, const struct sr_call *call)
     unsigned suppressed = 0;
     if (sr_log_rate_allows(&api_auth(api)->denials, &suppressed)) {
         sr_log(SR_LOG_WARN, "audit", "call denied: the client is not an administrator",
-               "actor=\"%s\" method=%s not_logged=%u", call->actor, call->path, suppressed);
+               "actor=\"%s\" method=%s suppressed=%u", call->actor, call->path, suppressed);
     }
     return false;
 }

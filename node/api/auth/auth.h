@@ -67,7 +67,7 @@ bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call);
 void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret);
 /* Returns the cluster's login policy, or this node's until one is replicated. */
 const Strongroom__LoginPolicy *api_login_rules(const struct sr_api *api);
-/* @now_ms is wall-clock time. */
+/* Whether @session is still valid. @now_ms is wall-clock time. */
 bool api_session_is_valid(const struct sr_api *api, const struct sr_user_session *session,
                           uint64_t now_ms);
 

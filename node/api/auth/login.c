@@ -291,7 +291,7 @@ static void deny_login(struct sr_api *api, struct sr_call *call, const char *use
     bool exists = sr_access_user(api_access(api), user) != NULL;
     if (sr_log_rate_allows(&api_auth(api)->denials, &suppressed)) {
         /* An unknown user name may be a password typed into the wrong field. */
-        sr_log(SR_LOG_WARN, "audit", "login denied", "user=\"%s\" actor=\"%s\" not_logged=%u",
+        sr_log(SR_LOG_WARN, "audit", "login denied", "user=\"%s\" actor=\"%s\" suppressed=%u",
                exists ? user : "", call->actor, suppressed);
     }
     sr_call_fail_api(call, SR_API_AUTHENTICATION_FAILED);

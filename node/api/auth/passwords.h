@@ -22,7 +22,7 @@ struct sr_password_call {
     uint8_t salt[16];  /* for a new hash */
 };
 
-/* @origins must outlive it. */
+/* Creates the password hashing service. @origins must outlive it. */
 struct sr_passwords *sr_passwords_new(const struct sr_origins *origins);
 /* Discards queued tasks, and waits for running ones. Accepts NULL. */
 void sr_passwords_free(struct sr_passwords *passwords);
@@ -30,10 +30,11 @@ void sr_passwords_free(struct sr_passwords *passwords);
 /* Both functions are thread-safe, copy their arguments, and post a struct sr_result with is_local
  * set. They return false, and post nothing, if the queue or the client's share of it is full. */
 
-/* The result's body is the hash of @password. */
+/* Queues the hashing of @password. The result's body is the hash. */
 bool sr_passwords_hash(struct sr_passwords *passwords, const struct sr_password_call *call,
                        const char *password);
-/* The result is NONE or AUTHENTICATION_FAILED. An empty @hash never matches, but takes as long. */
+/* Queues a comparison of @password with @hash. The result is NONE or AUTHENTICATION_FAILED. An
+ * empty @hash never matches, but takes as long. */
 bool sr_passwords_check(struct sr_passwords *passwords, const struct sr_password_call *call,
                         const char *password, const char *hash);
 

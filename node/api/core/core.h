@@ -298,7 +298,8 @@ static inline void *api_state(const struct sr_api *api, const struct api_service
 
 /* ---- Dispatch (dispatch.c, loop.c) ---- */
 
-/* @services and @hooks must outlive the result. Services are closed in reverse order. */
+/* Creates the API of one client loop. @services and @hooks must outlive the result. Services are
+ * closed in reverse order. */
 struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr_mailbox *mailbox,
                         const struct api_service *const *services, const struct api_hooks *hooks);
 void api_close(struct sr_api *api);

@@ -71,7 +71,8 @@ struct api_conditional_txn {
     Etcdserverpb__RequestOp *then[1];
     Etcdserverpb__RequestOp *otherwise[2];
 };
-/* @revision 0 requires that the key is absent. @conditional points to itself, and must not move. */
+/* Builds a transaction that is conditional on @key. @revision 0 requires that the key is absent.
+ * @conditional points to itself, and must not move. */
 void api_conditional_txn_init(struct api_conditional_txn *conditional, ProtobufCBinaryData key,
                               int64_t revision, Etcdserverpb__RequestOp *then);
 

@@ -17,7 +17,7 @@ struct interval_node {
     const struct interval_node *last; /* the node of this subtree with the largest range end */
 };
 
-/* @root is NULL for an empty tree. No two nodes may have the same interval. */
+/* Add or remove @node. @root is NULL for an empty tree. No two nodes may have the same interval. */
 void interval_tree_add(struct interval_node **root, struct interval_node *node);
 void interval_tree_remove(struct interval_node **root, const struct interval_node *node);
 /* Returns the node with exactly this interval, or NULL. */

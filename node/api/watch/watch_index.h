@@ -30,7 +30,7 @@ void watch_index_close(struct watch_index *index); /* must be empty */
 struct watch_set *watch_index_get(struct watch_index *index, const struct sr_interval *interval);
 void watch_index_release(struct watch_index *index, struct watch_set *set);
 
-/* The bytes belong to @set. */
+/* Returns the key range of @set, which owns the bytes. */
 struct sr_interval watch_set_interval(struct watch_set *set);
 
 /* Calls @found for each set whose interval contains @key. It must not get or release sets. */

@@ -127,7 +127,8 @@ struct api_watches {
 /* Returns NULL if @stream has no watcher with this ID. */
 struct watcher *watcher_find(const struct api_watches *watches, const struct watch_stream *stream,
                              int64_t id);
-/* @id must be unused. @published is the revision in the creation response. */
+/* Adds a watcher to @stream. @id must be unused. @published is the revision in the creation
+ * response. */
 void watcher_add(struct api_watches *watches, struct watch_stream *stream, int64_t id,
                  const Etcdserverpb__WatchCreateRequest *request,
                  const struct sr_interval *interval, int64_t published);
@@ -137,7 +138,8 @@ void watcher_free(struct api_watches *watches, struct watcher *watcher);
 void watcher_unlink(struct api_watches *watches, struct watcher *watcher);
 /* Makes @watcher read the history from its position. */
 void watcher_set_unsynced(struct api_watches *watches, struct watcher *watcher);
-/* @watcher has received everything up to @revision, that of the current view. */
+/* Marks @watcher as caught up: it has received everything up to @revision, that of the current
+ * view. */
 void watcher_set_live(struct api_watches *watches, struct watcher *watcher, int64_t revision);
 /* Cancels @watcher. After a compaction, there is a @compact_revision and no @reason, as in etcd. */
 void watcher_abort(struct api_watches *watches, struct watcher *watcher, int64_t compact_revision,

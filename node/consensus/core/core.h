@@ -183,14 +183,14 @@ void sr_core_stop(struct sr_core *core);
 void sr_core_tick(struct sr_core *core);
 void sr_core_receive(struct sr_core *core, uint64_t member, const struct sr_frame *frame);
 void sr_core_link(struct sr_core *core, uint64_t member, bool up);
-/* Call in the order in which the ops were submitted. */
+/* Report that a log write or a task has completed. Ops must be reported in submission order. */
 void sr_core_op_done(struct sr_core *core, struct sr_core_op *op);
 void sr_core_task_done(struct sr_core *core, struct sr_core_task *task);
 /* Sets whether the log is waiting for disk space. Nothing is proposed while it is. */
 void sr_core_log_full(struct sr_core *core, bool full);
 /* Sets whether the store is out of disk space. */
 void sr_core_state_full(struct sr_core *core, bool full);
-/* Both take ownership of their argument. */
+/* Submit a proposal or a read to the core, which takes ownership of it. */
 void sr_core_propose(struct sr_core *core, struct sr_proposal *proposal);
 void sr_core_read(struct sr_core *core, struct sr_read *read);
 /* Reports that the state machine has applied everything up to @index. */

@@ -62,7 +62,7 @@ void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *
                                const Strongroom__Progress *message);
 
 /* rollback.c */
-/* @run must differ from that of every earlier start. */
+/* Starts the rollback check. @run must differ from that of every earlier start. */
 void sr_core_rollback_start(struct sr_core *core, const struct sr_raftlog_state *found,
                             uint64_t run);
 void sr_core_rollback_step(struct sr_core *core);

@@ -165,7 +165,7 @@ static void detect_discarded_entries(struct sr_core *core, const struct sr_core_
         last.term != sr_core_term_of(core, last.index)) {
         sr_count(&core->metrics->rollback_conflicts, 1);
         sr_log(SR_LOG_ERROR, "consensus",
-               "a skipped voter returned with entries that are discarded",
+               "a voter that missed the rollback check has entries that the cluster discards",
                "member=%016" PRIx64 " term=%" PRIu64 " last_index=%" PRIu64 " own_index=%" PRIu64
                " hint=\"if this node's disk was rolled back, they can include acknowledged "
                "writes\"",

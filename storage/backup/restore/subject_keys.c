@@ -181,7 +181,7 @@ static int check_body(const Strongroom__SubjectKeys *body, const char *name,
     int status = sr_sha256((struct sr_bytes){ciphertext->data, ciphertext->size}, digest, err);
     if (status == SR_OK && (body->sha256.len != sizeof(digest) ||
                             memcmp(digest, body->sha256.data, sizeof(digest)) != 0)) {
-        return sr_err_set(err, SR_CORRUPT, "edited: its bytes are not those that were signed");
+        return sr_err_set(err, SR_CORRUPT, "edited: the content does not match the signed hash");
     }
     return status;
 }

@@ -31,7 +31,7 @@ struct sr_subject_keys_name {
 
 /* Set the text of @name from its numbers. */
 void sr_subject_keys_name(struct sr_subject_keys_name *name);
-/* The reverse. False: @text is not such a name. */
+/* Parses the name of a subject keys object. False: @text is not such a name. */
 bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret);
 
 struct sr_subject_keys_list {

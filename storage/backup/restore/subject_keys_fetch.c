@@ -20,7 +20,8 @@ static int add_name(void *arg, const struct sr_target_object *object, struct sr_
 {
     struct sr_subject_keys_list *list = arg;
     if (list->count == OBJECTS_MAX) {
-        return sr_err_set(err, SR_LIMIT, "more than %d objects", OBJECTS_MAX);
+        return sr_err_set(err, SR_LIMIT, "the target has more than %d subject key objects",
+                          OBJECTS_MAX);
     }
     list->names = sr_realloc(list->names, (list->count + 1) * sizeof(*list->names));
     list->count += sr_subject_keys_parse(object->name, &list->names[list->count]);

@@ -38,7 +38,7 @@ int sr_subject_file_load(struct sr_store *store, MDB_txn *txn, struct sr_err *er
 /* Makes the table durable as of @point and records that in @txn. SR_NO_SPACE, SR_IO. */
 int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjects_point point,
                           struct sr_subject_file *ret, struct sr_err *err);
-/* Call after that transaction has committed. */
+/* Reports that the transaction that wrote the file's metadata has committed. */
 void sr_subject_file_committed(struct sr_store *store, const struct sr_subject_file *file);
 /* Destroy the files and the keys that the durable state no longer has, and set the metrics.
  * SR_NO_SPACE, SR_IO. */

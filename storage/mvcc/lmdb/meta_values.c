@@ -55,7 +55,8 @@ int sr_meta_plaintext_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char 
         return sr_lmdb_failed(status, "read meta", err);
     }
     if (encrypted.mv_size < SR_ENCRYPTED_OVERHEAD_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "meta: %s has %zu bytes", name, encrypted.mv_size);
+        return sr_err_set(err, SR_CORRUPT, "meta: %s is too short (%zu bytes)", name,
+                          encrypted.mv_size);
     }
     *ret_size = encrypted.mv_size - SR_ENCRYPTED_OVERHEAD_BYTES;
     return SR_OK;
@@ -71,7 +72,8 @@ int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const ch
         return status;
     }
     if (encrypted.mv_size != size + SR_ENCRYPTED_OVERHEAD_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "meta: %s has %zu bytes", name, encrypted.mv_size);
+        return sr_err_set(err, SR_CORRUPT, "meta: %s is too short (%zu bytes)", name,
+                          encrypted.mv_size);
     }
     status = sr_value_decrypt(decryptor, txn, SR_DOMAIN_META, sr_bytes_of(name),
                               (struct sr_bytes){encrypted.mv_data, encrypted.mv_size}, out, err);

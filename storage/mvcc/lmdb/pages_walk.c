@@ -287,7 +287,7 @@ int sr_page_tree_walk(struct sr_page_file *file, const struct sr_page_tree *tree
         status = walk_page(&walk, tree->root, 0, err);
     }
     if (status == SR_OK && visitor->from.size == 0 && !walk.stopped && !counts_agree(&walk)) {
-        status = sr_err_set(err, SR_CORRUPT, "%" PRIu64 " entries instead of %" PRIu64,
+        status = sr_err_set(err, SR_CORRUPT, "found %" PRIu64 " entries instead of %" PRIu64,
                             walk.entries, tree->entries);
     }
     sr_free(walk.pages);

@@ -98,7 +98,7 @@ struct sr_memtable_cursor {
     const struct sr_memtable_slot *keys[SR_MEMTABLE_CURSOR_KEYS];
 };
 
-/* @hash_key seeds the key hash, so that clients cannot force collisions. */
+/* Creates a memtable. @hash_key seeds the key hash, so that clients cannot force collisions. */
 struct sr_memtable *sr_memtable_new(const uint8_t hash_key[16]);
 void sr_memtable_ref(struct sr_memtable *memtable);
 void sr_memtable_unref(struct sr_memtable *memtable); /* any thread; accepts NULL */

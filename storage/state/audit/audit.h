@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The audit log as replicated state (decision 0060): its policy, and the documents that a node
- * signs about it. Any thread. storage/mvcc/audit/audit_table.h reads the entries.
+ * Reads the replicated audit policy, and signs audit checkpoints and prune records (decision 0060).
+ * Any thread. storage/mvcc/audit/audit_table.h reads the entries.
  */
 #ifndef SR_STORAGE_STATE_AUDIT_AUDIT_H
 #define SR_STORAGE_STATE_AUDIT_AUDIT_H

@@ -26,7 +26,7 @@ struct sr_audit_context {
 
 /* ---- audit_apply.c ---- */
 
-/* Call these around each command. The second makes its entry. */
+/* Call these before and after applying each command. sr_audit_after adds its audit entry. */
 void sr_audit_before(struct sr_store *store);
 int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err);

@@ -49,7 +49,7 @@ struct sr_user_session {
 /* The session of the token with this hash. NULL: there is none. */
 struct sr_user_session *sr_access_session(const struct sr_access *access,
                                           const uint8_t token_sha256[SR_SESSION_TOKEN_BYTES]);
-/* All of them, sorted by id. */
+/* Returns all sessions, sorted by id. */
 const struct sr_user_session *sr_access_sessions(const struct sr_access *access, size_t *ret_count);
 bool sr_login_rules_equal(const Strongroom__LoginPolicy *a, const Strongroom__LoginPolicy *b);
 /* Whether the last login of @user has failed. */

@@ -11,7 +11,8 @@
 
 struct sr_lease_read;
 
-/* @remaining_ms is the value reported by the leader (sr_lease_remaining_ms). */
+/* Creates the read for a LeaseTimeToLive call. @remaining_ms is the value reported by the leader
+ * (sr_lease_remaining_ms). */
 struct sr_lease_read *sr_lease_read_new(int64_t id, bool with_keys, uint64_t remaining_ms);
 void sr_lease_read_free(struct sr_lease_read *read); /* accepts NULL */
 /* Examines about @work_max more keys. SR_OK: finished. SR_AGAIN: call again with a new view. Any
