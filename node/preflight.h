@@ -20,8 +20,8 @@ enum sr_preflight_depth {
 /* Prints all findings on standard error, and returns their number. Blocks. @config gets the IDs of
  * a join. @first must be zeroed, and gets the first finding. */
 int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct sr_err *first);
-/* Likewise, but checks only that the master key source gives a key that unlocks the keyring. A
- * command is killed when @canceled becomes true. */
+/* Like sr_preflight, but checks only that the master key source gives a key that unlocks the
+ * keyring. A command is killed when @canceled becomes true. */
 int sr_preflight_master_key(struct sr_config *config, const atomic_bool *canceled,
                             struct sr_err *first);
 

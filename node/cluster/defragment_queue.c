@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the queue with counters: requests are numbered, and only the last result is kept.
+ * Implements the queue of defragmentation requests with counters: requests are numbered, and only
+ * the last result is kept.
  */
 #include "node/cluster/defragment_queue.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Advances the reference time each second. DIR/clock is plaintext and big-endian: the reference
- * u64, CRC-32 u32. A restart loses up to SAVE_INTERVAL_MS of it, which is well within the
- * tolerance.
+ * Advances the reference time that detects clock jumps (base/clock.h), once per second. DIR/clock
+ * is plaintext and big-endian: the reference u64, CRC-32 u32. A restart loses up to
+ * SAVE_INTERVAL_MS of it, which is well within the tolerance.
  */
 #include "node/datadir/clock_guard.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Loads and reference-counts bundles. A file counts as changed if its device, inode, size, or ctime
- * differs, which is cheap to check and also detects replacement by an older file.
+ * Loads and reference-counts TLS bundles. A file counts as changed if its device, inode, size, or
+ * ctime differs, which is cheap to check and also detects replacement by an older file.
  */
 #include <openssl/err.h>
 #include <openssl/x509v3.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the wakeup with an eventfd, and a flag that avoids the system call while a wakeup is
+ * Wakes an event loop with an eventfd, and a flag that avoids the system call while a wakeup is
  * pending.
  */
 #include "node/net/wake.h"

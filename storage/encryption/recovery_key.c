@@ -206,7 +206,7 @@ static int parse(const char *word, struct sr_bytes line, uint8_t *out, size_t si
     uint8_t digest[SR_SHA256_BYTES];
     size_t head = strlen(word) + 1;
     if (line.size < head || memcmp(line.data, word, head - 1) != 0 || line.data[head - 1] != ' ') {
-        return sr_err_set(err, SR_KEY, "it does not start with \"%s\"", word);
+        return sr_err_set(err, SR_KEY, "the key does not start with \"%s\"", word);
     }
     if (!decode_base64((struct sr_bytes){line.data + head, line.size - head}, blob,
                        size + CHECKSUM_BYTES)) {

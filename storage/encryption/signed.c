@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writing and checking signed documents. The checks run from the outside in: the frame, then the
+ * Writes and verifies signed documents. The checks run from the outside in: the frame, then the
  * packing of the message, then the signature.
  */
 #include "storage/encryption/signed.h"

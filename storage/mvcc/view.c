@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Opening a view takes two steps. First, under one lock, it takes references to the memtables and
- * copies the published state. Then it begins an LMDB transaction. Between the two steps, a flush
- * may move versions to the next memtable or to LMDB. The view then sees them twice, which is
- * harmless, as versions never change. It never misses one.
+ * Opens and closes read views. Opening takes two steps. First, under one lock, it takes references
+ * to the memtables and copies the published state. Then it begins an LMDB transaction. Between the
+ * two steps, a flush may move versions to the next memtable or to LMDB. The view then sees them
+ * twice, which is harmless, as versions never change. It never misses one.
  *
  * The filling table of the index buffer grows while views read it. New entries there may have
  * records that this view's LMDB transaction does not see. But the view does not need them: either

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads deduplication entries for a stream. They are numbered in apply order, so those of a
- * revision range are found by scanning backward from the newest.
+ * Reads deduplication entries for a snapshot or backup stream. They are numbered in apply order, so
+ * those of a revision range are found by scanning backward from the newest.
  */
 #include "storage/snapshot/requests.h"
 

@@ -195,7 +195,7 @@ void api_schedule_poll(struct sr_api *api);
 struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
                                      Strongroom__Command *command,
                                      const struct api_pending_ops *ops);
-/* Likewise, and responds with the result of apply. */
+/* Like api_propose_with, and responds to @call with the result of applying @command. */
 void api_propose(struct sr_api *api, struct sr_call *call, Strongroom__Command *command);
 /* Proposes a command of this node, without the hooks. Its result goes to @pending, unless NULL. */
 enum sr_api_error api_propose_internal(struct sr_api *api, Strongroom__Command *command,
@@ -341,7 +341,7 @@ void api_number_append(struct sr_buf *buf, uint8_t tag, uint64_t value);
 /* Responds with a header and @body, a packed response without one. */
 void api_reply_body(struct sr_api *api, struct sr_call *call, int64_t revision, uint64_t term,
                     struct sr_bytes body);
-/* Likewise, but takes over a large @body instead of copying it. */
+/* Like api_reply_body, but takes over a large @body instead of copying it. */
 void api_reply_with(struct sr_api *api, struct sr_call *call, int64_t revision, uint64_t term,
                     struct sr_buf *body);
 /* Responds with a header and @response, whose header must not be set. */

@@ -52,7 +52,7 @@ void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
  * failed, and so has the client's call. Do not use @subrequest after that. */
 void *api_subrequest_response(struct api_subrequest *subrequest,
                               const ProtobufCMessageDescriptor *descriptor);
-/* Likewise for the next message of a stream. NULL: none is available. */
+/* Like api_subrequest_response, for the next message of a stream. NULL: none is available. */
 void *api_subrequest_next_message(struct api_subrequest *subrequest,
                                   const ProtobufCMessageDescriptor *descriptor);
 /* Cancels the subrequest that is in flight, if any. */

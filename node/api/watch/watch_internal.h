@@ -150,7 +150,7 @@ bool watch_is_blocked(const struct watch_stream *stream, const struct watcher *w
 /* Sends packed @events as one message. False: the client cannot receive it yet. */
 bool watch_send_events(struct api_watches *watches, struct watcher *watcher, int64_t revision,
                        struct sr_buf *events, bool is_fragment);
-/* Likewise for @response, with @revision in its header. */
+/* Like watch_send_events, for @response, with @revision in its header. */
 bool watch_send(struct api_watches *watches, struct watch_stream *stream, int64_t revision,
                 Etcdserverpb__WatchResponse *response);
 /* Blocks @stream after a failed send, or when there is no memory for a message. */

@@ -43,9 +43,9 @@ struct sr_consensus_metrics {
     struct sr_counter log_conflicts;        /* a leader contradicted a committed entry */
     struct sr_counter rollbacks_detected;   /* of this node's data directory */
     struct sr_counter rollback_timeouts;    /* of the rollback check */
-    struct sr_counter rollback_conflicts; /* skipped voters that returned with discarded entries */
-    struct sr_counter membership_changes; /* of libraft's configuration, as leader */
-    struct sr_histogram commit_duration;  /* from raft_apply to apply, on the leader */
+    struct sr_counter rollback_conflicts;   /* late voters whose entries were discarded */
+    struct sr_counter membership_changes;   /* of libraft's configuration, as leader */
+    struct sr_histogram commit_duration;    /* from raft_apply to apply, on the leader */
 };
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the ring and its open-addressing hash table, which is at most half full. Both double
- * when the ring is full. Entries migrate incrementally, because moving millions at once would stall
- * writes for a second. The hash is seeded, so clients cannot force collisions.
+ * Implements the ring of request IDs and its open-addressing hash table, which is at most half
+ * full. Both double when the ring is full. Entries migrate incrementally, because moving millions
+ * at once would stall writes for a second. The hash is seeded, so clients cannot force collisions.
  */
 #include "storage/mvcc/dedup/request_ring.h"
 

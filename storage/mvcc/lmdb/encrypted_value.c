@@ -58,7 +58,7 @@ static int next_epoch(const struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t *ret_ep
         return sr_lmdb_failed(status, "read epochs", err);
     }
     if (key.mv_size != EPOCH_KEY_BYTES) {
-        return sr_err_set(err, SR_CORRUPT, "epochs: invalid key size %zu", key.mv_size);
+        return sr_err_set(err, SR_CORRUPT, "epochs table: invalid key size %zu", key.mv_size);
     }
     if (sr_get_u32(key.mv_data) == UINT32_MAX) {
         return sr_err_set(err, SR_CORRUPT, "epochs: numbers exhausted");

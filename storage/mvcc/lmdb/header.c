@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs and unpacks both forms of a header.
+ * Packs and unpacks the long and short forms of a version's header.
  */
 #include "storage/mvcc/lmdb/header.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes, deletes, and checks the rows of links. Writing and deleting begin at a key's last link
- * and stop early: if a link exists, so do all links before it.
+ * Writes, deletes, and checks the index rows that lead a scan to long keys (links). Writing and
+ * deleting begin at a key's last link and stop early: if a link exists, so do all links before it.
  */
 #include "storage/mvcc/lmdb/links.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Compares behave as in etcd. A compare of an interval holds if it holds for every live key in it.
- * If there is no live key, it compares with 0; a compare by value then never holds. An unknown
- * target compares 0 with 0. An unknown result always holds.
+ * Evaluates a transaction's compares, as etcd does. A compare of an interval holds if it holds for
+ * every live key in it. If there is no live key, it compares with 0; a compare by value then never
+ * holds. An unknown target compares 0 with 0. An unknown result always holds.
  */
 #include "storage/state/kv/compare.h"
 
