@@ -289,7 +289,8 @@
 /* Prefixes whose reads are audited: in one node's configuration, and in the policy. */
 #define SR_AUDIT_READS_MAX        64
 #define SR_AUDIT_POLICY_READS_MAX 1024
-/* One of these prefixes. The policy must fit into the first chunk of a snapshot. */
+/* Maximum size of an audited read prefix. The policy must fit into the first chunk of a
+ * snapshot. */
 #define SR_AUDIT_PREFIX_BYTES_MAX 465
 
 /* What the audit log records of a connection: its certificate's serial number and its address. */

@@ -10,7 +10,7 @@
 
 void sr_metrics_page(const struct sr_admin_options *node, struct sr_buf *page);
 
-/* The sections of that page. */
+/* These append one section of /metrics each. */
 void sr_backup_metrics(const struct sr_admin_options *node, struct sr_buf *page);
 void sr_client_metrics(const struct sr_admin_options *node, struct sr_buf *page);
 void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *page);

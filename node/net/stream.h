@@ -105,9 +105,10 @@ bool sr_stream_has_alpn(const struct sr_stream *stream, const char *protocol);
 /* Whether the SAN of the peer's certificate has the DNS name @name, ignoring case. Wildcards do not
  * match. */
 bool sr_stream_peer_has_dns_name(const struct sr_stream *stream, const char *name);
-/* Gets the SHA-256 of the public key in that certificate. False: there is none. */
+/* Gets the SHA-256 of the public key in the peer's certificate. False: there is none. */
 bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32]);
-/* Returns that certificate's serial number, big-endian. Valid for the life of the stream. */
+/* Returns the serial number of the peer's certificate, big-endian. Valid for the life of the
+ * stream. */
 struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream);
 /* Returns the peer's address for logs, such as "127.0.0.1:4711". */
 const char *sr_stream_peer_address(const struct sr_stream *stream);

@@ -101,8 +101,9 @@ int sr_recovery_public_parse(const char *text, size_t size, struct sr_recovery_p
 int sr_recovery_private_parse(const char *text, size_t size, struct sr_recovery_private **ret,
                               struct sr_err *err);
 
-/* Read a key from a file with one such line; lines that start with # are comments. A private key
- * file must be accessible only to its owner. Errors name the file: SR_NOT_FOUND, SR_KEY, SR_IO. */
+/* Read a recovery key from a file that holds its text form on one line; lines that start with # are
+ * comments. A private key file must be accessible only to its owner. Errors name the file:
+ * SR_NOT_FOUND, SR_KEY, SR_IO. */
 int sr_recovery_public_read(const char *path, struct sr_recovery_public *ret, struct sr_err *err);
 int sr_recovery_private_read(const char *path, struct sr_recovery_private **ret,
                              struct sr_err *err);

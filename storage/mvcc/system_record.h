@@ -115,7 +115,7 @@ int sr_system_record_read(const struct sr_system_record_type *type, struct sr_de
                           MDB_txn *txn, struct sr_buf *ret_packed, struct sr_buf *ret_secret,
                           struct sr_err *err);
 
-/* ---- All of them, for the store ---- */
+/* ---- All system records, for the store ---- */
 
 /* Loads the system records from LMDB when the store opens. */
 int sr_system_records_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err);

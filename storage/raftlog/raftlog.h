@@ -163,8 +163,8 @@ uint64_t sr_raftlog_cut(struct sr_raftlog *log, uint64_t index);
  * SR_OK: no file of the log needs another key. SR_AGAIN, without @err: a segment does, and must be
  * released first. Any thread that may block. */
 int sr_raftlog_reencrypt(struct sr_raftlog *log, struct sr_err *err);
-/* Returns the index up to which the log must be released for that, or 0 if no entry uses a retired
- * key. Does not block. Any thread. */
+/* Returns the index up to which the log must be released for sr_raftlog_reencrypt to succeed, or 0
+ * if no entry uses a retired key. Does not block. Any thread. */
 uint64_t sr_raftlog_last_retired_key_index(struct sr_raftlog *log);
 /* Discards the entire log and continues after @index, when a snapshot is installed. */
 int sr_raftlog_reset(struct sr_raftlog *log, uint64_t index, struct sr_err *err);

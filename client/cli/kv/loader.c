@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes records in bulk, with several batches in flight. They may commit in any order, and a
+ * Writes records in bulk, with a ring of batches in flight. They may commit in any order, and a
  * transaction may put a key only once, so a key whose hash is already in the ring waits until the
  * ring is empty.
  */

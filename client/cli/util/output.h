@@ -50,7 +50,7 @@ void output_table_row(struct output_table *table);
 /* Sets the cell @column of the last row, truncated to OUTPUT_CELL_BYTES. */
 void output_table_set(struct output_table *table, size_t column, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* Appends arbitrary @bytes to that cell, escaped and not truncated. */
+/* Appends arbitrary @bytes to the cell @column of the last row, escaped and not truncated. */
 void output_table_add(struct output_table *table, size_t column, struct strongroom_bytes bytes);
 /* Prints and frees the table. One that is all zeros prints nothing. */
 void output_table_close(struct output_table *table);

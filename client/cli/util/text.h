@@ -33,7 +33,8 @@ bool text_to_lease(const char *text, int64_t *ret);
 
 /* Sets @name of @object to @bytes if they are text, or else "@name_base64". Returns @object. */
 json_t *text_to_json(json_t *object, const char *name, struct strongroom_bytes bytes);
-/* Replaces the contents of @out with such a field. SR_INVALID: it is missing or invalid. */
+/* Replaces the contents of @out with a field that text_to_json wrote. SR_INVALID: it is missing or
+ * invalid. */
 int text_from_json(const json_t *object, const char *name, struct sr_buf *out, struct sr_err *err);
 /* Returns a lease or member ID as a new JSON string, because many programs parse numbers as
  * floats. */

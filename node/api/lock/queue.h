@@ -44,7 +44,7 @@ void api_queue_release(struct api_subrequest *subrequest);
 /* Watches keys, starting at @revision. */
 void api_queue_watch(struct api_subrequest *subrequest, ProtobufCBinaryData key,
                      ProtobufCBinaryData range_end, int64_t revision, api_subrequest_step *step);
-/* Consumes the messages of that watch. */
+/* Consumes the messages of a watch started by api_queue_watch. */
 struct api_watch_reader {
     /* Whether it can take a message now. NULL: always. */
     bool (*is_ready)(struct api_subrequest *subrequest);

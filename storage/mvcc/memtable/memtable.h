@@ -134,7 +134,7 @@ const struct sr_memtable_entry *sr_memtable_next(struct sr_memtable_cursor *curs
 const struct sr_memtable_entry *sr_memtable_log(const struct sr_memtable *memtable,
                                                 int64_t revision, uint32_t sub);
 
-/* The next entry in that order. NULL: there is none yet. */
+/* Returns the next entry in (revision, sub) order. NULL: there is none yet. */
 static inline const struct sr_memtable_entry *
 sr_memtable_log_next(const struct sr_memtable_entry *entry)
 {

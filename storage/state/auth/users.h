@@ -28,7 +28,7 @@ struct sr_access *sr_access_new(void);
 void sr_access_free(struct sr_access *access); /* accepts NULL */
 /* Loads what @store has published. Returns whether users, roles, or permissions have changed. */
 bool sr_access_refresh(struct sr_access *access, struct sr_store *store);
-/* The same with these versions. They may be NULL, and must be valid. */
+/* Like sr_access_refresh, from the given system records. They may be NULL, and must be valid. */
 bool sr_access_update(struct sr_access *access, struct sr_system_record *users,
                       struct sr_system_record *sessions);
 
