@@ -9,7 +9,8 @@
 #include "node/api/core/subrequest.h"
 #include "proto/watch.pb-c.h"
 
-/* Zero it, set the fields up to on_done, and call api_queue_enter. */
+/* A waiter in a lock or election queue. Zero it, set the fields up to on_done, and call
+ * api_queue_enter. */
 struct api_waiter {
     struct api_subrequest subrequest;
     int64_t lease;            /* 0: grant a one-minute lease, as in etcd */

@@ -18,7 +18,8 @@
 /* Incompatible feature: values may be encrypted with subject keys. */
 #define SR_STORE_SUBJECTS 8u
 
-/* Write both to a new file. *@ret_data_key_id is the data key that encrypts the names in it. */
+/* Writes the `format` and `check` values to a new file. *@ret_data_key_id is the data key that
+ * encrypts the names in it. */
 int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
                          uint32_t *ret_data_key_id, struct sr_err *err);
 /* Verifies the file's format and owner. SR_FORMAT: created by a newer version. SR_REJECTED: it
