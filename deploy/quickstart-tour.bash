@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# `deploy/quickstart tour`, which sources this file. Each command that follows "$ " is run as printed,
-# in the directory of a temporary cluster. The tour fails unless its exit code and output are as expected.
+# Implements `deploy/quickstart tour`, which sources this file. Each command after "$ " runs as printed,
+# in the directory of a temporary cluster. The tour fails on an unexpected exit code or output.
 # shellcheck shell=bash disable=SC2154
 
 writers=4
@@ -11,7 +11,7 @@ output=
 step() { printf '\n%d. %s\n' $((++step_number)) "$*"; }
 note() { printf '   %s\n' "$*"; }
 
-# check CODE PATTERN COMMAND: prints and runs COMMAND, and prints its output without the "next:" hints.
+# check CODE PATTERN COMMAND: prints and runs COMMAND, and prints its output without the "hint:" lines.
 # It must exit with CODE, and the output must match the regular expression PATTERN.
 check() {
     local code=0
@@ -31,13 +31,13 @@ eventually() {
     done
 }
 
-# A profile for the certificate of that name.
+# Creates a CLI profile that uses the certificate named $1.
 add_profile() {
     strongroom profile set "$1" --endpoints "$(endpoints)" --cacert "$dir/pki/ca.crt" \
         --cert "$dir/pki/$1.crt" --key "$dir/pki/$1.key"
 }
 
-# A user with its own certificate and profile, who may read and write the keys with prefix $2.
+# Creates user $1, with a certificate, a profile, and read and write access to the prefix $2.
 add_user() {
     strongroom cert create-client "$1" --dir pki
     strongroom user add "$1" --no-password
@@ -48,7 +48,7 @@ add_user() {
 }
 
 tour_write() {
-    step "Write two care records. The nurse may read them, and billing may not."
+    step "Write two care records. The user nurse can read them, but the user billing cannot."
     check 0 '' 'strongroom put person/4711/allergy penicillin --profile nurse'
     check 0 '' 'strongroom put person/4712/allergy peanuts --profile nurse'
     check 0 '^penicillin$' 'strongroom get person/4711/allergy --profile nurse'
@@ -120,7 +120,7 @@ tour_restore() {
     done
     check 0 '' "kill -9$pids"
     for i in $(all_nodes); do
-        wait_until_gone "$i" $stop_within_s || die "tour: n$i does not exit"
+        wait_until_gone "$i" $stop_within_s || die "tour: n$i did not exit"
     done
     check 0 '' 'rm -r n?/data n?/master.key'
     check 0 '' 'strongroom key generate master --out n1/master.key'
@@ -148,7 +148,7 @@ end_tour() {
 
 tour() {
     local before_erasure
-    ! exists || die "$dir has a cluster, and the tour destroys its own; choose another --dir"
+    ! exists || die "$dir already contains a cluster, which the tour would destroy; choose another --dir"
     want_port_base=${want_port_base:-23890}
     trap end_tour EXIT
     trap 'exit 130' INT TERM HUP
@@ -169,5 +169,5 @@ tour() {
     tour_audit
     tour_erasure
     tour_restore "$before_erasure"
-    printf '\nThe record is back, and the erased person is not. All checks passed in %d s.\n' $SECONDS
+    printf '\nThe first record was restored, and the erased record was not. All checks passed in %d s.\n' $SECONDS
 }
