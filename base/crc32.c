@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Computes checksums with ISA-L.
+ */
 #include "base/crc32.h"
 
 #include <isa-l/crc.h>

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Records observations in histograms.
+ */
 #include "base/metrics.h"
 
 #include <math.h>

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Maps API errors to their gRPC codes and messages.
+ */
 #include "proto/api_error.h"
 
 #include <string.h>

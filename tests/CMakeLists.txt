@@ -1,4 +1,4 @@
-# More than a hundred programs that are linked anew by each change: with lld, where that is there.
+# More than a hundred programs that are relinked after each change: with lld, where that is there.
 # Not with mold: its version 1.10 has hung in a link, and has made a program that does not load.
 find_program(LLD ld.lld)
 if(LLD)

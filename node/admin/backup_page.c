@@ -78,7 +78,7 @@ static void put_chain(const struct view *backup, const struct sr_backup_target *
     const Strongroom__BackupChain *chain = sr_backup_chain(backup->catalog, target->name, kind);
     const Strongroom__BackupClaim *claim = sr_backup_claim(backup->catalog, target->name, kind);
     sr_json_line(json, "   ");
-    sr_json_begin(json, kind == SR_ARCHIVE_FULL ? "full" : "incremental", '{');
+    sr_json_begin(json, sr_archive_kind_text(kind), '{');
     if (claim == NULL) {
         sr_json_null(json, "claimed_by");
     } else {

@@ -53,8 +53,8 @@ static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t
     sr_count(&job->metrics.missing_detected, missing ? 1 : 0);
     sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "backup",
            missing ? "backup is missing from the target" : "missing backup has reappeared",
-           "target=%s kind=%c sequence=%" PRIu64 " revision=%" PRId64, job->config->name, job->kind,
-           sequence, incremental_until);
+           "target=%s type=%s sequence=%" PRIu64 " revision=%" PRId64, job->config->name,
+           sr_archive_kind_text(job->kind), sequence, incremental_until);
     (void)job_propose(job, &change); /* retried at the next check */
 }
 

@@ -101,15 +101,15 @@ static bool claim(struct sr_backup_job *job, const Strongroom__BackupClaim *befo
         return false;
     }
     if (error != SR_API_NONE) {
-        sr_log(SR_LOG_DEBUG, "backup", "failed to claim backup", "target=%s kind=%c reason=\"%s\"",
-               job->config->name, job->kind, sr_api_error_text(error));
+        sr_log(SR_LOG_DEBUG, "backup", "failed to claim backup", "target=%s type=%s reason=\"%s\"",
+               job->config->name, sr_archive_kind_text(job->kind), sr_api_error_text(error));
         return false;
     }
     if (before != NULL) {
         sr_count(&job->metrics.takeovers, 1);
         sr_log(SR_LOG_WARN, "backup", "took over backup claim",
-               "target=%s kind=%c from=%016" PRIx64 " sequence=%" PRIu64, job->config->name,
-               job->kind, before->member_id, before->sequence);
+               "target=%s type=%s from=%016" PRIx64 " sequence=%" PRIu64, job->config->name,
+               sr_archive_kind_text(job->kind), before->member_id, before->sequence);
     }
     return true;
 }
@@ -224,7 +224,7 @@ static void abandon_claim(struct sr_backup_job *job)
     atomic_store(&job->claim_number, 0);
     atomic_store(&job->claim_lost, true);
     sr_log(SR_LOG_ERROR, "backup", "backup stalled; letting the claim expire",
-           "target=%s kind=%c minutes=%" PRIu64, job->config->name, job->kind,
+           "target=%s type=%s minutes=%" PRIu64, job->config->name, sr_archive_kind_text(job->kind),
            SR_BACKUP_JOB_STALL_MS / 60000);
 }
 

@@ -186,8 +186,9 @@ void job_back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, c
     job->not_before_ns =
         context->env.monotonic_ns(context->env.arg) + (wait_ns << job->consecutive_failures);
     job->consecutive_failures += job->consecutive_failures < 6 ? 1 : 0;
-    sr_log(SR_LOG_WARN, "backup", "backup failed", "target=%s kind=%c class=%s reason=\"%s\"",
-           job->config->name, job->kind, sr_backup_job_reason_text(reason), text);
+    sr_log(SR_LOG_WARN, "backup", "backup failed", "target=%s type=%s class=%s reason=\"%s\"",
+           job->config->name, sr_archive_kind_text(job->kind), sr_backup_job_reason_text(reason),
+           text);
 }
 
 static void fail_backup(struct sr_backup_job *job, const struct sr_backup *backup, uint64_t number,
@@ -264,10 +265,11 @@ static void record_success(struct sr_backup_job *job, const struct sr_backup *ba
     job->consecutive_failures = 0;
     atomic_store(&job->compacted, false);
     sr_log(job->kind == SR_ARCHIVE_FULL ? SR_LOG_INFO : SR_LOG_DEBUG, "backup", "backup completed",
-           "target=%s kind=%c sequence=%" PRIu64 " since=%" PRId64 " revision=%" PRId64
+           "target=%s type=%s sequence=%" PRIu64 " since=%" PRId64 " revision=%" PRId64
            " bytes=%" PRIu64 " duration_ms=%" PRIu64,
-           job->config->name, job->kind, backup->sequence, backup->info.header.since,
-           backup->info.header.revision, backup->info.bytes, duration_ms);
+           job->config->name, sr_archive_kind_text(job->kind), backup->sequence,
+           backup->info.header.since, backup->info.header.revision, backup->info.bytes,
+           duration_ms);
 }
 
 /* Records the backup in the catalog, or deletes it from the target if it is rejected. It is kept if

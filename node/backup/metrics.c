@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Provides the label values of the backup and restore test metrics.
+ */
 #include "node/backup/metrics.h"
 
 const char *sr_backup_job_reason_text(enum sr_backup_job_reason reason)

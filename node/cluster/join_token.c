@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Derives and hashes join tokens.
+ */
 #include "node/cluster/join_token.h"
 
 #include <openssl/evp.h>

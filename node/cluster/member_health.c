@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Combines the membership with the leader's progress report, for the safety rules.
+ */
 #include "node/cluster/member_health.h"
 
 #include "proto/rpc.pb-c.h"

@@ -112,6 +112,11 @@ int sr_recovery_private_read(const char *path, struct sr_recovery_private **ret,
 
 enum sr_archive_kind { SR_ARCHIVE_FULL = 'F', SR_ARCHIVE_INCREMENTAL = 'C' };
 
+static inline const char *sr_archive_kind_text(enum sr_archive_kind kind)
+{
+    return kind == SR_ARCHIVE_FULL ? "full" : "incremental";
+}
+
 #define SR_ARCHIVE_ID_BYTES      16
 #define SR_ARCHIVE_CONTEXT_BYTES 112 /* the fixed, public part of the header */
 #define SR_ARCHIVE_HEADER_BYTES  116 /* the same and the size of the wrapped keys, which follow */

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Formats and parses the fingerprints of signing keys.
+ */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>

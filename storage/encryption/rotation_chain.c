@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Signs and verifies the links of the key rotation chain.
+ */
 #include "storage/encryption/rotation_chain.h"
 
 #include <string.h>

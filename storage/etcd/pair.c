@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Encodes a version of a key as etcd stores it.
+ */
 #include "storage/etcd/pair.h"
 
 #include "proto/kv.pb-c.h"

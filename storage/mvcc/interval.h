@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Defines a range of keys, with etcd's conventions for its end.
+ */
 #ifndef SR_STORAGE_MVCC_INTERVAL_H
 #define SR_STORAGE_MVCC_INTERVAL_H
 

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Applies one committed entry of the Raft log, according to its type.
+ */
 #include "storage/state/entry.h"
 
 #include "proto/batch.h"

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Detects stalled and too-slow transfers.
+ */
 #include "storage/target/stall_detector.h"
 
 #include <stddef.h>

@@ -85,7 +85,7 @@ def test_it_verifies_the_node(dev, tmp_path):
 
 
 def test_it_limits_connections(dev):
-    with proxy(dev, "--listen=127.0.0.1:0", "--connections-max=1") as url:
+    with proxy(dev, "--listen=127.0.0.1:0", "--max-connections=1") as url:
         address = ("127.0.0.1", port_of(url))
         with socket.create_connection(address, WAIT_TIMEOUT_S) as first, socket.create_connection(address, WAIT_TIMEOUT_S) as second:
             first.sendall(b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n")

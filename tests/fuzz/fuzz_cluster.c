@@ -243,7 +243,7 @@ static void welcome(const Strongroom__Membership *record, uint64_t member)
 }
 
 static struct sr_join_client join_request_of(const Strongroom__JoinRequest *request, uint8_t key,
-                                      bool has_name)
+                                             bool has_name)
 {
     uint8_t keys[SR_TOKEN_KEY_BYTES] = {key};
     struct sr_join_client joiner = {.has_name = has_name};

@@ -119,10 +119,10 @@ const struct sr_keyring *scratch_keyring(void)
     char path[PATH_MAX];
     if (keyring == NULL) {
         scratch_path("keyring", path);
-        sr_check(sr_keyring_create(path, scratch_master_key, SCRATCH_CLUSTER, SCRATCH_MEMBER, &err) ==
-                 SR_OK);
-        sr_check(sr_keyring_open(path, scratch_master_key, SCRATCH_CLUSTER, SCRATCH_MEMBER, &keyring,
-                                 &err) == SR_OK);
+        sr_check(sr_keyring_create(path, scratch_master_key, SCRATCH_CLUSTER, SCRATCH_MEMBER,
+                                   &err) == SR_OK);
+        sr_check(sr_keyring_open(path, scratch_master_key, SCRATCH_CLUSTER, SCRATCH_MEMBER,
+                                 &keyring, &err) == SR_OK);
     }
     return keyring;
 }

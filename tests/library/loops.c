@@ -15,10 +15,10 @@ TEST(a_wrong_config_names_its_field)
         const char *message;
     } cases[] = {
         {{0}, "endpoints"},
-        {{.endpoints = "a,https://me:secret@b"}, "number 2"},
-        {{.endpoints = "a:65536"}, "number 1"},
-        {{.endpoints = "[::1"}, "number 1"},
-        {{.endpoints = "[::1]:1,http://b"}, "TLS"},
+        {{.endpoints = "a,https://me:secret@b"}, "entry 2"},
+        {{.endpoints = "a:65536"}, "entry 1"},
+        {{.endpoints = "[::1"}, "entry 1"},
+        {{.endpoints = "[::1]:1,http://b"}, "cannot mix"},
         {{.endpoints = "a", .ca = "/nowhere"}, "ca: /nowhere: No such file"},
         {{.endpoints = "a", .ca = "/dev/null"}, "not a certificate"},
         {{.endpoints = "a", .certificate = "c"}, "private_key"},

@@ -272,7 +272,8 @@ static void inject_aimed_fault(struct world *world)
     faults->aim_at_ns = WORLD_NEVER;
     faults->aimed_ns = world->now_ns;
     faults->aimed++;
-    inject_fault(world, fault, fault == FAULT_MOVE_LEADER ? world_any_member(world) : faults->aim_member);
+    inject_fault(world, fault,
+                 fault == FAULT_MOVE_LEADER ? world_any_member(world) : faults->aim_member);
 }
 
 /* ---- Scheduling ---- */

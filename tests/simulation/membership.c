@@ -34,7 +34,7 @@ bool membership_has(const struct world *world, size_t at)
 {
     const struct membership *membership = &world->membership;
     return membership->latest.epoch == 0 ? at < membership->initial_members
-                                     : (membership->latest.members & bit(at)) != 0;
+                                         : (membership->latest.members & bit(at)) != 0;
 }
 
 size_t membership_known(const struct world *world, size_t at, uint64_t *ids)
@@ -42,7 +42,8 @@ size_t membership_known(const struct world *world, size_t at, uint64_t *ids)
     size_t count = 0;
     bool initial_member = at < world->membership.initial_members;
     for (size_t i = 0; i < world->count; i++) {
-        if (initial_member ? i < world->membership.initial_members : i == at || membership_has(world, i)) {
+        if (initial_member ? i < world->membership.initial_members
+                           : i == at || membership_has(world, i)) {
             ids[count++] = i + 1;
         }
     }
@@ -116,7 +117,8 @@ static void propose_add(struct world *world, struct member *member, size_t at)
     propose(world, member, &change);
 }
 
-static void propose_member_change(struct world *world, struct member *member, size_t at, bool promote)
+static void propose_member_change(struct world *world, struct member *member, size_t at,
+                                  bool promote)
 {
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     world_trace(world, "operator %s member %zu", promote ? "promotes" : "removes", at + 1);
@@ -255,7 +257,8 @@ bool membership_may_link(const struct world *world, size_t from, size_t to)
 {
     const struct member *a = &world->members[from];
     const struct member *b = &world->members[to];
-    return !world->membership.changes || !a->alive || !b->alive || (accepts(a, to) && accepts(b, from));
+    return !world->membership.changes || !a->alive || !b->alive ||
+           (accepts(a, to) && accepts(b, from));
 }
 
 void membership_met(struct world *world, size_t from, size_t to)
@@ -309,7 +312,8 @@ static void walk_members(struct world *world)
 static bool is_stranded(const struct world *world, size_t at)
 {
     const struct member *member = &world->members[at];
-    bool stranded = member->alive && world->membership.latest.epoch > 0 && membership_has(world, at);
+    bool stranded =
+        member->alive && world->membership.latest.epoch > 0 && membership_has(world, at);
     for (size_t i = 0; i < world->count; i++) {
         stranded = stranded && (i == at || !membership_has(world, i) || !accepts(member, i));
     }

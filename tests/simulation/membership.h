@@ -29,7 +29,7 @@ struct membership {
     size_t initial_members;
     uint64_t at_ns;
     uint64_t every_ns;
-    uint64_t requested;              /* changes that the operator requested */
+    uint64_t requested;            /* changes that the operator requested */
     struct membership_view latest; /* that any member has applied */
 };
 

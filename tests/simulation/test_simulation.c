@@ -15,8 +15,8 @@
 
 static char directory[64];
 
-static struct world_summary run_with(bool users, uint64_t seed, size_t members,
-                                      uint32_t guards_off, uint32_t bugs)
+static struct world_summary run_with(bool users, uint64_t seed, size_t members, uint32_t guards_off,
+                                     uint32_t bugs)
 {
     struct world_options options = {.seed = seed,
                                     .members = members,
@@ -133,8 +133,8 @@ static void runs_include_membership_changes_and_snapshots(void **state)
  * permission bugs, because their check would catch some other bugs first. */
 static void is_found(uint32_t guards_off, uint32_t bugs, uint64_t seeds, const char *what)
 {
-    const uint32_t of_users = WORLD_BUG_NO_APPLY_CHECK | WORLD_BUG_OLD_PASSWORD | WORLD_BUG_STALE_READ_PERMISSION |
-                              WORLD_BUG_STALE_DENIAL;
+    const uint32_t of_users = WORLD_BUG_NO_APPLY_CHECK | WORLD_BUG_OLD_PASSWORD |
+                              WORLD_BUG_STALE_READ_PERMISSION | WORLD_BUG_STALE_DENIAL;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         struct world_summary summary = run_with((bugs & of_users) != 0, seed, 3, guards_off, bugs);
         if (summary.violation[0] != 0 && strstr(summary.violation, what) != NULL) {

@@ -25,7 +25,7 @@ static int serve(struct command_context *ctx)
         .endpoints = remote->endpoints,
         .endpoint_count = remote->endpoint_count,
         .connections_max =
-            (unsigned)option_number(ctx, "--connections-max", PROXY_CONNECTIONS_DEFAULT)};
+            (unsigned)option_number(ctx, "--max-connections", PROXY_CONNECTIONS_DEFAULT)};
     struct proxy_server *server = NULL;
     struct proxy_listener listener;
     struct sr_err err = {0};
@@ -54,7 +54,7 @@ const struct command proxy_commands[] = {
                            "a loopback address such as 127.0.0.1:2379, where port 0 picks a free "
                            "port; or unix:PATH, which the owner and group may use",
                            .is_required = true),
-                    OPTION("--connections-max N",
+                    OPTION("--max-connections N",
                            "reject connections beyond this number (default: 256)", .min = 1,
                            .max = CONNECTIONS_MAX)),
             connection_options),

@@ -151,7 +151,7 @@ static void accept_connection(struct proxy_server *server, int listener)
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)); /* fails on Unix sockets */
         if (!start_connection(server, fd)) {
             close(fd);
-            warn(server, "connection rejected", "too many connections; see --connections-max");
+            warn(server, "connection rejected", "too many connections; see --max-connections");
         }
     } else if (errno != EAGAIN && errno != ECONNABORTED) {
         struct sr_err err = {0};

@@ -1,4 +1,7 @@
-/* SPDX-License-Identifier: Apache-2.0 */
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Checks the content of the tables when a database is opened.
+ */
 #include "storage/mvcc/lmdb/index_check.h"
 
 #include <limits.h>

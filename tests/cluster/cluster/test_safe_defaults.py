@@ -23,7 +23,7 @@ def test_a_new_cluster_authenticates_and_audits_from_its_first_call(stack):
     assert cluster.root("put", "person/1/a", "b").returncode == 0
     assert cluster.root("get", "person/1/a").stdout.strip() == "b"
     entries = [json.loads(line) for line in cluster.root("audit", "search", "--json").stdout.splitlines()]
-    assert {"auth.rules", "put", "range"} <= {entry["operation"] for entry in entries}
+    assert {"auth.policy", "put", "range"} <= {entry["operation"] for entry in entries}
     assert "person/*/" in cluster.root("erase", "--status").stdout
     assert "auth.required" in cluster.root("auth", "disable").stderr
 

@@ -119,8 +119,8 @@ static void delete_keys(struct model *model, const Etcdserverpb__DeleteRangeRequ
                                     .by_lease = request == NULL};
         memcpy(event.key, key_at(model, i)->key, sizeof(event.key));
         bool power_fails_now = request == NULL ? key_at(model, i)->lease == lease
-                                    : model_is_within(event.key, bytes_of(request->key),
-                                                      bytes_of(request->range_end));
+                                               : model_is_within(event.key, bytes_of(request->key),
+                                                                 bytes_of(request->range_end));
         if (power_fails_now) {
             add_event(model, &event);
         } else {

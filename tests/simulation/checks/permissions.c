@@ -17,7 +17,8 @@ static bool change_user(struct permissions *permissions, const struct call *call
         *user = (struct permissions_user){0};
         return true;
     case CALL_GRANT_ROLE:
-        user->has_role[call->role] = call->role == PERMISSIONS_ROOT || permissions->roles[call->role].exists;
+        user->has_role[call->role] =
+            call->role == PERMISSIONS_ROOT || permissions->roles[call->role].exists;
         return user->has_role[call->role];
     case CALL_REVOKE_ROLE:
         user->has_role[call->role] = false;
@@ -53,7 +54,8 @@ bool permissions_change(struct permissions *permissions, const struct call *call
         permissions->enabled = permissions->users[PERMISSIONS_ROOT].has_role[PERMISSIONS_ROOT];
         return permissions->enabled;
     }
-    return call->kind < CALL_ADD_ROLE ? change_user(permissions, call) : change_role(permissions, call);
+    return call->kind < CALL_ADD_ROLE ? change_user(permissions, call)
+                                      : change_role(permissions, call);
 }
 
 static unsigned set_of(unsigned from, unsigned to)
@@ -72,8 +74,8 @@ static unsigned set_of_role(const struct permissions_role *role, unsigned right)
     return set;
 }
 
-static bool may(const struct permissions *permissions, const struct permissions_user *user, unsigned right,
-                unsigned set)
+static bool may(const struct permissions *permissions, const struct permissions_user *user,
+                unsigned right, unsigned set)
 {
     for (size_t i = 0; i < PERMISSIONS_ROLES; i++) {
         if (user->has_role[i]) {
@@ -100,6 +102,6 @@ bool permissions_permit(const struct permissions *permissions, const struct call
         read |= set_of(call->compared, call->compared);
         written |= call->beside < PERMISSIONS_KEYS ? set_of(call->beside, call->beside) : 0;
     }
-    return call->kind == CALL_LOGIN ||
-           (may(permissions, user, PERMISSIONS_READ, read) && may(permissions, user, PERMISSIONS_WRITE, written));
+    return call->kind == CALL_LOGIN || (may(permissions, user, PERMISSIONS_READ, read) &&
+                                        may(permissions, user, PERMISSIONS_WRITE, written));
 }

@@ -9,10 +9,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define PERMISSIONS_USERS  3
-#define PERMISSIONS_ROLES  3
-#define PERMISSIONS_KEYS   4
-#define PERMISSIONS_ROOT   3 /* the user and the role after the others */
+#define PERMISSIONS_USERS   3
+#define PERMISSIONS_ROLES   3
+#define PERMISSIONS_KEYS    4
+#define PERMISSIONS_ROOT    3 /* the user and the role after the others */
 #define PERMISSIONS_NO_USER 4
 
 enum { PERMISSIONS_READ = 1, PERMISSIONS_WRITE = 2 };

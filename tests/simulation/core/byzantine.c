@@ -85,7 +85,9 @@ static void forge_append(struct sim *sim, size_t from, size_t to)
 void sim_forge_message(struct sim *sim, size_t from)
 {
     static void (*const is_byzantine[])(struct sim *, size_t, size_t) = {
-        forge_vote_request, forge_vote_rejection, forge_append_rejection, forge_timeout_now, forge_append, forge_append, forge_append};
+        forge_vote_request, forge_vote_rejection, forge_append_rejection,
+        forge_timeout_now,  forge_append,         forge_append,
+        forge_append};
     size_t to = sim_random(sim, sim->count);
     if (to != from && sim->nodes[to].alive && !sim->nodes[to].paused && sim->links[from][to].up) {
         is_byzantine[sim_random(sim, sizeof(is_byzantine) / sizeof(*is_byzantine))](sim, from, to);

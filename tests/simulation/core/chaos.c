@@ -7,8 +7,8 @@
 #include <stdio.h>
 
 #include "byzantine.h"
-#include "rollbacks.h"
 #include "node_faults.h"
+#include "rollbacks.h"
 
 static size_t alive_count(const struct sim *sim)
 {

@@ -19,7 +19,8 @@ struct sr_keyring *keys_of(const char *dir, size_t at)
     if (keyrings[at] == NULL) {
         snprintf(path, sizeof(path), "%.64s/keyring", dir);
         sr_check(sr_keyring_create(path, master_key, WORLD_CLUSTER, at + 1, NULL) == SR_OK);
-        sr_check(sr_keyring_open(path, master_key, WORLD_CLUSTER, at + 1, &keyrings[at], NULL) == SR_OK);
+        sr_check(sr_keyring_open(path, master_key, WORLD_CLUSTER, at + 1, &keyrings[at], NULL) ==
+                 SR_OK);
         unlink(path);
     }
     return keyrings[at];

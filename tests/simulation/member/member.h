@@ -56,8 +56,8 @@ struct member {
     uint64_t start_at_ns; /* when it is started again */
     uint64_t runs;
     struct membership_view record; /* as last reported to the core */
-    struct membership_view hint;  /* membership hint from a peer */
-    bool failed;                 /* the core or the storage reported a fatal error */
+    struct membership_view hint;   /* membership hint from a peer */
+    bool failed;                   /* the core or the storage reported a fatal error */
     struct sr_err failure;
 
     struct sr_core *core;

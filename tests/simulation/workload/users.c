@@ -17,7 +17,7 @@
 #include "tests/simulation/world.h"
 
 #define THINK_NS      (300 * WORLD_MS)
-#define TIMEOUT_NS   (2000 * WORLD_MS)
+#define TIMEOUT_NS    (2000 * WORLD_MS)
 #define MORE_ATTEMPTS 256
 
 void users_close(struct users *users)
@@ -40,7 +40,8 @@ static void record_permissions(const struct users *users, struct user *user)
     user->was_forbidden = user->was_forbidden || !is_permitted;
 }
 
-static void report_wrong_decision(const struct member *member, const struct call *call, enum sr_api_error error)
+static void report_wrong_decision(const struct member *member, const struct call *call,
+                                  enum sr_api_error error)
 {
     world_violate(member->world, "P9: %s %llu (kind %d, user \"%s\") at member %zu %s: error %d",
                   call->kind == CALL_READ ? "read" : "command", (unsigned long long)call->number,
@@ -268,7 +269,8 @@ static void begin(struct world *world, struct user *user)
     call.password = user->token == 0 || world_chance(world, 4) ? 0 : user->password;
     call.span = users_pick_span(world);
     call.compared = (unsigned)world_random(world, PERMISSIONS_KEYS);
-    call.beside = call.span.from > 0 && world_chance(world, 2) ? call.span.from - 1 : PERMISSIONS_KEYS;
+    call.beside =
+        call.span.from > 0 && world_chance(world, 2) ? call.span.from - 1 : PERMISSIONS_KEYS;
     call.with_previous = world_chance(world, 4);
     call.with_id = call.kind != CALL_READ && call.kind != CALL_LOGIN && world_chance(world, 2);
     user->call = call;

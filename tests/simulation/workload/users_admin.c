@@ -35,8 +35,8 @@ static struct call pick_any(struct world *world)
     }
     bool is_of_both = call.kind == CALL_GRANT_ROLE || call.kind == CALL_REVOKE_ROLE;
     call.user = world_random(world, PERMISSIONS_USERS);
-    call.role =
-        is_of_both && world_chance(world, 12) ? PERMISSIONS_ROOT : world_random(world, PERMISSIONS_ROLES);
+    call.role = is_of_both && world_chance(world, 12) ? PERMISSIONS_ROOT
+                                                      : world_random(world, PERMISSIONS_ROLES);
     call.span = users_pick_span(world);
     call.granted = world_chance(world, 2) ? PERMISSIONS_READ | PERMISSIONS_WRITE
                                           : PERMISSIONS_READ + (unsigned)world_random(world, 2);

@@ -276,7 +276,8 @@ static void builder_init(struct builder *builder, const struct call *call)
 {
     *builder = (struct builder){.call = call};
     sr_arena_init(&builder->arena, (size_t)1024 * 1024);
-    snprintf(builder->password, sizeof(builder->password), "%llu", (unsigned long long)call->number);
+    snprintf(builder->password, sizeof(builder->password), "%llu",
+             (unsigned long long)call->number);
     sr_put_u64(builder->number, call->number);
 }
 
@@ -297,7 +298,8 @@ void users_start(struct world *world, struct rpc **handle, const struct call *ca
         request.response = &etcdserverpb__range_response__descriptor;
     } else if (call->kind == CALL_PUT) {
         request.path = "/etcdserverpb.KV/Put";
-        request.message = &put_op(&builder, call->span.from, call->with_previous)->request_put->base;
+        request.message =
+            &put_op(&builder, call->span.from, call->with_previous)->request_put->base;
         request.response = &etcdserverpb__put_response__descriptor;
     } else if (call->kind == CALL_DELETE) {
         request.path = "/etcdserverpb.KV/DeleteRange";

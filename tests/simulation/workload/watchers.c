@@ -16,7 +16,7 @@ static const char *const all_keys[] = {"a", "z"};
 /* ---- Invariant ---- */
 
 static void report_violation(struct world *world, const struct watcher *watcher, const char *what,
-                     int64_t revision)
+                             int64_t revision)
 {
     world_violate(world, "watch %llu at member %zu: %s, at revision %lld",
                   (unsigned long long)watcher->number, watcher->member + 1, what,
@@ -108,7 +108,8 @@ static void on_canceled(struct world *world, struct watcher *watcher,
         return;
     }
     if (compacted <= watcher->resume || compacted > world->model.compacted) {
-        report_violation(world, watcher, "canceled for a compaction that the log does not have", compacted);
+        report_violation(world, watcher, "canceled for a compaction that the log does not have",
+                         compacted);
     }
     world_trace(world, "watch %llu is compacted", (unsigned long long)watcher->number);
     world->watchers.counts.compacted++;
@@ -128,7 +129,7 @@ static void on_response(struct world *world, void *arg, const void *message)
         on_canceled(world, watcher, response);
     } else if (response->created == watcher->is_created) {
         report_violation(world, watcher, "the first response, and no other, must have created set",
-                 revision);
+                         revision);
     } else if (response->created) {
         watcher->is_created = true;
         if (watcher->resume == 0) {

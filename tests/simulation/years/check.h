@@ -99,7 +99,8 @@ static inline int64_t check_restore(struct years *years, const struct sr_restore
             const Strongroom__Manifest *reported = plan->incrementals[i]->body;
             print_error("incremental %llu: %lld to %lld, started %llu, newest %llu\n",
                         (unsigned long long)reported->sequence, (long long)reported->since_revision,
-                        (long long)reported->until_revision, (unsigned long long)reported->started_ms,
+                        (long long)reported->until_revision,
+                        (unsigned long long)reported->started_ms,
                         (unsigned long long)reported->newest_change_ms);
         }
         fail_msg("seed %llu, day %llu: revision %lld, time %llu should be restorable: %s",
@@ -188,7 +189,7 @@ static inline void check_current_cluster(struct years *years)
     struct sr_backup_window window;
     const Strongroom__BackupEntry *newest = sr_backup_newest(record, name, false);
     struct sr_restore_options options = {.cluster_id =
-                                          sr_backup_prefix_id(record, name, FIXTURE_CLUSTER)};
+                                             sr_backup_prefix_id(record, name, FIXTURE_CLUSTER)};
     if (newest != NULL && sr_backup_can_decrypt(record, newest) && chance(years, 2) == 0 &&
         newest->missing_ms == 0) {
         options.public_key = record->public_key.data; /* it has signed a stored full backup */
@@ -203,7 +204,8 @@ static inline void check_current_cluster(struct years *years)
     if (window.from_ms > 0 && chance(years, 2) == 0) {
         options.time_ms = pick_time(years, &window);
     } else {
-        options.revision = from + (int64_t)chance(years, (uint64_t)(window.until_revision - from) + 1);
+        options.revision =
+            from + (int64_t)chance(years, (uint64_t)(window.until_revision - from) + 1);
     }
     check_with_secret(years, &options);
     check_with_recovery_key(years, options);
@@ -217,7 +219,8 @@ static inline void check_lost(struct years *years)
         const struct lost *lost = &years->lost[i];
         const struct sr_archive_keyring ring = {.secret = lost->secret};
         const struct sr_restore_options options = {.cluster_id = lost->place};
-        int64_t reached = lost->revision > 0 ? check_restore(years, &options, &lost->model, &ring) : 0;
+        int64_t reached =
+            lost->revision > 0 ? check_restore(years, &options, &lost->model, &ring) : 0;
         if (reached <
             lost->revision) { /* the target may hold more than the catalog listed under that name */
             fail_msg("seed %llu, day %llu: a lost cluster had backed up revision %lld, but only "

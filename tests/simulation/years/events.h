@@ -160,10 +160,10 @@ static const struct {
     void (*happen)(struct years *years);
     unsigned days; /* average interval */
 } events[] = {
-    {event_restart, 10}, {event_kill, 15},    {event_leader, 5},   {event_power_cut, 60},
-    {event_clock, 40},   {event_unreachable, 50},    {event_full, 120},   {event_for_ever, 200},
-    {event_lose, 150},   {event_keys, 250},   {event_rename, 400}, {event_remove_target, 500},
-    {event_recreate, 600},   {event_remove, 100},
+    {event_restart, 10},   {event_kill, 15},        {event_leader, 5},   {event_power_cut, 60},
+    {event_clock, 40},     {event_unreachable, 50}, {event_full, 120},   {event_for_ever, 200},
+    {event_lose, 150},     {event_keys, 250},       {event_rename, 400}, {event_remove_target, 500},
+    {event_recreate, 600}, {event_remove, 100},
 };
 
 #endif

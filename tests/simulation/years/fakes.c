@@ -42,7 +42,7 @@ static int signature_of(const uint8_t public_key[SR_CURVE_KEY_BYTES], struct sr_
 int __wrap_sr_ed25519_public(const uint8_t *seed, uint8_t *ret_public, struct sr_err *err)
 {
     return fakes_use_real_curves ? __real_sr_ed25519_public(seed, ret_public, err)
-                            : public_of_seed(seed, ret_public);
+                                 : public_of_seed(seed, ret_public);
 }
 
 int __wrap_sr_ed25519_sign(const uint8_t *seed, struct sr_bytes message, uint8_t *ret_signature,
@@ -73,7 +73,7 @@ int __wrap_sr_ed25519_verify(const uint8_t *public_key, struct sr_bytes message,
 int __wrap_sr_x25519_public(const uint8_t *private_key, uint8_t *ret_public, struct sr_err *err)
 {
     return fakes_use_real_curves ? __real_sr_x25519_public(private_key, ret_public, err)
-                            : public_of_seed(private_key, ret_public);
+                                 : public_of_seed(private_key, ret_public);
 }
 
 /* Both sides derive the same secret. */

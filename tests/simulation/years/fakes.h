@@ -22,33 +22,33 @@ void fakes_close(void);
 void parse_cache_close(void);
 
 /* The linker's names: a call of f goes to __wrap_f, and one of __real_f to f. */
-#define WRAP(type, name, arguments)                                                               \
+#define WRAP(type, name, arguments)                                                                \
     type __real_##name arguments;                                                                  \
     type __wrap_##name arguments
 
 WRAP(int, sr_ed25519_public, (const uint8_t *seed, uint8_t *ret_public, struct sr_err *err));
 WRAP(int, sr_ed25519_sign,
-      (const uint8_t *seed, struct sr_bytes message, uint8_t *ret_signature, struct sr_err *err));
+     (const uint8_t *seed, struct sr_bytes message, uint8_t *ret_signature, struct sr_err *err));
 WRAP(int, sr_ed25519_verify,
-      (const uint8_t *public_key, struct sr_bytes message, const uint8_t *signature,
-       struct sr_err *err));
+     (const uint8_t *public_key, struct sr_bytes message, const uint8_t *signature,
+      struct sr_err *err));
 WRAP(int, sr_x25519_public, (const uint8_t *private_key, uint8_t *ret_public, struct sr_err *err));
 WRAP(int, sr_x25519,
-      (const uint8_t *private_key, const uint8_t *public_key, uint8_t *ret_shared,
-       struct sr_err *err));
+     (const uint8_t *private_key, const uint8_t *public_key, uint8_t *ret_shared,
+      struct sr_err *err));
 WRAP(int, sr_hkdf,
-      (struct sr_bytes key, struct sr_bytes salt, struct sr_bytes info, uint8_t *ret_key,
-       struct sr_err *err));
+     (struct sr_bytes key, struct sr_bytes salt, struct sr_bytes info, uint8_t *ret_key,
+      struct sr_err *err));
 WRAP(int, sr_manifest_open,
-      (struct sr_bytes file, const struct sr_manifest_expect *expect, struct sr_manifest **ret,
-       struct sr_err *err));
+     (struct sr_bytes file, const struct sr_manifest_expect *expect, struct sr_manifest **ret,
+      struct sr_err *err));
 WRAP(void, sr_manifest_free, (struct sr_manifest * manifest));
 WRAP(void *, sr_huge_map, (size_t size));
 WRAP(const EVP_MD *, EVP_sha256, (void));
 WRAP(Strongroom__BackupCatalog *, strongroom__backup_catalog__unpack,
-      (ProtobufCAllocator * allocator, size_t size, const uint8_t *data));
+     (ProtobufCAllocator * allocator, size_t size, const uint8_t *data));
 WRAP(void, strongroom__backup_catalog__free_unpacked,
-      (Strongroom__BackupCatalog * record, ProtobufCAllocator *allocator));
+     (Strongroom__BackupCatalog * record, ProtobufCAllocator *allocator));
 WRAP(void *, sr_secret_alloc, (size_t size));
 WRAP(void, sr_secret_free, (void *memory, size_t size));
 WRAP(void, sr_secret_wipe, (void *memory, size_t size));
