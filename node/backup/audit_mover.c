@@ -10,7 +10,6 @@
 
 #include "base/log.h"
 #include "storage/audit/checkpoint.h"
-#include "storage/backup/audit_segment.h"
 #include "storage/backup/restore/subject_keys.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/state/audit/audit.h"
@@ -161,6 +160,12 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     }
     sr_audit_segment_name(&segment, name);
     sr_fingerprint(move->secret->public_key, fingerprint);
+    /* A retry must not add a version, which the bucket may keep for the audit retention. */
+    if (memcmp(&to->uploaded, &segment, sizeof(segment)) == 0 &&
+        sr_object_get(to->target, name, fingerprint, &ring, &file, err) == SR_OK) {
+        sr_buf_wipe(&file);
+        return SR_OK;
+    }
     sr_buf_reserve(&file, move->blocks.size + SR_ARCHIVE_WRAPPED_BYTES_MAX);
     sr_buf_append(&file, move->blocks.data, move->blocks.size);
     int status = to->probed ? SR_OK : sr_target_probe(to->target, false, err);
@@ -171,6 +176,7 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
                  : status;
     status =
         status == SR_OK ? sr_object_get(to->target, name, fingerprint, &ring, &file, err) : status;
+    to->uploaded = status == SR_OK ? segment : (struct sr_audit_segment){0};
     sr_buf_wipe(&file);
     return status;
 }

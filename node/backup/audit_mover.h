@@ -13,16 +13,17 @@
 
 #include "node/backup/context.h"
 #include "proto/limits.h"
-#include "storage/target/target.h"
+#include "storage/backup/audit_segment.h"
 
 struct sr_audit_mover {
     const struct sr_backup_context *context;
     struct sr_mover_target {
         struct sr_target *target;
         bool probed;
-        uint64_t deleted_until;       /* all segments up to this entry are deleted */
-        uint64_t delete_ns;           /* the earliest time for the next attempt to delete */
-    } targets[SR_BACKUP_TARGETS_MAX]; /* in the order of the configuration */
+        struct sr_audit_segment uploaded; /* the last one that this member stored there */
+        uint64_t deleted_until;           /* all segments up to this entry are deleted */
+        uint64_t delete_ns;               /* the earliest time for the next attempt to delete */
+    } targets[SR_BACKUP_TARGETS_MAX];     /* in the order of the configuration */
     uint64_t base;       /* of the log, when last seen, or after this member's last move */
     uint64_t move_ns;    /* the earliest time for the next move; 0: none is due */
     int64_t moved_bytes; /* the log's size before the last move; a flush changes it */

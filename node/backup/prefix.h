@@ -2,8 +2,8 @@
  *
  * Determines which cluster owns the backups at a target, and so where a new chain may start.
  *
- * A cluster's ID is derived from its name, so two clusters can have the same ID: two with the same
- * name, or one that was recreated from the same configuration. Their signatures distinguish them.
+ * A cluster's ID is unique (decision 0069), but anyone who can write to the target can store
+ * objects under it. Their signatures distinguish them (decision 0036).
  * Before the first backup of a chain, the job scans the prefix and finds:
  *
  *   nothing                   the chain starts there, with sequence 1

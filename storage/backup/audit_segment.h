@@ -17,7 +17,7 @@
 
 #define SR_AUDIT_SEGMENT_PREFIX "audit/"
 /* Maximum number of targets, and of recovery keys, per reader. */
-#define SR_AUDIT_SOURCES_MAX 8
+#define SR_AUDIT_SOURCES_MAX 64
 
 /* The entries after @after, up to @last. The hashes are the first 8 bytes of those links. */
 struct sr_audit_segment {

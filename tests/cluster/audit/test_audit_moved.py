@@ -8,7 +8,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import metric
 from harness.audit.cluster import configure, search, status, verify, wait_on
-from harness.backup.restore import BackedUpCluster
+from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import Command
 
@@ -123,8 +123,14 @@ def test_a_move_waits_for_every_target_and_segments_expire(deployment):
     fill(cluster)
     leader = cluster.wait_leader()
     wait_for(lambda: segments(deployment.target), "a segment at the first target")
-    wait_for(lambda: any("failed to move audit entries" in line and str(deployment.second) in line
-                         for node in cluster.nodes for line in node.log().splitlines()), "the failure at the second")
+
+    def failures(node):
+        return sum("failed to move audit entries" in line and str(deployment.second) in line
+                   for line in node.log().splitlines())
+    wait_for(lambda: all(map(failures, cluster.nodes)), "the failures at the second")
+    uploaded, count = listing(deployment.target / "audit"), failures(leader)
+    wait_for(lambda: failures(leader) > count + 1, "a retry")
+    assert listing(deployment.target / "audit") == uploaded  # a bucket would keep every version
     assert status(cluster)["log"]["first"] == 1
 
     leader.kill()
@@ -135,7 +141,7 @@ def test_a_move_waits_for_every_target_and_segments_expire(deployment):
     signer = status(cluster)["log"]["signed_by"]
     cluster.strongroom("member", "remove", leader.name, "--force")
     wait_for(lambda: status(cluster)["log"]["signed_by"] != signer, "the rotation of the backup secret")
-    assert_complete(deployment)
+    assert_complete(deployment, *deployment.source, *("--recovery-key", deployment.key) * 24)  # 6 years of keys
 
     cluster.nodes.append(leader)  # the configuration files must still list all initial members
     configure(cluster.nodes, budget_bytes=1 << 30, retention="1s")
