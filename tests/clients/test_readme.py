@@ -9,6 +9,7 @@ import sys
 import pytest
 
 from harness.cluster import BUILD, ROOT, STRONGROOM
+from harness.go import program
 from harness.dev_node import run
 from harness.quickstart import location  # noqa: F401
 from harness.runbook import blocks_of
@@ -47,7 +48,6 @@ def test_the_programs(tmp_path, language):
         run("sh", "-c", "cc -Wall -Werror -o main main.c $(pkg-config --cflags --libs strongroom)", cwd=tmp_path,
             env={"PKG_CONFIG_PATH": tmp_path / "lib/pkgconfig"})
     elif language == "go":
-        from programs import program
         program("client")  # skips without Go, and compiles the dependencies
         run(shutil.which("go"), "build", "-buildvcs=false", "-o", *command, source, cwd=ROOT / "tests/peers")
     else:

@@ -116,7 +116,7 @@ def test_raising_the_quota_or_deleting_data_clears_the_alarm(one_node):
     with urllib.request.urlopen(f"https://127.0.0.1:{node.client_port}/metrics", context=one_node.tls_context(alpn=())) as page:
         assert f"etcd_server_quota_backend_bytes {2 * MIB}\n" in page.read().decode()
     fill_with_history(node)
-    in_use = metric(node, "db_in_use_bytes")
+    in_use = int(metric(node, "db_in_use_bytes"))
     assert node.stop() == 0
     start_alone(one_node, quota_bytes=in_use + 4 * MIB)
     fill_with_history(node)
