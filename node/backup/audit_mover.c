@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
+ * Moves old audit blocks to the backup targets, and deletes them there when they expire.
+ *
  * The leader moves a segment as soon as its audit log is too large. Any other member does so if its
  * own log has been too large for half of claim_timeout without a move.
  */
@@ -287,7 +289,7 @@ static void delete_expired(struct sr_audit_mover *mover, unsigned index,
     struct expired expired = {.until = until};
     struct sr_err err = {0};
     char name[SR_TARGET_NAME_MAX];
-    /* Before the first backup, the prefix may belong to another cluster with the same ID. */
+    /* The first backup determines which prefix belongs to this cluster (prefix.h). */
     if (until <= at->deleted_until || now_ns(mover) < at->delete_ns ||
         sr_backup_newest(catalog, target, false) == NULL) {
         return;

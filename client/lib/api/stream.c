@@ -112,7 +112,7 @@ void stream_on_end(struct call *rpc)
         stream->end = call_is_ok(rpc) ? STRONGROOM_END : rpc->result.code;
         stream->grpc_code = rpc->result.grpc_code;
         snprintf(stream->message, sizeof(stream->message), "%s",
-                 call_is_ok(rpc) ? "the stream has ended" : rpc->message);
+                 call_is_ok(rpc) ? "the server closed the stream" : rpc->message);
     }
     pump(stream);
 }

@@ -19,7 +19,7 @@ struct stream_kind {
      * false to keep the message for the next reader; this one has then finished or failed. */
     bool (*on_message)(struct strongroom_stream *stream, struct call *reader,
                        struct sr_bytes packed);
-    /* Returns whether to send another request after @rpc has ended. */
+    /* Returns whether to send another request after @rpc has completed. */
     bool (*should_resume)(struct strongroom_stream *stream, const struct call *rpc);
 };
 

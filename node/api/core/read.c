@@ -119,7 +119,7 @@ static void read_with(struct sr_api *api, struct sr_view *view)
     sr_consensus_info(api->env->consensus, &info);
 
     uint64_t started_ns = sr_clock_monotonic_ns();
-    size_t running_count = api->running_count; /* reads that begin below have had their slice */
+    size_t running_count = api->running_count; /* reads that start below have had their batch */
     while (!sr_list_is_empty(&api->ready)) {
         read_first(api, &api->ready, view, info.term);
         if (sr_clock_monotonic_ns() - started_ns > POLL_BUDGET_NS / 2) {
