@@ -196,5 +196,5 @@ def test_the_journal_sees_what_is_wrong():
                               (4, {b"a": (5, b"3"), b"b": (3, b"2")}),  # at another revision
                               (5, {b"a": (4, b"3"), b"b": (3, b"2")}),  # deleted
                               (5, {b"a": (4, b"3"), b"c": (6, b"1")})):  # never written
-        with pytest.raises(AssertionError, match="promised"):
+        with pytest.raises(AssertionError, match="was acknowledged"):
             journal.compare(revision, records)

@@ -178,9 +178,11 @@ static Strongroom__Command *pruning(struct sr_buf *prune_record, uint64_t member
     Strongroom__Command *command = audit_command(STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE);
     Strongroom__V1__AuditPrune *wanted = commands_alloc(sizeof(*wanted));
     strongroom__v1__audit_prune__init(wanted);
-    wanted->prune_record =
-        (ProtobufCBinaryData){prune_record->size, memcpy(commands_alloc(prune_record->size),
-                                                         prune_record->data, prune_record->size)};
+    if (prune_record->size > 0) { /* it is empty if no entry has expired */
+        void *copy = commands_alloc(prune_record->size);
+        memcpy(copy, prune_record->data, prune_record->size);
+        wanted->prune_record = (ProtobufCBinaryData){prune_record->size, copy};
+    }
     wanted->member_id = member_id;
     command->audit->prune = wanted;
     sr_buf_close(prune_record);
