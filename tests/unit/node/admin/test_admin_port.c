@@ -24,12 +24,13 @@ static char response[256 * 1024];
 
 /* ---- Plain HTTP ---- */
 
+/* Sets no SO_RCVTIMEO, since reads would then fail with EINTR when the kernel tears down the
+ * io_uring of an earlier test's event loop (libuv 1.45 and later). The server closes idle
+ * connections. */
 static int connect_to_port(void)
 {
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_true(fd >= 0);
-    struct timeval limit = {.tv_sec = 30};
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
     unsigned port = client_port != NULL ? sr_rpc_port(client_port) : sr_admin_port(admin);
     struct sockaddr_in address = {.sin_family = AF_INET,
                                   .sin_port = htons((uint16_t)port),
