@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "base/secret.h"
 
 /* Member IDs can exceed Jansson's integer limit of 2^63. This real replaces such a number. */
@@ -48,7 +49,9 @@ static size_t read_chunk(void *out, size_t size, void *arg)
     if (size == 0 || allocated_bytes > SR_JSON_MEMORY_MAX) {
         return 0;
     }
-    memcpy(out, sr_read_bytes(reader, size).data, size);
+    const uint8_t *chunk = sr_read_bytes(reader, size).data;
+    sr_check(chunk != NULL);
+    memcpy(out, chunk, size);
     return size;
 }
 
@@ -82,6 +85,7 @@ static void load_with_placeholder(struct sr_bytes text, struct sr_json_tree *tre
     }
     struct sr_buf copy = {0};
     sr_buf_append(&copy, text.data, text.size);
+    sr_check(copy.data != NULL);
     memset(copy.data + begin, ' ', end - begin);
     memcpy(copy.data + begin + 1, PLACEHOLDER_TEXT, sizeof(PLACEHOLDER_TEXT) - 1);
     tree->large = (struct sr_bytes){text.data + begin, end - begin};

@@ -49,11 +49,14 @@ const struct command *command_at(size_t index, const char **ret_section)
             *ret_section = sections[i].title;
         }
         for (const struct command *const *list = sections[i].lists; *list != NULL; list++) {
-            for (const struct command *command = *list; command->name != NULL; command++) {
-                if (index-- == 0) {
-                    return command;
-                }
+            size_t count = 0;
+            while ((*list)[count].name != NULL) {
+                count++;
             }
+            if (index < count) {
+                return &(*list)[index];
+            }
+            index -= count;
         }
     }
     return NULL;

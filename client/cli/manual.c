@@ -43,7 +43,7 @@ static void put_item(FILE *out, enum help_item item, const char *term, const cha
                                          [HELP_ENTRY] = ".TP 7\n"};
     fputs(before[item], out);
     for (; item == HELP_HEADING && *text != 0; text++) {
-        fputc(toupper((unsigned char)*text), out);
+        fputc((toupper)((unsigned char)*text), out); /* the function, not glibc's macro */
     }
     if (term != NULL) {
         put_line(out, term, true);

@@ -278,6 +278,18 @@ static void put_series(struct sr_buf *page, const char *name, const char *target
     sr_buf_close(&labels);
 }
 
+/* Writes the series of metric @k for one target. A negative value has no series. */
+static void put_metric(struct sr_buf *page, enum metric k, const char *target, double full,
+                       double incremental)
+{
+    for (enum scope scope = TARGET; scope <= INCREMENTAL; scope *= 2) {
+        double value = scope == INCREMENTAL ? incremental : full;
+        if ((metrics[k].scope & scope) != 0 && value >= 0) {
+            put_series(page, metrics[k].name, target, scope, NULL, value);
+        }
+    }
+}
+
 static void put_metrics(const struct view *backup, struct sr_buf *page)
 {
     const struct sr_backup_target *targets = backup->view.targets;
@@ -289,12 +301,7 @@ static void put_metrics(const struct view *backup, struct sr_buf *page)
     for (enum metric k = 0; k < METRIC_COUNT; k++) {
         sr_exposition_header(page, metrics[k].name, metrics[k].help, metrics[k].kind);
         for (unsigned i = 0; i < backup->view.count; i++) {
-            for (enum scope scope = TARGET; scope <= INCREMENTAL; scope *= 2) {
-                double value = values[i][scope == INCREMENTAL][k];
-                if ((metrics[k].scope & scope) != 0 && value >= 0) {
-                    put_series(page, metrics[k].name, targets[i].name, scope, NULL, value);
-                }
-            }
+            put_metric(page, k, targets[i].name, values[i][0][k], values[i][1][k]);
         }
     }
 }

@@ -81,10 +81,10 @@ static const char *pattern(const char *text)
 #define TLS(key, member) VALUE(key, member, STRUCT, .keys = tls_keys, REQUIRED, RELOAD)
 /* Entries of lists and optional sections. */
 #define OF_STRUCT(tag, table)                                                                      \
-    &(const struct sr_config_key){.type = SR_CONFIG_STRUCT, .size = sizeof(struct tag), .keys = table}
+    &(const struct sr_config_key){.type = SR_CONFIG_STRUCT, .size = sizeof(struct tag), .keys = (table)}
 #define OF_TEXT(low, high, rule)                                                                   \
-    &(const struct sr_config_key){.type = SR_CONFIG_TEXT, .size = sizeof(char *), .min = low,      \
-                                  .max = high, .check = rule}
+    &(const struct sr_config_key){.type = SR_CONFIG_TEXT, .size = sizeof(char *), .min = (low),    \
+                                  .max = (high), .check = (rule)}
 #define OF(rule) OF_TEXT(1, 4096, rule)
 
 /* Each list is in the order of its enum, or has the word for false first. */

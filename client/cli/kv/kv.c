@@ -106,7 +106,9 @@ static int confirm_range(struct command_context *ctx)
     char input[8] = "yes\n";
     if (count > 1) {
         fprintf(stderr, "Delete %lld records? [y/N] ", count);
-        *input = fgets(input, sizeof(input), stdin) != NULL ? *input : 'n';
+        if (fgets(input, sizeof(input), stdin) == NULL) {
+            *input = 'n';
+        }
     }
     return *input == 'y' || *input == 'Y'
                ? EXIT_DONE
