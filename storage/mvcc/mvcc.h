@@ -12,6 +12,10 @@
 #include "storage/mvcc/interval.h"
 #include "storage/mvcc/view.h"
 
+/* The end of an interval that has none (interval.h). The same byte is the smallest key. */
+#define SR_NO_END       ((struct sr_bytes){(const uint8_t *)"", 1})
+#define SR_SMALLEST_KEY SR_NO_END
+
 struct sr_version {
     int64_t create_revision;
     int64_t mod_revision;

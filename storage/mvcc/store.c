@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/file.h"
+#include "storage/mvcc/count/count_index.h"
 #include "storage/mvcc/store_internal.h"
 
 static size_t entries_of(const struct sr_memtable *memtable)
@@ -29,6 +30,9 @@ void sr_store_publish(struct sr_store *store, uint64_t index)
     sr_check(index >= store->published.applied_index); /* set by this thread alone */
     sr_view_end(store->writer);
     store->apply.applied_index = index;
+    if (store->apply.subjects.epoch != store->published.subjects.epoch) {
+        sr_count_index_advance(store->counts, store->apply.revision);
+    }
     pthread_mutex_lock(&store->mutex);
     store->published = store->apply;
     sr_system_records_publish(store);

@@ -28,6 +28,7 @@
 
 struct sr_requests;      /* storage/mvcc/dedup/request_ids.h */
 struct sr_leases;        /* storage/mvcc/lease/lease_table.h */
+struct sr_count_index;   /* storage/mvcc/count/count_index.h */
 struct sr_idx_key;       /* storage/mvcc/lmdb/record.h */
 struct sr_apply_context; /* storage/state/apply.c */
 
@@ -61,6 +62,7 @@ struct sr_store {
     struct sr_apply_context *apply_context;                     /* NULL before the first entry */
     struct sr_leases *leases;                                   /* has a mutex of its own */
     struct sr_subjects *subjects;                               /* likewise */
+    struct sr_count_index *counts;                              /* likewise */
     struct sr_view *writer;
     uint64_t frozen_index;     /* applied index of the last freeze */
     int64_t notified_revision; /* at the last notification */

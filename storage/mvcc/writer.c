@@ -5,6 +5,7 @@
  * so an idle store never holds an old LMDB snapshot open.
  */
 #include "base/check.h"
+#include "storage/mvcc/count/count_index.h"
 #include "storage/mvcc/store_internal.h"
 
 struct sr_view *sr_writer_view(struct sr_store *store)
@@ -26,6 +27,7 @@ void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes 
 {
     sr_check(key.size <= SR_KEY_BYTES_MAX);
     sr_memtable_add(store->active, key, value, version);
+    sr_count_index_apply(store->counts, key, version);
 }
 
 void sr_writer_detach(struct sr_store *store, int64_t lease)

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/level.h"
+#include "storage/mvcc/count/count_index.h"
 #include "storage/mvcc/lease/lease_table.h"
 #include "storage/mvcc/lmdb/index_check.h"
 #include "storage/mvcc/store_internal.h"
@@ -32,6 +33,14 @@ static void set_options(struct sr_store *store, const struct sr_store_options *o
     if (store->options.feature_level == 0) {
         store->options.feature_level = SR_FEATURE_LEVEL;
     }
+}
+
+/* A store with small memtables gets a small count index too. */
+static size_t count_block_keys(const struct sr_store *store)
+{
+    size_t keys = store->options.memtable_entries_max / 16 + 2;
+
+    return keys < 256 ? keys : 256;
 }
 
 /* Loads what the last flush wrote, the entries missing from its index, and the request IDs. */
@@ -119,6 +128,7 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
         (void)sr_err_prefix(err, "open store");
         return status;
     }
+    store->counts = sr_count_index_new(store->durable.revision, count_block_keys(store));
     atomic_store(&store->compacting_to, store->compaction.target);
     atomic_store(&store->compacted_to, store->compaction.cursor_rev - 1);
     atomic_store(&store->compaction_pending, sr_compaction_is_pending(&store->compaction));
@@ -157,6 +167,7 @@ void sr_store_close(struct sr_store *store)
     sr_apply_context_free(store->apply_context);
     sr_requests_free(store->requests);
     sr_leases_free(store->leases);
+    sr_count_index_free(store->counts);
     sr_subjects_free(store->subjects);
     sr_system_records_unref(store->system_records);
     sr_system_records_unref(store->published_records);

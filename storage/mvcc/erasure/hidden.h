@@ -28,6 +28,9 @@ const struct sr_hidden_subject *sr_hidden_find(const struct sr_system_record *er
                                                struct sr_bytes key);
 /* The same for @view. Valid while the view is open and the erasure state is unchanged. */
 const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct sr_bytes key);
+/* The hidden subject of @key, or else the first one after @key, or NULL. Valid as long. */
+const struct sr_hidden_subject *sr_view_next_hidden(const struct sr_view *view,
+                                                    struct sr_bytes key);
 /* The epoch of the list that @view uses; 0: no subject was ever hidden. */
 uint32_t sr_view_hidden_epoch(const struct sr_view *view);
 

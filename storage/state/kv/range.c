@@ -8,8 +8,10 @@
  * are scanned. For any other order, candidates are collected and sorted first (range_sort.c), and
  * values are read only for those that remain.
  *
- *    SCAN ──key order──────────────────────► DONE
+ *    SCAN ──key order──────────► COUNT ────► DONE
  *      └────any other order────► FILL ───────►┘
+ *
+ * Once the limit is reached, the remaining keys only have to be counted (key_counter.h).
  *
  * If compaction removes the revision of a range that requested the latest one, the range restarts
  * at a newer revision. Nothing has been sent yet, so this is invisible to the client.
@@ -23,6 +25,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/limits.h"
+#include "storage/mvcc/count/key_counter.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/kv/range_sort.h"
@@ -35,7 +38,7 @@
 
 enum { RESPONSE_KVS = 2, RESPONSE_MORE = 3, RESPONSE_COUNT = 4 };
 
-enum phase { PHASE_START, PHASE_SCAN, PHASE_FILL, PHASE_DONE };
+enum phase { PHASE_START, PHASE_SCAN, PHASE_COUNT, PHASE_FILL, PHASE_DONE };
 
 struct sr_range {
     const Etcdserverpb__RangeRequest *request;
@@ -51,6 +54,7 @@ struct sr_range {
     int64_t matched;                /* those that pass the filters */
     struct sr_buf last;             /* last key scanned; the next batch starts after it */
     struct sr_range_sorter *sorter; /* NULL: key order */
+    struct sr_key_counter *counter; /* in PHASE_COUNT */
     struct sr_buf own;
     struct sr_buf *body; /* packed so far: `own`, or a transaction's */
     size_t begin;        /* where this range begins in it */
@@ -107,6 +111,7 @@ void sr_range_free(struct sr_range *range)
         return;
     }
     sr_range_sorter_free(range->sorter);
+    sr_key_counter_free(range->counter);
     sr_buf_close(&range->last);
     sr_buf_close(&range->own);
     sr_buf_close(&range->chunk);
@@ -181,6 +186,8 @@ static int resume(struct sr_range *range, struct sr_view *view, enum sr_api_erro
     range->body->size = range->begin;
     sr_range_sorter_free(range->sorter);
     range->sorter = NULL;
+    sr_key_counter_free(range->counter);
+    range->counter = NULL;
     return start(range, view, ret_error, err);
 }
 
@@ -220,6 +227,12 @@ static int pack_one(struct sr_range *range, struct sr_view *view, struct sr_byte
                                  with_value, err);
 }
 
+/* Whether the range can move to a newer revision when a key of its own revision has been erased. */
+static bool restarts_after_erasure(const struct sr_range *range)
+{
+    return !range->fixed && range->request->revision <= 0 && range->restarts < RESTARTS_MAX;
+}
+
 /* One candidate. */
 static int add_candidate(struct sr_range *range, struct sr_view *view, struct sr_bytes key,
                          const struct sr_version *version, struct sr_work *work,
@@ -227,8 +240,7 @@ static int add_candidate(struct sr_range *range, struct sr_view *view, struct sr
 {
     const Etcdserverpb__RangeRequest *request = range->request;
     int found = sr_view_check_erased(view, key, version, range->revision, work, err);
-    if (found == SR_NOT_FOUND && !range->fixed && request->revision <= 0 &&
-        range->restarts < RESTARTS_MAX) {
+    if (found == SR_NOT_FOUND && restarts_after_erasure(range)) {
         range->must_restart = true;
         return SR_AGAIN;
     }
@@ -257,8 +269,16 @@ static int add_candidate(struct sr_range *range, struct sr_view *view, struct sr
 bool sr_interval_is_empty(const struct sr_interval *interval)
 {
     sr_check(interval->end.size > 0);
-    bool open_ended = interval->end.size == 1 && interval->end.data[0] == 0;
-    return !open_ended && sr_bytes_compare(interval->end, interval->begin) <= 0;
+    return !sr_bytes_equal(interval->end, SR_NO_END) &&
+           sr_bytes_compare(interval->end, interval->begin) <= 0;
+}
+
+/* Whether the keys after those scanned so far can be left to a counter. */
+static bool needs_only_count(const struct sr_range *range, const struct sr_view *view)
+{
+    const Etcdserverpb__RangeRequest *request = range->request;
+    return (request->count_only || (request->limit > 0 && range->matched > request->limit)) &&
+           range->sorter == NULL && sr_key_counter_accepts(view);
 }
 
 static int scan_batch(struct sr_range *range, struct sr_view *view, struct sr_work *work,
@@ -268,13 +288,18 @@ static int scan_batch(struct sr_range *range, struct sr_view *view, struct sr_wo
     struct sr_scan *scan = NULL;
     int status = sr_scan_open(view, &range->interval, range->revision,
                               after.size > 0 ? &after : NULL, &scan, err);
-    while (status == SR_OK) {
+    while (status == SR_OK && !needs_only_count(range, view)) {
         struct sr_bytes key;
         struct sr_version version;
         status = sr_scan_step(scan, work, &key, &version, err);
         if (status == SR_OK) {
             status = add_candidate(range, view, key, &version, work, ret_error, err);
         }
+    }
+    if (status == SR_OK) {
+        range->phase = PHASE_COUNT;
+        range->counter =
+            sr_key_counter_new(&range->interval, sr_scan_position(scan), range->revision);
     }
     if (status == SR_AGAIN && sr_scan_position(scan).size > 0) {
         struct sr_bytes position = sr_scan_position(scan);
@@ -309,6 +334,19 @@ static int scan(struct sr_range *range, struct sr_view *view, struct sr_work *wo
     }
     range->phase = range->sorter != NULL ? PHASE_FILL : PHASE_DONE;
     return SR_OK;
+}
+
+static int count_rest(struct sr_range *range, struct sr_view *view, struct sr_work *work,
+                      struct sr_err *err)
+{
+    bool found_erased = false;
+    int status = sr_key_counter_step(range->counter, view, work, &range->count, &found_erased, err);
+    if ((status == SR_OK || status == SR_AGAIN) && found_erased && restarts_after_erasure(range)) {
+        range->must_restart = true;
+        return SR_AGAIN;
+    }
+    range->phase = status == SR_OK ? PHASE_DONE : PHASE_COUNT;
+    return status;
 }
 
 static int fill(struct sr_range *range, struct sr_view *view, struct sr_work *work,
@@ -356,6 +394,9 @@ int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_wo
                                              : resume(range, view, ret_error, err);
     if (status == SR_OK && range->phase == PHASE_SCAN) {
         status = scan(range, view, work, ret_error, err);
+    }
+    if (status == SR_OK && range->phase == PHASE_COUNT) {
+        status = count_rest(range, view, work, err);
     }
     if (status == SR_OK && range->phase == PHASE_FILL) {
         status = fill(range, view, work, ret_error, err);

@@ -44,6 +44,22 @@ static inline Strongroom__Command *erase(const char *subject)
     return command;
 }
 
+/* A step of an erasure with a grace period of 100 ms, at the time @now_ms. */
+static inline Strongroom__Command *erasure_step(Strongroom__ErasureChange__ChangeCase kind,
+                                                const char *subject, uint64_t now_ms)
+{
+    Strongroom__Command *command = erase(subject);
+    command->erasure->change_case = kind;
+    command->erasure->erase->grace_period_ms = 100;
+    command->erasure->erase->checked_ms = now_ms;
+    return command;
+}
+
+#define hide(subject)   erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE, subject, 0)
+#define cancel(subject) erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL, subject, 0)
+#define destroy(subject, now_ms)                                                                   \
+    erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_DESTROY, subject, now_ms)
+
 /* Returns @command with its values encrypted, as a node would propose it now. */
 static inline const Strongroom__Command *encrypted(struct fixture *fixture,
                                                    Strongroom__Command *command)

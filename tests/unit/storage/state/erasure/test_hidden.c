@@ -7,21 +7,6 @@
 #include "storage/state/watch/events.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
-/* A step of an erasure with a grace period of 100 ms, at the time @now_ms. */
-static Strongroom__Command *step(Strongroom__ErasureChange__ChangeCase kind, const char *subject,
-                                 uint64_t now_ms)
-{
-    Strongroom__Command *command = erase(subject);
-    command->erasure->change_case = kind;
-    command->erasure->erase->grace_period_ms = 100;
-    command->erasure->erase->checked_ms = now_ms;
-    return command;
-}
-
-#define hide(subject)            step(STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE, subject, 0)
-#define cancel(subject)          step(STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL, subject, 0)
-#define destroy(subject, now_ms) step(STRONGROOM__ERASURE_CHANGE__CHANGE_DESTROY, subject, now_ms)
-
 static size_t count_at(struct fixture *fixture, int64_t revision)
 {
     Etcdserverpb__RangeRequest *request = range_request("p", "q");

@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Walks the interval in key order. It sums the blocks that the index knows, and scans the rest in
+ * pieces. A piece ends with its block, with the interval, or after as many keys as a block should
+ * have. Each piece becomes a block, except for the short ones at the edges of the interval, which
+ * would fragment the index.
+ *
+ * The index counts hidden records too, so a block that overlaps a hidden subject is scanned.
+ */
+#include "storage/mvcc/count/key_counter.h"
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "storage/mvcc/count/count_index.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/store_internal.h"
+
+struct sr_key_counter {
+    struct sr_bytes end;
+    int64_t revision;
+    struct sr_buf position; /* the keys from here on are not counted yet */
+    bool is_done;
+    struct {
+        size_t work_left; /* 0: no piece is being scanned */
+        struct sr_buf begin;
+        struct sr_buf block_end;
+        bool begins_block;
+        int64_t stored; /* its keys so far, with hidden and erased ones */
+    } piece;
+};
+
+static struct sr_bytes bytes_of(const struct sr_buf *buf)
+{
+    return (struct sr_bytes){buf->data, buf->size};
+}
+
+/* Compares the ends of two intervals. */
+static bool ends_before(struct sr_bytes a, struct sr_bytes b)
+{
+    return !sr_bytes_equal(a, SR_NO_END) &&
+           (sr_bytes_equal(b, SR_NO_END) || sr_bytes_compare(a, b) < 0);
+}
+
+/* Moves to @end, the end of what was counted. */
+static void move_to(struct sr_key_counter *counter, struct sr_bytes end)
+{
+    sr_buf_clear(&counter->position);
+    sr_buf_append(&counter->position, end.data, end.size);
+    counter->is_done = !ends_before(end, counter->end);
+}
+
+/* Moves to the smallest key that is greater than @key. */
+static void move_past(struct sr_key_counter *counter, struct sr_bytes key)
+{
+    sr_buf_clear(&counter->position);
+    sr_buf_append(&counter->position, key.data, key.size);
+    sr_buf_append_u8(&counter->position, 0);
+}
+
+struct sr_key_counter *sr_key_counter_new(const struct sr_interval *interval, struct sr_bytes after,
+                                          int64_t revision)
+{
+    sr_check(interval->end.size > 0);
+    struct sr_key_counter *counter = sr_zalloc(sizeof(*counter));
+    counter->end = interval->end;
+    counter->revision = revision;
+    if (sr_bytes_compare(after, interval->begin) >= 0) {
+        move_past(counter, after);
+    } else {
+        sr_buf_append(&counter->position, interval->begin.data, interval->begin.size);
+    }
+    return counter;
+}
+
+void sr_key_counter_free(struct sr_key_counter *counter)
+{
+    if (counter != NULL) {
+        sr_buf_wipe(&counter->position);
+        sr_buf_wipe(&counter->piece.begin);
+        sr_buf_wipe(&counter->piece.block_end);
+        sr_free(counter);
+    }
+}
+
+bool sr_key_counter_accepts(const struct sr_view *view)
+{
+    return view != view->store->writer;
+}
+
+/* Sums the known blocks from the position up to the next hidden subject. False: there is none. */
+static bool sum_blocks(struct sr_key_counter *counter, struct sr_view *view, struct sr_work *work,
+                       int64_t *count)
+{
+    struct sr_interval interval = {bytes_of(&counter->position), counter->end};
+    const struct sr_hidden_subject *hidden = sr_view_next_hidden(view, interval.begin);
+
+    if (hidden != NULL && sr_bytes_compare(hidden->prefix, interval.begin) <= 0) {
+        return false;
+    }
+    if (hidden != NULL && ends_before(hidden->prefix, interval.end)) {
+        interval.end = hidden->prefix;
+    }
+    if (!sr_count_index_sum(view->store->counts, &interval, counter->revision, work, count,
+                            &counter->piece.block_end)) {
+        return false;
+    }
+    move_to(counter, bytes_of(&counter->piece.block_end));
+    return true;
+}
+
+static void begin_piece(struct sr_key_counter *counter, struct sr_view *view)
+{
+    struct sr_bytes position = bytes_of(&counter->position);
+
+    counter->piece.work_left = sr_count_index_block(
+        view->store->counts, position, &counter->piece.block_end, &counter->piece.begins_block);
+    counter->piece.stored = 0;
+    sr_buf_clear(&counter->piece.begin);
+    sr_buf_append(&counter->piece.begin, position.data, position.size);
+}
+
+static void record_piece(const struct sr_key_counter *counter, struct sr_view *view)
+{
+    struct sr_interval piece = {bytes_of(&counter->piece.begin), bytes_of(&counter->position)};
+
+    sr_count_index_record(view->store->counts, &piece, counter->revision, counter->piece.stored);
+}
+
+/* Counts the keys that @scan, which shows hidden ones, returns. Errors as for sr_scan_step. */
+static int count_keys(struct sr_key_counter *counter, struct sr_view *view, struct sr_scan *scan,
+                      struct sr_work *work, int64_t *count, bool *found_erased, struct sr_err *err)
+{
+    for (;;) {
+        struct sr_bytes key;
+        struct sr_version version;
+        int status = sr_scan_step(scan, work, &key, &version, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        counter->piece.stored++;
+        if (sr_hidden_find(view->erasure, key) != NULL) {
+            continue;
+        }
+        status = sr_view_check_erased(view, key, &version, counter->revision, work, err);
+        if (status != SR_OK && status != SR_NOT_FOUND) {
+            return status;
+        }
+        *count += status == SR_OK;
+        *found_erased |= status == SR_NOT_FOUND;
+    }
+}
+
+/* Scans until the piece ends or @work is exhausted. */
+static int scan_piece(struct sr_key_counter *counter, struct sr_view *view, struct sr_work *work,
+                      int64_t *count, bool *found_erased, struct sr_err *err)
+{
+    struct sr_bytes block_end = bytes_of(&counter->piece.block_end);
+    bool ends_block = !ends_before(counter->end, block_end);
+    struct sr_interval interval = {bytes_of(&counter->position),
+                                   ends_block ? block_end : counter->end};
+    size_t budget = work->left < counter->piece.work_left ? work->left : counter->piece.work_left;
+    struct sr_work part = {.left = budget, .compacted = -1};
+    struct sr_scan *scan = NULL;
+    int status = sr_scan_open(view, &interval, counter->revision, NULL, &scan, err);
+
+    if (status != SR_OK) {
+        return status;
+    }
+    view->shows_hidden = true;
+    status = count_keys(counter, view, scan, &part, count, found_erased, err);
+    view->shows_hidden = false;
+    sr_work_spend(work, 1 + budget - part.left);
+    counter->piece.work_left -= budget - part.left;
+    if (status == SR_AGAIN) {
+        move_past(counter, sr_scan_position(scan));
+    }
+    sr_scan_close(scan);
+    if (status != SR_AGAIN && status != SR_NOT_FOUND) {
+        return status;
+    }
+    bool is_block = counter->piece.work_left == 0;
+    if (status == SR_NOT_FOUND || sr_bytes_equal(bytes_of(&counter->position), interval.end)) {
+        move_to(counter, interval.end);
+        is_block |= counter->piece.begins_block && ends_block;
+        counter->piece.work_left = 0;
+    }
+    if (is_block) {
+        record_piece(counter, view);
+    }
+    return SR_OK;
+}
+
+int sr_key_counter_step(struct sr_key_counter *counter, struct sr_view *view, struct sr_work *work,
+                        int64_t *count, bool *found_erased, struct sr_err *err)
+{
+    sr_check(sr_key_counter_accepts(view));
+    while (!counter->is_done) {
+        if (work->left == 0) {
+            return SR_AGAIN;
+        }
+        if (counter->piece.work_left == 0) {
+            if (sum_blocks(counter, view, work, count)) {
+                continue;
+            }
+            begin_piece(counter, view);
+        }
+        int status = scan_piece(counter, view, work, count, found_erased, err);
+        if (status != SR_OK) {
+            return status;
+        }
+    }
+    return SR_OK;
+}
