@@ -269,7 +269,7 @@
  * a put. But a restart reads all of them again, with their values: hence the second limit. */
 #define SR_INDEX_BUFFER_ENTRIES_MAX     200000
 #define SR_INDEX_BUFFER_VALUE_BYTES_MAX ((size_t)128 * 1024 * 1024)
-/* Records are split into chunks of this size in LMDB. Two fill a page, which avoids overflow
+/* Records are split into chunks of up to this size in LMDB. Two fill a page, which avoids overflow
  * pages. */
 #define SR_RECORD_CHUNK_BYTES 2012
 /* Maximum number of open views (LMDB readers): one for each client loop, plus snapshots and

@@ -125,12 +125,13 @@ static int remove_record(struct batch *batch, size_t encrypted_name_size,
 
     digests->sums[SR_DIGEST_LOG] -=
         sr_table_digest_version(digests, version->mod_revision, version->sub);
-    for (size_t chunk = 0; chunk * SR_RECORD_CHUNK_BYTES < size; chunk++) {
+    for (size_t chunk = 0, removed = 0; removed < size; chunk++) {
         MDB_val data;
         if (sr_record_find_chunk(batch->log, version, chunk, &data, err) != SR_OK) {
             return sr_err_prefix(err, "compaction");
         }
         size = chunk == 0 ? sr_record_bytes(&data, encrypted_name_size, version) : size;
+        removed += data.mv_size;
         int status = mdb_cursor_del(batch->log, 0);
         if (status != 0) {
             return sr_lmdb_failed(status, "compaction: remove record", err);

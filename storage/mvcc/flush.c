@@ -32,27 +32,6 @@ struct flush {
     int64_t limit;   /* how far compaction may go */
 };
 
-/* Appends @record to the log table in chunks. */
-static int put_chunks(MDB_cursor *cursor, const struct sr_version *version, struct sr_bytes record,
-                      struct sr_err *err)
-{
-    uint8_t bytes[SR_LOG_KEY_BYTES];
-    uint16_t chunk = 0;
-
-    for (size_t at = 0; at < record.size; at += SR_RECORD_CHUNK_BYTES) {
-        size_t left = record.size - at;
-        MDB_val key = {sizeof(bytes), bytes};
-        MDB_val data = sr_lmdb_val((struct sr_bytes){
-            record.data + at, left < SR_RECORD_CHUNK_BYTES ? left : SR_RECORD_CHUNK_BYTES});
-        sr_log_key_pack(bytes, version->mod_revision, version->sub, chunk++);
-        int status = mdb_cursor_put(cursor, &key, &data, MDB_APPEND);
-        if (status != 0) {
-            return sr_lmdb_failed(status, "write log", err);
-        }
-    }
-    return SR_OK;
-}
-
 static int put_record(struct flush *flush, MDB_cursor *cursor,
                       const struct sr_memtable_entry *entry, struct sr_buf *plain,
                       struct sr_err *err)
@@ -69,8 +48,8 @@ static int put_record(struct flush *flush, MDB_cursor *cursor,
     struct sr_table_digests *digests = &flush->store->lmdb.digests;
     digests->sums[SR_DIGEST_LOG] +=
         sr_table_digest_version(digests, version->mod_revision, version->sub);
-    return put_chunks(cursor, version, (struct sr_bytes){flush->scratch.data, flush->scratch.size},
-                      err);
+    return sr_record_append(&flush->store->lmdb, cursor, version,
+                            (struct sr_bytes){flush->scratch.data, flush->scratch.size}, err);
 }
 
 static int put_log(struct flush *flush, struct sr_err *err)

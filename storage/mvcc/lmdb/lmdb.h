@@ -7,8 +7,8 @@
  *    epoch    number u32                salt 32, data key ID u32
  *    idx      encrypted name,           encrypted header; ordered by name, newest first
  *             ~revision u64             also the links of long keys (links.h)
- *    log      revision u64, sub u32,    encrypted name, header, and value, split into chunks of
- *             chunk u16                 SR_RECORD_CHUNK_BYTES; new events are only appended
+ *    log      revision u64, sub u32,    encrypted name, header, and value, split into chunks that
+ *             chunk u16                 fill the pages; new events are only appended
  *    request  see request_ids.h
  *    audit    see audit_table.h
  *    lease, attached  see leases.h
@@ -66,6 +66,7 @@ struct sr_lmdb {
     struct sr_name_cipher *codec;
     struct sr_session session;
     struct sr_table_digests digests; /* flush thread: including its open transaction */
+    size_t log_free_bytes;           /* flush thread: an estimate, for the last leaf of the log */
     uint32_t names_data_key_id;
     struct sr_counter encrypted; /* values encrypted since open */
 };

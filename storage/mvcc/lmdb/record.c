@@ -11,6 +11,13 @@
 #define AAD_BYTES     (1 + SR_ENCRYPTED_NAME_BYTES_MAX + 12)
 #define PADDING_START 0x80 /* then zeros, as in ISO/IEC 7816-4 */
 
+/* What LMDB needs for a leaf, and for each chunk in it: a node header, a key, and an offset. */
+#define LEAF_HEADER_BYTES    16
+#define CHUNK_OVERHEAD_BYTES (8 + SR_LOG_KEY_BYTES + 2)
+/* Only the last chunk of a record is smaller. */
+#define CHUNK_BYTES_MIN 512
+
+_Static_assert(2 + SR_ENCRYPTED_NAME_BYTES_MAX <= CHUNK_BYTES_MIN, "the first chunk has the name");
 _Static_assert(SR_KEY_BYTES_MAX / 400 <= UINT8_MAX, "a byte holds the number of a key's links");
 
 int sr_idx_key_parse(const MDB_val *val, struct sr_bytes *ret_encrypted_name, int64_t *ret_revision,
@@ -122,6 +129,44 @@ int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
     }
     return sr_value_encrypt(lmdb, txn, SR_DOMAIN_RECORD, aad_of(aad, 'l', name, version),
                             (struct sr_bytes){value->data, value->size}, out, err);
+}
+
+static size_t leaves_of(MDB_cursor *cursor)
+{
+    MDB_stat stat = {0};
+
+    (void)mdb_stat(mdb_cursor_txn(cursor), mdb_cursor_dbi(cursor), &stat);
+    return stat.ms_leaf_pages;
+}
+
+/* LMDB never revisits a leaf when it appends, so a chunk that does not fit into the last one is
+ * shortened to fill it. A wrong estimate of the free space lasts only until the next leaf. */
+int sr_record_append(struct sr_lmdb *lmdb, MDB_cursor *cursor, const struct sr_version *version,
+                     struct sr_bytes record, struct sr_err *err)
+{
+    uint8_t bytes[SR_LOG_KEY_BYTES];
+    size_t size;
+
+    for (size_t at = 0, chunk = 0; at < record.size; at += size, chunk++) {
+        size_t space = lmdb->log_free_bytes;
+        size = record.size - at < SR_RECORD_CHUNK_BYTES ? record.size - at : SR_RECORD_CHUNK_BYTES;
+        if (size + CHUNK_OVERHEAD_BYTES > space &&
+            space >= CHUNK_BYTES_MIN + CHUNK_OVERHEAD_BYTES) {
+            size = space - CHUNK_OVERHEAD_BYTES;
+        }
+        MDB_val key = {sizeof(bytes), bytes};
+        MDB_val data = sr_lmdb_val((struct sr_bytes){record.data + at, size});
+        size_t leaves = leaves_of(cursor);
+        sr_log_key_pack(bytes, version->mod_revision, version->sub, (uint16_t)chunk);
+        int status = mdb_cursor_put(cursor, &key, &data, MDB_APPEND);
+        if (status != 0) {
+            return sr_lmdb_failed(status, "write log", err);
+        }
+        size_t used = CHUNK_OVERHEAD_BYTES + size + size % 2;
+        space = leaves_of(cursor) > leaves ? lmdb->page_bytes - LEAF_HEADER_BYTES : space;
+        lmdb->log_free_bytes = space > used ? space - used : 0;
+    }
+    return SR_OK;
 }
 
 /* Reads the fields before a record's links, which are all in its first chunk. Returns the size of
@@ -270,16 +315,16 @@ static int join_chunks(struct sr_decryptor *decryptor, MDB_cursor *cursor,
         sr_read_ahead(&decryptor->log_ahead, ret->mv_data, decryptor->lmdb->page_bytes);
         size = chunk == 0 ? sr_record_bytes(ret, encrypted_name_size, version) : size;
         size_t left = size - scratch->size;
-        size_t want = left < SR_RECORD_CHUNK_BYTES ? left : SR_RECORD_CHUNK_BYTES;
-        if (ret->mv_size != want) {
+        if (ret->mv_size > left || ret->mv_size > SR_RECORD_CHUNK_BYTES ||
+            (ret->mv_size < left && ret->mv_size < CHUNK_BYTES_MIN)) {
             return sr_err_set(err, SR_CORRUPT,
-                              "revision %lld: record chunk %zu has %zu bytes, expected %zu",
-                              (long long)version->mod_revision, chunk, ret->mv_size, want);
+                              "revision %lld: record chunk %zu has %zu bytes, with %zu left",
+                              (long long)version->mod_revision, chunk, ret->mv_size, left);
         }
-        if (want == size) {
+        if (ret->mv_size == size) {
             return SR_OK;
         }
-        sr_buf_append(scratch, ret->mv_data, want);
+        sr_buf_append(scratch, ret->mv_data, ret->mv_size);
     }
     *ret = (MDB_val){size, scratch->data};
     return SR_OK;

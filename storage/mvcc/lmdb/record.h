@@ -95,6 +95,10 @@ struct sr_record {
 int sr_record_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes key,
                       const struct sr_version *version, struct sr_buf *value, struct sr_buf *out,
                       struct sr_err *err);
+/* Flush thread: appends @record, that of @version, to the log table through @cursor. It is split
+ * into chunks of up to SR_RECORD_CHUNK_BYTES, whose sizes depend on the free space in the table. */
+int sr_record_append(struct sr_lmdb *lmdb, MDB_cursor *cursor, const struct sr_version *version,
+                     struct sr_bytes record, struct sr_err *err);
 /* Finds the encrypted name in @first, the first chunk of a record. Returns false if malformed. */
 bool sr_record_name(const MDB_val *first, struct sr_bytes *ret_encrypted_name);
 /* Set @links to those in the record of @version, through @cursor on the log table. They are not

@@ -46,7 +46,7 @@ static uint64_t hash_row(const struct sr_table_digests *digests, enum sr_digest_
     if (table == SR_DIGEST_META) {
         return hash_meta_row(digests, key, value);
     }
-    /* The first chunk of a record determines how many chunks follow. */
+    /* The first chunk of a record determines the size of those that follow. */
     if (table == SR_DIGEST_LOG && key.mv_size == SR_LOG_KEY_BYTES &&
         (bytes[SR_LOG_KEY_BYTES - 2] | bytes[SR_LOG_KEY_BYTES - 1]) != 0) {
         return 0;

@@ -110,6 +110,43 @@ static void a_key_of_280_bytes_takes_less_than_530(void **state)
     assert_in_range(bytes_a_key(NULL), 280, 490);
 }
 
+/* The records are flushed a few at a time, read back, and then compacted away. */
+static void records_of_any_size_fill_their_pages(void **state)
+{
+    static const size_t sizes[] = {1400, 2048, 3000, 16384};
+    static uint8_t value[16384];
+    uint64_t seed = 1;
+    (void)state;
+    for (size_t i = 0; i < sizeof(value); i++) {
+        value[i] = (uint8_t)('a' + fixture_random(&seed) % 26);
+    }
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+        struct fixture fixture;
+        struct sr_bytes bytes = {value, sizes[i]};
+        fixture_init(&fixture);
+        fixture_open(&fixture);
+        int64_t empty = table_bytes(&fixture.store->lmdb);
+        for (int put = 1; put <= 300; put++) {
+            fixture_change(&fixture, 0, sr_bytes_of("key"), &bytes);
+            fixture_publish(&fixture);
+            if (put % 20 == 0) {
+                fixture_flush(&fixture);
+            }
+        }
+        int64_t each = (table_bytes(&fixture.store->lmdb) - empty) / 300;
+        assert_in_range(each, sizes[i], sizes[i] + sizes[i] / 4);
+        fixture_reopen(&fixture);
+        for (int64_t revision = 2; revision <= 301; revision++) {
+            assert_memory_equal(fixture_get(&fixture, "key", revision), value, 255);
+        }
+        fixture_compact(&fixture, 301);
+        fixture_finish_compaction(&fixture);
+        assert_in_range(table_bytes(&fixture.store->lmdb) - empty, sizes[i], 65536);
+        fixture_reopen(&fixture);
+        fixture_close(&fixture);
+    }
+}
+
 /* Long names spread the index over many leaves, so one index batch writes fewer headers than a
  * memtable adds. */
 static void a_large_index_keeps_up_between_flushes(void **state)
@@ -137,6 +174,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(extreme_header_values_round_trip),
         cmocka_unit_test(a_key_of_280_bytes_takes_less_than_530),
+        cmocka_unit_test(records_of_any_size_fill_their_pages),
         cmocka_unit_test(a_large_index_keeps_up_between_flushes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
