@@ -218,6 +218,10 @@ storage:
   disk_reserve_bytes: 268435456
   # Puts are also rejected when more of the database than this is in use. 0: only the disk limits it.
   quota_bytes: 0
+  # This node compresses values of at least this size, each on its own, before it proposes them. Smaller
+  # ones cost more to read than they save. 0: off; docs/security.md describes what a compressed size
+  # reveals. At most 4 MiB. Members may differ, and all of them read compressed values.
+  compression_min_bytes: 4096
   # How much history is kept: a duration of up to 366d, or a number of revisions. Set at most one. With
   # 0 for both, only clients compact. The leader compacts every hour, or every tenth of the duration if
   # that is shorter, or every 5 minutes by revisions. Use the same values on all members.

@@ -184,7 +184,8 @@ enum sr_grpc_code {
     X(TOO_MANY_LEASES, RESOURCE_EXHAUSTED, "strongroom: a cluster has at most 1048576 leases")     \
     X(EXPORT_DENIED, PERMISSION_DENIED,                                                            \
       "strongroom: an etcd snapshot is unencrypted and requires the role `export`, which even "    \
-      "root must be granted")
+      "root must be granted")                                                                      \
+    X(COMPRESSION_INVALID, INTERNAL, "strongroom: invalid sizes of compressed values")
 
 enum sr_api_error {
 #define X(name, code, text) SR_API_##name,

@@ -127,6 +127,7 @@ bool sr_put_command_unpack(struct sr_bytes packed, struct sr_put_command *ret)
     command->key_epoch = (uint32_t)take_number(&reader, 21, UINT32_MAX);
     command->subjects_known = take_number(&reader, 22, 1) != 0;
     command->request_digest = take_fixed(&reader, 23);
+    command->plain_sizes = take_bytes(&reader, 25);
     reader.failed |= command->request_id.len != 0 && command->request_id.len != SR_REQUEST_ID_BYTES;
     return is_consumed(&reader) && put.data != NULL && unpack_put(put, ret) &&
            (caller.data == NULL || unpack_caller(caller, ret));

@@ -201,7 +201,7 @@ static const struct sr_family store_families[] = {
     STORE(GAUGE, erasure_problems, "erasure_blocked_targets",
           "Targets where keys cannot be destroyed."),
     STORE(COUNTER, subject_decrypt_failures, "subject_decrypt_failures_total",
-          "Values that failed to decrypt although their subject was not erased."),
+          "Values that failed to decrypt or decompress although they were not erased."),
     STORE(COUNTER, apply_skipped, "apply_skipped_total",
           "Log entries skipped because they held no valid command."),
     STORE(HISTOGRAM, apply_duration, "apply_duration_seconds", "Time to apply one log entry."),

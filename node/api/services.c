@@ -41,6 +41,12 @@ static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom_
     return true;
 }
 
+static bool encode(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command)
+{
+    api_compress_values(api, command);
+    return api_encrypt_values(api, pending, command);
+}
+
 /* Whether an erasure or AuthEnable preceded the command in the log. */
 static bool is_stale(const struct api_pending *pending, enum sr_api_error error)
 {
@@ -53,7 +59,7 @@ static const struct api_hooks hooks = {.authenticate = api_authenticate_call,
                                        .audit = api_audit_admits,
                                        .rejected = api_audit_on_fail,
                                        .prepare = prepare,
-                                       .encrypt = api_encrypt_values,
+                                       .encode = encode,
                                        .is_stale = is_stale};
 
 struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin, struct sr_mailbox *mailbox)

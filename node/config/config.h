@@ -111,6 +111,7 @@ struct sr_config {
         uint64_t quota_bytes;          /* 0, the default: only the disk limits the database */
         uint64_t history_retention_ms; /* 0: no limit */
         uint64_t history_retention_revisions; /* 0: no limit; only one of the two is set */
+        uint64_t compression_min_bytes;       /* 0: values are not compressed */
         uint64_t start_check_bytes;           /* 0: startup checks everything */
         uint64_t scrub_bytes_per_second;
         uint64_t scrub_interval_ms;

@@ -243,6 +243,7 @@ static const struct sr_config_key config_keys[] = {
     NUMBER("storage.index_buffer_entries", storage.index_buffer_entries, 16, 10000000, SR_INDEX_BUFFER_ENTRIES_MAX),
     NUMBER("storage.disk_reserve_bytes", storage.disk_reserve_bytes, 0, TIB, 256 * MIB),
     NUMBER("storage.quota_bytes", storage.quota_bytes, 0, 64 * TIB, 0),
+    NUMBER("storage.compression_min_bytes", storage.compression_min_bytes, 0, 4 * MIB, 4096),
     DURATION("storage.history_retention", storage.history_retention_ms, 0, 366 * DAY, 30 * DAY, RELOAD),
     NUMBER("storage.history_retention_revisions", storage.history_retention_revisions, 0, UINT64_C(1000000000000), 0, RELOAD),
     NUMBER("storage.start_check_bytes", storage.start_check_bytes, 0, TIB, 64 * MIB),

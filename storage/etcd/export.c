@@ -28,7 +28,7 @@ struct export
     EVP_MD_CTX *digest;
     struct sr_subject_cipher *cipher;
     struct sr_system_record *erasure; /* one version for both passes; may be NULL */
-    struct sr_buf plain;
+    struct etcd_decoder decoder;
     struct sr_buf value;  /* of the pair that is being written */
     struct sr_buf leases; /* struct sr_lease of each: the snapshot has them before the keys */
 };
@@ -41,7 +41,7 @@ static int add_version(struct export *export, struct sr_snapshot_version *versio
     if (sr_hidden_find(export->erasure, version->key) != NULL) {
         return SR_OK;
     }
-    int status = etcd_pair_decrypt(export->cipher, version, &export->plain, err);
+    int status = etcd_pair_decode(&export->decoder, export->cipher, version, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
     }
@@ -272,7 +272,7 @@ int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
     sr_snapshot_reader_close(export.reader);
     EVP_MD_CTX_free(export.digest);
     sr_buf_wipe(&export.value);
-    sr_buf_wipe(&export.plain);
+    etcd_decoder_close(&export.decoder);
     sr_subject_cipher_free(export.cipher);
     sr_system_record_unref(export.erasure);
     sr_buf_close(&export.leases);

@@ -22,7 +22,7 @@ struct hasher {
     unsigned lookups;  /* with `view` */
     bool no_live_keys; /* no key is alive at the wanted revision */
     struct sr_buf value;
-    struct sr_buf plain;
+    struct etcd_decoder decoder;
 };
 
 static int renew_view(struct hasher *hasher, struct sr_err *err)
@@ -85,7 +85,7 @@ static int add_version(struct hasher *hasher, struct sr_snapshot_version *item, 
             return status == SR_NOT_FOUND ? SR_OK : status;
         }
     }
-    int status = etcd_pair_decrypt(sr_view_cipher(hasher->view), item, &hasher->plain, err);
+    int status = etcd_pair_decode(&hasher->decoder, sr_view_cipher(hasher->view), item, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
     }
@@ -148,6 +148,6 @@ int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *st
     sr_view_close(hasher.view);
     sr_snapshot_reader_close(reader);
     sr_buf_wipe(&hasher.value);
-    sr_buf_wipe(&hasher.plain);
+    etcd_decoder_close(&hasher.decoder);
     return status;
 }

@@ -37,16 +37,32 @@ size_t etcd_pair_pack(const struct sr_snapshot_version *item, uint8_t name[ETCD_
     return version->tombstone ? ETCD_TOMBSTONE_BYTES : ETCD_REVISION_BYTES;
 }
 
-int etcd_pair_decrypt(struct sr_subject_cipher *cipher, struct sr_snapshot_version *item,
-                      struct sr_buf *plain, struct sr_err *err)
+int etcd_pair_decode(struct etcd_decoder *decoder, struct sr_subject_cipher *cipher,
+                     struct sr_snapshot_version *item, struct sr_err *err)
 {
-    if (!item->version.encrypted) {
+    if (item->version.encrypted) {
+        struct sr_buf *out = &decoder->decrypted;
+        sr_buf_reserve(out, item->value.size);
+        int status = sr_subject_decrypt(cipher, item->key, item->value, out->data, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        item->value = (struct sr_bytes){out->data, item->value.size - SR_SUBJECT_OVERHEAD_BYTES};
+    }
+    if (item->version.plain_size == 0) {
         return SR_OK;
     }
-    sr_buf_reserve(plain, item->value.size);
-    int status = sr_subject_decrypt(cipher, item->key, item->value, plain->data, err);
-    if (status == SR_OK) {
-        item->value = (struct sr_bytes){plain->data, item->value.size - SR_SUBJECT_OVERHEAD_BYTES};
-    }
+    struct sr_buf *out = &decoder->decompressed;
+    sr_buf_clear(out);
+    int status =
+        sr_decompress(&decoder->decompressor, item->value, item->version.plain_size, out, err);
+    item->value = (struct sr_bytes){out->data, out->size};
     return status;
+}
+
+void etcd_decoder_close(struct etcd_decoder *decoder)
+{
+    sr_decompressor_close(&decoder->decompressor);
+    sr_buf_wipe(&decoder->decrypted);
+    sr_buf_wipe(&decoder->decompressed);
 }

@@ -6,6 +6,7 @@
 #define SR_STORAGE_ETCD_PAIR_H
 
 #include "storage/etcd/layout.h"
+#include "storage/mvcc/compression.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/snapshot/format.h"
 
@@ -14,9 +15,17 @@
 size_t etcd_pair_pack(const struct sr_snapshot_version *item, uint8_t name[ETCD_TOMBSTONE_BYTES],
                       struct sr_buf *value);
 
-/* If the value of @item is encrypted, decrypts it into @plain, which the caller wipes. Errors are
- * as for sr_subject_decrypt. */
-int etcd_pair_decrypt(struct sr_subject_cipher *cipher, struct sr_snapshot_version *item,
-                      struct sr_buf *plain, struct sr_err *err);
+/* Holds the value that etcd_pair_decode produced last. The zero value is ready for use. */
+struct etcd_decoder {
+    struct sr_decompressor decompressor;
+    struct sr_buf decrypted;
+    struct sr_buf decompressed;
+};
+
+/* Replaces the value of @item with the one that the client put. Errors are as for
+ * sr_subject_decrypt and sr_decompress. */
+int etcd_pair_decode(struct etcd_decoder *decoder, struct sr_subject_cipher *cipher,
+                     struct sr_snapshot_version *item, struct sr_err *err);
+void etcd_decoder_close(struct etcd_decoder *decoder); /* wipes */
 
 #endif

@@ -22,10 +22,18 @@ struct sr_version {
     int64_t version; /* 1 at creation */
     int64_t lease;
     uint32_t sub;        /* position within its revision */
-    uint32_t value_size; /* of the plaintext */
+    uint32_t value_size; /* as stored: after compression and its subject's encryption */
+    uint32_t plain_size; /* before compression (compression.h); 0: the value is not compressed */
     bool tombstone;      /* then create_revision and version are 0 */
     bool encrypted;      /* the value is encrypted with its subject's key (subject_value.h) */
 };
+
+/* The size of the value in a response, plus the overhead of its subject's encryption at most.
+ * Limits on memory and work use this size. */
+static inline uint32_t sr_version_plain_size(const struct sr_version *version)
+{
+    return version->plain_size > 0 ? version->plain_size : version->value_size;
+}
 
 /* A work budget. Each key examined costs one unit, and reading a value one more per KiB. A deleted
  * key counts only if it was deleted after @compacted, because older tombstones still exist on some
@@ -49,7 +57,7 @@ static inline void sr_work_spend_key(struct sr_work *work, struct sr_bytes key)
 
 static inline void sr_work_spend_value(struct sr_work *work, const struct sr_version *version)
 {
-    sr_work_spend(work, version->value_size / 1024);
+    sr_work_spend(work, sr_version_plain_size(version) / 1024);
 }
 
 /* ---- Reading, on the thread that opened the view ---- */

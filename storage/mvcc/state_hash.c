@@ -14,7 +14,8 @@ enum {
     EVENT_COMPACTION = 3,
     /* 4 and 5, among others, are system record events (storage/state/system_records.c). */
     EVENT_LEASE = 6,
-    EVENT_ENCRYPTED_PUT = 12
+    EVENT_ENCRYPTED_PUT = 12,
+    EVENT_PLAIN_SIZE = 128 /* precedes the put of a compressed value */
 };
 
 struct sr_statehash {
@@ -59,6 +60,11 @@ void sr_statehash_event(struct sr_statehash *hash, struct sr_bytes key, struct s
                         const struct sr_version *version)
 {
     uint8_t head[1 + 4 + 4 + 4 + 4 * 8];
+    if (version->plain_size > 0) {
+        head[0] = EVENT_PLAIN_SIZE;
+        sr_put_u32(head + 1, version->plain_size);
+        update(hash, head, 1 + 4);
+    }
     head[0] = version->tombstone   ? EVENT_DELETE
               : version->encrypted ? EVENT_ENCRYPTED_PUT
                                    : EVENT_PUT;

@@ -6,7 +6,8 @@
  *    H' = SHA-256(H || revision || events of the revision, in order)
  *
  * The links cover plaintext names, values, and metadata, so two nodes that applied the same entries
- * have the same hash although their encryption keys differ. One thread at a time.
+ * have the same hash although their encryption keys differ. A compressed value is hashed as the log
+ * has it, so the hash does not depend on any node's zstd. One thread at a time.
  */
 #ifndef SR_STORAGE_MVCC_STATE_HASH_H
 #define SR_STORAGE_MVCC_STATE_HASH_H

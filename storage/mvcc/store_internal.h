@@ -20,6 +20,7 @@
 #include <stdatomic.h>
 
 #include "storage/erasure/subject_cipher.h"
+#include "storage/mvcc/compression.h"
 #include "storage/mvcc/erasure/subject_file.h"
 #include "storage/mvcc/lmdb/index_buffer.h"
 #include "storage/mvcc/lmdb/lmdb.h"
@@ -183,6 +184,7 @@ struct sr_view {
     struct sr_decryptor decryptor;
     struct sr_buf scratch;
     struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
+    struct sr_decompressor decompressor;
     struct sr_system_record
         *erasure;      /* a reference, for hidden.h; NULL: no subject was ever hidden */
     bool shows_hidden; /* set briefly by code that must read hidden records */

@@ -75,6 +75,7 @@ void sr_view_free(struct sr_view *view)
     sr_decryptor_close(&view->decryptor);
     sr_buf_close(&view->scratch);
     sr_subject_cipher_free(view->cipher);
+    sr_decompressor_close(&view->decompressor);
     sr_free(view);
 }
 

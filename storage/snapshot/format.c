@@ -268,7 +268,7 @@ int sr_snapshot_request_read(struct sr_reader *reader, struct sr_dedup_entry **r
 
 size_t sr_snapshot_version_bytes(const struct sr_snapshot_version *version)
 {
-    return 8 + 2 + SR_HEADER_BYTES + version->key.size + version->value.size;
+    return 8 + 2 + sr_header_bytes(&version->version) + version->key.size + version->value.size;
 }
 
 void sr_snapshot_version_pack(const struct sr_snapshot_version *version, struct sr_buf *chunk)
@@ -277,7 +277,7 @@ void sr_snapshot_version_pack(const struct sr_snapshot_version *version, struct 
     sr_check(version->value.size == version->version.value_size);
     sr_buf_append_u64(chunk, (uint64_t)version->version.mod_revision);
     sr_buf_append_u16(chunk, (uint16_t)version->key.size);
-    sr_header_pack(sr_buf_extend(chunk, SR_HEADER_BYTES), &version->version);
+    sr_header_pack(sr_buf_extend(chunk, sr_header_bytes(&version->version)), &version->version);
     sr_buf_append(chunk, version->key.data, version->key.size);
     sr_buf_append(chunk, version->value.data, version->value.size);
 }
@@ -287,14 +287,13 @@ int sr_snapshot_version_read(struct sr_reader *reader, struct sr_snapshot_versio
 {
     uint64_t revision = sr_read_u64(reader);
     uint16_t key_size = sr_read_u16(reader);
-    struct sr_bytes header = sr_read_bytes(reader, SR_HEADER_BYTES);
     int status;
 
     if (reader->failed || revision == 0 || revision >= SR_SNAPSHOT_END || key_size == 0 ||
         key_size > SR_KEY_BYTES_MAX) {
         return sr_err_set(err, SR_CORRUPT, "truncated or invalid key version");
     }
-    status = sr_header_unpack(header.data, (int64_t)revision, &ret->version, err);
+    status = sr_header_read(reader, (int64_t)revision, &ret->version, err);
     if (status != SR_OK) {
         return status;
     }

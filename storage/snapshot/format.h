@@ -20,7 +20,7 @@
  *    'R' requests number u64, size u32 and record (storage/mvcc/dedup/request_record.h)
  *    'A' audit    size u32 and block (storage/audit/block.h). A position counts their entries in
  *                 `request`, after the last request
- *    'V' versions revision u64, name size u16, header 32 (storage/mvcc/lmdb/header.h), name,
+ *    'V' versions revision u64, name size u16, header (storage/mvcc/lmdb/header.h), name,
  *                 value; only those that a compaction to the compact revision would keep
  *    'T' trailer  requests u64, versions u64, bytes of the preceding chunks u64
  *

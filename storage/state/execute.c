@@ -16,6 +16,7 @@
 #include "storage/state/cluster/membership.h"
 #include "storage/state/erasure/subject_command.h"
 #include "storage/state/erasure/subject_result.h"
+#include "storage/state/kv/command_values.h"
 #include "storage/state/kv/revision.h"
 #include "storage/state/kv/revision_times.h"
 #include "storage/state/kv/txn.h"
@@ -59,8 +60,9 @@ static int apply_compaction(struct sr_store *store, struct sr_statehash *hash,
 
 /* Execute @command. Sets error and revision of @outcome and writes @reply. Fails only if the store
  * fails, or with SR_FORMAT for an operation that this version does not know. */
-static int execute(struct sr_store *store, const Strongroom__Command *command,
-                   struct sr_outcome *outcome, struct sr_reply *reply, struct sr_err *err)
+static int execute_operation(struct sr_store *store, const Strongroom__Command *command,
+                             struct sr_plain_sizes *plain_sizes, struct sr_outcome *outcome,
+                             struct sr_reply *reply, struct sr_err *err)
 {
     struct sr_change change = sr_change_begin(store, store->apply_context->hash);
     int status = SR_OK;
@@ -68,6 +70,7 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
                          ? &store->apply_context->audit.description.keys
                          : NULL;
     change.patterns = &store->apply_context->patterns;
+    change.plain_sizes = plain_sizes;
     change.subjects_known = sr_subjects_are_known(store, command);
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_PUT:
@@ -125,6 +128,20 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
         status = sr_change_end(&change, err);
     }
     outcome->revision = store->apply.revision;
+    return status;
+}
+
+static int execute(struct sr_store *store, const Strongroom__Command *command,
+                   struct sr_outcome *outcome, struct sr_reply *reply, struct sr_err *err)
+{
+    struct sr_plain_sizes plain_sizes = {0};
+    int status = SR_OK;
+    outcome->revision = store->apply.revision;
+    outcome->error = sr_plain_sizes_open(&plain_sizes, command);
+    if (outcome->error == SR_API_NONE) {
+        status = execute_operation(store, command, &plain_sizes, outcome, reply, err);
+    }
+    sr_plain_sizes_close(&plain_sizes);
     return status;
 }
 

@@ -10,7 +10,7 @@ from harness import messages as m
 
 KEYS = [b"a", b"a\0", b"ab", b"b", b"b1", b"c", b"d", b"\xff"]
 ENDS = [b"\0", b"b", b"c", b"b\0", b"\xff", b"a"]
-VALUES = [b"", b"1", b"2", b"10", b"\0"]
+VALUES = [b"", b"1", b"2", b"10", b"\0", b"1" * 100, b"1" * 99 + b"0"]  # the last two are compressed
 LEASES = [7, 1 << 62, -3]
 REVISIONS = {"revision", "min_mod_revision", "max_mod_revision", "min_create_revision",
              "max_create_revision", "create_revision", "mod_revision", "start_revision", "rev"}

@@ -141,7 +141,7 @@ class Strongroom(Server):
     """With several nodes, requests go to a follower."""
 
     def __init__(self, directory, size=1):
-        self.cluster = Cluster(directory, size, election_timeout_ms=2000)
+        self.cluster = Cluster(directory, size, election_timeout_ms=2000, storage={"compression_min_bytes": 64})
         self.cluster.start()
         self.cluster.wait_caught_up()
         node = (self.cluster.followers() or self.cluster.nodes)[0]

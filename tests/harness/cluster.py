@@ -156,7 +156,8 @@ class Node:
                "private_key": pki.path(f"{self.name}.key"),
                "ca": pki.path("ca.crt")}
         master_key = self.master_key or {"file": self.master_key_path}
-        storage = {"disk_reserve_bytes": 1 << 20, **self.cluster.storage}
+        # Tests fill logs and disks with repetitive values, and count on their size.
+        storage = {"disk_reserve_bytes": 1 << 20, "compression_min_bytes": 0, **self.cluster.storage}
         return {
             "name": self.name,
             "data_dir": self.data_dir,

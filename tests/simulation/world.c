@@ -155,6 +155,9 @@ static void configure(struct world *world)
     if (world_chance(world, 3)) {
         world->config.raft.rollback_timeout_ms = 0; /* never */
     }
+    if (world->options.seed % 4 >= 2) { /* the clients' values are smaller than the default */
+        world->config.storage.compression_min_bytes = 64;
+    }
     audit_init(world);
 }
 

@@ -105,8 +105,8 @@ struct api_hooks {
     /* Adds the caller's identity to @command, using @caller as storage. */
     bool (*prepare)(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command,
                     Strongroom__Caller *caller);
-    /* Encrypts the values in @command, after its size has been validated. */
-    bool (*encrypt)(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command);
+    /* Compresses and encrypts the values in @command, after its size has been validated. */
+    bool (*encode)(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command);
     /* Whether apply returned @error because those two used stale state, so a retry can succeed. */
     bool (*is_stale)(const struct api_pending *pending, enum sr_api_error error);
 };

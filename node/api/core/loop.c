@@ -179,7 +179,7 @@ struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr
                         const struct api_service *const *services, const struct api_hooks *hooks)
 {
     sr_check(hooks->authenticate && hooks->authorize && hooks->audit && hooks->rejected &&
-             hooks->prepare && hooks->encrypt && hooks->is_stale);
+             hooks->prepare && hooks->encode && hooks->is_stale);
     struct sr_api *api = sr_zalloc(sizeof(*api));
     *api = (struct sr_api){
         .env = env, .hooks = hooks, .services = services, .origin = origin, .mailbox = mailbox};

@@ -76,7 +76,7 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
     }
     enum sr_api_error error = sr_validate_size(strongroom__command__get_packed_size(command),
                                                api->env->request_bytes_max);
-    if (error == SR_API_NONE && !api->hooks->encrypt(api, pending, command)) {
+    if (error == SR_API_NONE && !api->hooks->encode(api, pending, command)) {
         return NULL;
     }
     if (error != SR_API_NONE || (error = submit(api, command)) != SR_API_NONE) {

@@ -11,9 +11,11 @@
 #include <string.h>
 
 #include "node/api/auth/auth.h"
+#include "node/config/config.h"
 #include "proto/budgets.h"
 #include "proto/message.h"
 #include "proto/validate.h"
+#include "storage/state/kv/command_values.h"
 #include "storage/state/kv/response.h"
 
 /* ---- Writes ---- */
@@ -354,6 +356,24 @@ static void handle_delete_range(struct sr_api *api, struct sr_call *call, Protob
     }
 }
 
+void api_compress_values(struct sr_api *api, Strongroom__Command *command)
+{
+    const struct sr_config *config = api->env->config;
+    sr_command_compress(api_state(api, &api_kv_service), command,
+                        config != NULL ? config->storage.compression_min_bytes : 0);
+}
+
+static void *open_kv(struct sr_api *api)
+{
+    (void)api;
+    return sr_command_compressor_new();
+}
+
+static void close_kv(void *state)
+{
+    sr_command_compressor_free(state);
+}
+
 static const struct api_method methods[] = {
     {"/etcdserverpb.KV/Range", &etcdserverpb__range_request__descriptor, handle_range, .flags = 0,
      .flags_for = range_flags},
@@ -368,4 +388,4 @@ static const struct api_method methods[] = {
     {0},
 };
 
-const struct api_service api_kv_service = {.methods = methods};
+const struct api_service api_kv_service = {.methods = methods, .open = open_kv, .close = close_kv};

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decrypts subject-encrypted values through a view.
+ * Decrypts and decompresses values through a view.
  */
 #include "storage/mvcc/erasure/subject_value.h"
 
@@ -24,12 +24,9 @@ struct sr_subject_cipher *sr_view_cipher(struct sr_view *view)
     return view->cipher;
 }
 
-int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
-                    struct sr_err *err)
+/* Counts a value that a faulty member wrote, and hides it from apply. */
+static int check_decoded(struct sr_view *view, int status)
 {
-    int status = sr_subject_decrypt(sr_view_cipher(view), key,
-                                    (struct sr_bytes){value->data, value->size}, value->data, err);
-    value->size = status == SR_OK ? value->size - SR_SUBJECT_OVERHEAD_BYTES : 0;
     if (status != SR_KEY) {
         return status;
     }
@@ -37,11 +34,44 @@ int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *va
     return view == view->store->writer ? SR_NOT_FOUND : status;
 }
 
-int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
-                        struct sr_buf *value, struct sr_err *err)
+int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
+                    struct sr_err *err)
+{
+    int status = sr_subject_decrypt(sr_view_cipher(view), key,
+                                    (struct sr_bytes){value->data, value->size}, value->data, err);
+    value->size = status == SR_OK ? value->size - SR_SUBJECT_OVERHEAD_BYTES : 0;
+    return check_decoded(view, status);
+}
+
+int sr_view_decompress(struct sr_view *view, const struct sr_version *version,
+                       struct sr_bytes frame, struct sr_buf *out, struct sr_err *err)
+{
+    return check_decoded(view,
+                         sr_decompress(&view->decompressor, frame, version->plain_size, out, err));
+}
+
+static int read_decrypted(struct sr_view *view, struct sr_bytes key,
+                          const struct sr_version *version, struct sr_buf *value,
+                          struct sr_err *err)
 {
     int status = sr_view_value(view, key, version, value, err);
     return status == SR_OK && version->encrypted ? sr_view_decrypt(view, key, value, err) : status;
+}
+
+int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
+                        struct sr_buf *value, struct sr_err *err)
+{
+    if (version->plain_size == 0) {
+        return read_decrypted(view, key, version, value, err);
+    }
+    struct sr_buf frame = {0};
+    int status = read_decrypted(view, key, version, &frame, err);
+    if (status == SR_OK) {
+        status = sr_view_decompress(view, version, (struct sr_bytes){frame.data, frame.size}, value,
+                                    err);
+    }
+    sr_buf_wipe(&frame);
+    return status;
 }
 
 int sr_view_response_value(struct sr_view *view, struct sr_bytes key,
@@ -49,8 +79,8 @@ int sr_view_response_value(struct sr_view *view, struct sr_bytes key,
                            struct sr_err *err)
 {
     struct sr_buf *subjects = view->response_subjects;
-    if (subjects == NULL) {
-        return sr_view_plain_value(view, key, version, value, err);
+    if (subjects == NULL || !version->encrypted) {
+        return read_decrypted(view, key, version, value, err);
     }
     int status = sr_view_value(view, key, version, value, err);
     if (status != SR_OK) {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decrypts subject values for clients. The store keeps, copies, and hashes them in encrypted form;
- * they are decrypted last, on the thread of the view that read them. A version whose subject was
- * erased is treated as absent.
+ * Decrypts subject values, and decompresses values, for clients. The store keeps, copies, and
+ * hashes them as the log has them; they are decoded last, on the thread of the view that read them.
+ * A version whose subject was erased is treated as absent.
  */
 #ifndef SR_STORAGE_MVCC_ERASURE_SUBJECT_VALUE_H
 #define SR_STORAGE_MVCC_ERASURE_SUBJECT_VALUE_H
@@ -20,10 +20,15 @@ struct sr_subject_cipher *sr_view_cipher(struct sr_view *view);
  * apply treats it as erased. In both cases @value is emptied. */
 int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
                     struct sr_err *err);
-/* Reads the value of @version into the empty @value, decrypting it if necessary. */
+/* Appends the content of @frame, the decrypted value of the compressed @version, to @out. An
+ * invalid frame fails like an invalid ciphertext. */
+int sr_view_decompress(struct sr_view *view, const struct sr_version *version,
+                       struct sr_bytes frame, struct sr_buf *out, struct sr_err *err);
+/* Reads the value of @version into the empty @value, as the client put it. */
 int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
                         struct sr_buf *value, struct sr_err *err);
-/* The same for an encrypted value that goes into a response; the view records its subject. */
+/* The same for a value that goes into a response, except that it stays compressed. The view records
+ * its subject. */
 int sr_view_response_value(struct sr_view *view, struct sr_bytes key,
                            const struct sr_version *version, struct sr_buf *value,
                            struct sr_err *err);

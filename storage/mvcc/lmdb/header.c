@@ -5,29 +5,59 @@
 #include "storage/mvcc/lmdb/header.h"
 
 #include "base/check.h"
+#include "proto/limits.h"
 
-#define TOMBSTONE_BIT UINT32_C(0x80000000)
-#define ENCRYPTED_BIT UINT32_C(0x40000000)
+#define TOMBSTONE_BIT  UINT32_C(0x80000000)
+#define ENCRYPTED_BIT  UINT32_C(0x40000000)
+#define COMPRESSED_BIT UINT32_C(0x20000000)
+#define FLAG_BITS      (TOMBSTONE_BIT | ENCRYPTED_BIT | COMPRESSED_BIT)
 
 static int invalid_header(int64_t revision, struct sr_err *err)
 {
     return sr_err_set(err, SR_CORRUPT, "revision %lld: invalid header", (long long)revision);
 }
 
-void sr_header_pack(uint8_t out[SR_HEADER_BYTES], const struct sr_version *version)
+/* Returns the end of the output. */
+static uint8_t *pack_plain_size(uint8_t *out, const struct sr_version *version)
 {
-    sr_check((version->value_size & (TOMBSTONE_BIT | ENCRYPTED_BIT)) == 0);
+    if (version->plain_size == 0) {
+        return out;
+    }
+    sr_put_u32(out, version->plain_size);
+    return out + 4;
+}
+
+/* This bounds the memory that decompression takes. */
+static void read_plain_size(struct sr_reader *reader, bool is_compressed,
+                            struct sr_version *version)
+{
+    version->plain_size = is_compressed ? sr_read_u32(reader) : 0;
+    if (is_compressed && (version->tombstone || version->plain_size == 0 ||
+                          version->plain_size > SR_REQUEST_BYTES_CEILING)) {
+        reader->failed = true;
+    }
+}
+
+void sr_header_pack(uint8_t *out, const struct sr_version *version)
+{
+    sr_check((version->value_size & FLAG_BITS) == 0);
     sr_put_u64(out, (uint64_t)version->create_revision);
     sr_put_u64(out + 8, (uint64_t)version->version);
     sr_put_u64(out + 16, (uint64_t)version->lease);
     sr_put_u32(out + 24, version->sub);
     sr_put_u32(out + 28, version->value_size | (version->tombstone ? TOMBSTONE_BIT : 0) |
-                             (version->encrypted ? ENCRYPTED_BIT : 0));
+                             (version->encrypted ? ENCRYPTED_BIT : 0) |
+                             (version->plain_size > 0 ? COMPRESSED_BIT : 0));
+    (void)pack_plain_size(out + 32, version);
 }
 
-int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
-                     struct sr_version *ret_version, struct sr_err *err)
+int sr_header_read(struct sr_reader *reader, int64_t revision, struct sr_version *ret_version,
+                   struct sr_err *err)
 {
+    const uint8_t *in = sr_read_bytes(reader, 32).data;
+    if (in == NULL) {
+        return invalid_header(revision, err);
+    }
     uint32_t size = sr_get_u32(in + 28);
     struct sr_version version = {
         .create_revision = (int64_t)sr_get_u64(in),
@@ -35,13 +65,14 @@ int sr_header_unpack(const uint8_t in[SR_HEADER_BYTES], int64_t revision,
         .version = (int64_t)sr_get_u64(in + 8),
         .lease = (int64_t)sr_get_u64(in + 16),
         .sub = sr_get_u32(in + 24),
-        .value_size = size & ~(TOMBSTONE_BIT | ENCRYPTED_BIT),
+        .value_size = size & ~FLAG_BITS,
         .encrypted = (size & ENCRYPTED_BIT) != 0,
         .tombstone = (size & TOMBSTONE_BIT) != 0,
     };
 
-    if (version.create_revision < 0 || version.create_revision > revision || version.version < 0 ||
-        (version.encrypted && (version.tombstone || version.version == 0))) {
+    read_plain_size(reader, (size & COMPRESSED_BIT) != 0, &version);
+    if (reader->failed || version.create_revision < 0 || version.create_revision > revision ||
+        version.version < 0 || (version.encrypted && (version.tombstone || version.version == 0))) {
         return invalid_header(revision, err);
     }
     *ret_version = version;
@@ -71,21 +102,26 @@ static void unpack_short(struct sr_reader *reader, struct sr_version *version)
     version->lease = (int64_t)sr_read_varint(reader);
 }
 
-static int check_end(const struct sr_reader *reader, int64_t revision, struct sr_err *err)
+static int unpack_end(struct sr_reader *reader, bool is_compressed, struct sr_version *version,
+                      struct sr_err *err)
 {
-    return reader->failed || reader->offset != reader->size ? invalid_header(revision, err) : SR_OK;
+    read_plain_size(reader, is_compressed, version);
+    return reader->failed || reader->offset != reader->size
+               ? invalid_header(version->mod_revision, err)
+               : SR_OK;
 }
 
 size_t sr_header_pack_index(uint8_t out[SR_ANY_HEADER_BYTES], const struct sr_version *version)
 {
     uint8_t *end = sr_put_varint(pack_short(out, version), version->sub);
-    sr_put_u32(end, version->value_size); /* a varint would reveal more than the padded record */
-    return (size_t)(end + 4 - out);
+    /* A varint would reveal more than the padded record. */
+    sr_put_u32(end, version->value_size | (version->plain_size > 0 ? COMPRESSED_BIT : 0));
+    return (size_t)(pack_plain_size(end + 4, version) - out);
 }
 
 size_t sr_header_pack_record(uint8_t out[SR_ANY_HEADER_BYTES], const struct sr_version *version)
 {
-    uint8_t *last = pack_short(out, version);
+    uint8_t *last = pack_plain_size(pack_short(out, version), version);
     *last = (uint8_t)(last + 1 - out);
     return *last;
 }
@@ -96,8 +132,9 @@ int sr_header_unpack_index(struct sr_bytes in, struct sr_version *version, struc
 
     unpack_short(&reader, version);
     version->sub = (uint32_t)sr_read_varint(&reader);
-    version->value_size = sr_read_u32(&reader);
-    return check_end(&reader, version->mod_revision, err);
+    uint32_t size = sr_read_u32(&reader);
+    version->value_size = size & ~COMPRESSED_BIT;
+    return unpack_end(&reader, (size & COMPRESSED_BIT) != 0, version, err);
 }
 
 int sr_header_unpack_record(struct sr_bytes in, struct sr_version *version, struct sr_err *err)
@@ -111,5 +148,5 @@ int sr_header_unpack_record(struct sr_bytes in, struct sr_version *version, stru
     struct sr_reader reader = {.data = in.data + in.size - size, .size = size - 1};
     unpack_short(&reader, version);
     version->value_size = (uint32_t)(in.size - size);
-    return check_end(&reader, revision, err);
+    return unpack_end(&reader, sr_reader_left(&reader) > 0, version, err);
 }

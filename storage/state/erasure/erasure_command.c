@@ -213,7 +213,7 @@ static int check_limits(struct step *step, struct sr_err *err)
         struct sr_bytes key;
         struct sr_version version;
         status = sr_scan_next(scan, &key, &version, err);
-        bytes += status == SR_OK ? key.size + version.value_size : 0;
+        bytes += status == SR_OK ? key.size + sr_version_plain_size(&version) : 0;
     }
     sr_scan_close(scan);
     step->error = status == SR_OK ? SR_API_SUBJECT_TOO_LARGE : SR_API_NONE;

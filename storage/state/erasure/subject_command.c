@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Encrypts and admits the subject values of a command, with one shared traversal. The message
- * nesting limit bounds the recursion.
+ * Encrypts and admits the subject values of a command.
  */
 #include "storage/state/erasure/subject_command.h"
 
@@ -10,57 +9,8 @@
 #include "proto/subject.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/kv/command_values.h"
 #include "storage/state/kv/range.h"
-
-struct walk {
-    enum sr_api_error (*visit)(void *arg, struct sr_bytes key, ProtobufCBinaryData *value,
-                               bool is_put);
-    void *arg;
-    enum sr_api_error error; /* the first; nothing is visited after it */
-};
-
-static void walk_txn(struct walk *walk, const Etcdserverpb__TxnRequest *txn);
-
-static void walk_put(struct walk *walk, Etcdserverpb__PutRequest *put)
-{
-    if (!put->ignore_value) {
-        walk->error = walk->visit(walk->arg, sr_bytes_from(put->key), &put->value, true);
-    }
-}
-
-static void walk_ops(struct walk *walk, Etcdserverpb__RequestOp *const *ops, size_t count)
-{
-    for (size_t i = 0; walk->error == SR_API_NONE && i < count; i++) {
-        if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-            walk_put(walk, ops[i]->request_put);
-        } else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            walk_txn(walk, ops[i]->request_txn);
-        }
-    }
-}
-
-static void walk_txn(struct walk *walk, const Etcdserverpb__TxnRequest *txn)
-{
-    for (size_t i = 0; walk->error == SR_API_NONE && i < txn->n_compare; i++) {
-        Etcdserverpb__Compare *compare = txn->compare[i];
-        if (compare->target_union_case == ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE) {
-            walk->error =
-                walk->visit(walk->arg, sr_bytes_from(compare->key), &compare->value, false);
-        }
-    }
-    walk_ops(walk, txn->success, txn->n_success);
-    walk_ops(walk, txn->failure, txn->n_failure);
-}
-
-static enum sr_api_error walk_command(struct walk walk, const Strongroom__Command *command)
-{
-    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
-        walk_put(&walk, command->put);
-    } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {
-        walk_txn(&walk, command->txn);
-    }
-    return walk.error;
-}
 
 /* ---- Encrypting ---- */
 
@@ -151,7 +101,7 @@ enum sr_api_error sr_subject_command_encrypt(struct sr_subject_encryptor *encryp
     encryptor->command = command;
     encryptor->configured = configured;
     encryptor->configured_count = count;
-    return walk_command((struct walk){.visit = encrypt_value, .arg = encryptor}, command);
+    return sr_command_visit_values(command, encrypt_value, encryptor);
 }
 
 /* ---- Applying ---- */
@@ -211,9 +161,8 @@ enum sr_api_error sr_subject_command_admit(struct sr_store *store,
 {
     struct admission admission = {store, patterns, command, store->apply.subjects.rows};
     sr_subject_patterns_update(patterns, store->system_records[SR_SYSTEM_ERASURE]);
-    return patterns->count == 0
-               ? SR_API_NONE
-               : walk_command((struct walk){.visit = admit_value, .arg = &admission}, command);
+    return patterns->count == 0 ? SR_API_NONE
+                                : sr_command_visit_values(command, admit_value, &admission);
 }
 
 bool sr_subject_register_put(struct sr_change *change, struct sr_bytes key, struct sr_bytes value)

@@ -88,7 +88,8 @@ static size_t content_size(struct sr_bytes key, const struct sr_version *version
 {
     return bytes_size(key.size) + number_size(version->create_revision) +
            number_size(version->mod_revision) + number_size(version->version) +
-           bytes_size(with_value ? version->value_size : 0) + number_size(version->lease);
+           bytes_size(with_value ? sr_version_plain_size(version) : 0) +
+           number_size(version->lease);
 }
 
 size_t sr_response_key_value_size(struct sr_bytes key, const struct sr_version *version,
@@ -116,21 +117,22 @@ static void put_until_value(struct sr_buf *buf, uint8_t tag, struct sr_bytes key
     out = put_number(out, SR_RESPONSE_NUMBER(KV_CREATE_REVISION), version->create_revision);
     out = put_number(out, SR_RESPONSE_NUMBER(KV_MOD_REVISION), version->mod_revision);
     out = put_number(out, SR_RESPONSE_NUMBER(KV_VERSION), version->version);
-    if (with_value && version->value_size > 0) {
+    if (with_value && sr_version_plain_size(version) > 0) {
         *out++ = SR_RESPONSE_BYTES(KV_VALUE);
-        out = sr_put_varint(out, version->value_size);
+        out = sr_put_varint(out, sr_version_plain_size(version));
     }
     buf->size = (size_t)(out - buf->data);
 }
 
-static int put_decrypted(struct sr_buf *buf, uint8_t tag, struct sr_view *view, struct sr_bytes key,
-                         struct sr_version version, struct sr_err *err)
+static int put_decoded(struct sr_buf *buf, uint8_t tag, struct sr_view *view, struct sr_bytes key,
+                       struct sr_version version, struct sr_err *err)
 {
     struct sr_buf value = {0};
     int status = sr_view_response_value(view, key, &version, &value, err);
     if (status == SR_OK) {
         version.value_size = (uint32_t)value.size;
-        sr_response_known_value(buf, tag, key, &version, (struct sr_bytes){value.data, value.size});
+        status = sr_response_known_value(buf, tag, view, key, &version,
+                                         (struct sr_bytes){value.data, value.size}, err);
     }
     sr_buf_wipe(&value);
     return status == SR_NOT_FOUND ? SR_OK : status;
@@ -140,8 +142,8 @@ int sr_response_key_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
                           struct sr_bytes key, const struct sr_version *version, bool with_value,
                           struct sr_err *err)
 {
-    if (with_value && version->encrypted) {
-        return put_decrypted(buf, tag, view, key, *version, err);
+    if (with_value && (version->encrypted || version->plain_size > 0)) {
+        return put_decoded(buf, tag, view, key, *version, err);
     }
     size_t begin = buf->size;
     put_until_value(buf, tag, key, version, with_value);
@@ -161,11 +163,22 @@ int sr_response_key_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
     return SR_OK;
 }
 
-void sr_response_known_value(struct sr_buf *buf, uint8_t tag, struct sr_bytes key,
-                             const struct sr_version *version, struct sr_bytes value)
+int sr_response_known_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
+                            struct sr_bytes key, const struct sr_version *version,
+                            struct sr_bytes value, struct sr_err *err)
 {
+    size_t begin = buf->size;
     sr_check(value.size == version->value_size);
     put_until_value(buf, tag, key, version, true);
-    sr_buf_append(buf, value.data, value.size);
+    if (version->plain_size == 0) {
+        sr_buf_append(buf, value.data, value.size);
+    } else {
+        int status = sr_view_decompress(view, version, value, buf, err);
+        if (status != SR_OK) {
+            buf->size = begin;
+            return status;
+        }
+    }
     sr_response_number(buf, SR_RESPONSE_NUMBER(KV_LEASE), version->lease);
+    return SR_OK;
 }

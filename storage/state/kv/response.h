@@ -25,9 +25,11 @@ void sr_response_end(struct sr_buf *buf, size_t content);
 int sr_response_key_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
                           struct sr_bytes key, const struct sr_version *version, bool with_value,
                           struct sr_err *err);
-/* The same with a value that was read before. */
-void sr_response_known_value(struct sr_buf *buf, uint8_t tag, struct sr_bytes key,
-                             const struct sr_version *version, struct sr_bytes value);
+/* The same with a value that was read and decrypted before. Fails only as sr_view_decompress does,
+ * and then appends nothing. */
+int sr_response_known_value(struct sr_buf *buf, uint8_t tag, struct sr_view *view,
+                            struct sr_bytes key, const struct sr_version *version,
+                            struct sr_bytes value, struct sr_err *err);
 /* Returns how many bytes sr_response_key_value writes; for an encrypted value, an upper bound. */
 size_t sr_response_key_value_size(struct sr_bytes key, const struct sr_version *version,
                                   bool with_value);

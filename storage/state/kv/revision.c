@@ -10,6 +10,7 @@
 #include "proto/limits.h"
 #include "storage/audit/key_list.h"
 #include "storage/state/erasure/subject_command.h"
+#include "storage/state/kv/command_values.h"
 #include "storage/state/kv/response.h"
 
 /* A delete collects this many keys before it writes their tombstones. It must not write while its
@@ -110,14 +111,18 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
         value = (struct sr_bytes){kept.data, kept.size};
     }
     if (status == SR_OK) {
-        bool encrypted =
-            request->ignore_value ? old.encrypted : sr_subject_register_put(change, key, value);
-        add_event(change, key, value,
-                  (struct sr_version){.create_revision = old.create_revision,
-                                      .encrypted = encrypted,
-                                      .version = old.version + 1,
-                                      .lease = request->ignore_lease ? old.lease : request->lease},
-                  old.lease);
+        struct sr_version version = {.create_revision = old.create_revision,
+                                     .version = old.version + 1,
+                                     .lease = request->ignore_lease ? old.lease : request->lease};
+        if (request->ignore_value) {
+            version.encrypted = old.encrypted;
+            version.plain_size = old.plain_size;
+        } else {
+            version.encrypted = sr_subject_register_put(change, key, value);
+            version.plain_size =
+                change->plain_sizes == NULL ? 0 : sr_plain_sizes_next(change->plain_sizes, request);
+        }
+        add_event(change, key, value, version, old.lease);
         sr_count(&change->store->metrics.puts, 1);
     }
     sr_buf_close(&kept);

@@ -29,6 +29,7 @@ static inline bool sr_reply_is_open(const struct sr_reply *reply)
 bool sr_reply_fits(struct sr_reply *reply);
 void sr_reply_discard(struct sr_reply *reply);
 
+struct sr_plain_sizes;
 struct sr_subject_patterns;
 
 struct sr_change {
@@ -42,6 +43,7 @@ struct sr_change {
     uint32_t events;                            /* puts and deletes so far */
     const struct sr_subject_patterns *patterns; /* matching values are encrypted; NULL: none */
     bool subjects_known;                        /* all of those subjects have rows */
+    struct sr_plain_sizes *plain_sizes;         /* of the puts; NULL: none is compressed */
 };
 
 /* Apply thread: start a change that follows the state in store->apply. */

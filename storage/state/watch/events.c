@@ -117,8 +117,12 @@ int sr_event_iter_pack(struct sr_event_iter *iter, struct sr_buf *buf, bool with
     size_t event = sr_response_begin(buf, SR_RESPONSE_BYTES(RESPONSE_EVENTS));
     sr_response_number(buf, SR_RESPONSE_NUMBER(EVENT_TYPE),
                        events->version.tombstone ? TYPE_DELETE : 0);
-    sr_response_known_value(buf, SR_RESPONSE_BYTES(EVENT_KV), events->key, &events->version,
-                            events->value);
+    /* Only now is the value decompressed, because most events have no watcher. */
+    if (sr_response_known_value(buf, SR_RESPONSE_BYTES(EVENT_KV), events->view, events->key,
+                                &events->version, events->value, NULL) != SR_OK) {
+        buf->size = before; /* an invalid frame is skipped, like an invalid ciphertext */
+        return SR_OK;
+    }
     int status = with_previous ? pack_previous(events, buf, err) : SR_OK;
     if (status != SR_OK) {
         buf->size = before;

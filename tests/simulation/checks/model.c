@@ -4,11 +4,13 @@
  */
 #include "tests/simulation/checks/model.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/command.pb-c.h"
+#include "storage/state/kv/command_values.h"
 #include "tests/simulation/world.h"
 
 /* ---- Lists ---- */
@@ -251,10 +253,32 @@ static size_t user_attempt_of(struct world *world, const Strongroom__Command *co
     return attempt == NULL ? 0 : attempt->user_attempt;
 }
 
+/* Restores the value that the client put. @arg reads the command's plain sizes. */
+static enum sr_api_error decompress(void *arg, struct sr_bytes key, ProtobufCBinaryData *value,
+                                    bool is_put)
+{
+    size_t size = is_put ? sr_read_u32(arg) : 0;
+    (void)key;
+    if (size > 0) {
+        struct sr_decompressor decompressor = {0};
+        struct sr_buf plain = {0};
+        sr_check(sr_decompress(&decompressor, bytes_of(*value), size, &plain, NULL) == SR_OK);
+        free(value->data); /* protobuf-c uses malloc */
+        *value = (ProtobufCBinaryData){size, malloc(size)};
+        sr_check(value->data != NULL);
+        memcpy(value->data, plain.data, size);
+        sr_buf_close(&plain);
+        sr_decompressor_close(&decompressor);
+    }
+    return SR_API_NONE;
+}
+
 void model_apply(struct world *world, uint64_t term, struct sr_bytes packed)
 {
     Strongroom__Command *command = strongroom__command__unpack(NULL, packed.size, packed.data);
     sr_check(command != NULL);
+    struct sr_reader sizes = sr_reader_of(command->plain_sizes.data, command->plain_sizes.len);
+    (void)sr_command_visit_values(command, decompress, &sizes);
     size_t user_attempt = user_attempt_of(world, command);
     /* A member that does not know yet that authentication is enabled names no user. */
     bool lacks_user = command->user != NULL && command->user->user[0] == 0;

@@ -52,6 +52,7 @@ static struct sr_buf put_with(unsigned fields)
     command.client = (ProtobufCBinaryData){has[14] ? 9 : 0, bytes + 1};
     command.key_epoch = has[15] ? UINT32_MAX : 0;
     command.subjects_known = has[16];
+    command.plain_sizes = (ProtobufCBinaryData){has[16] ? 4 : 0, bytes};
     command.operation_case = STRONGROOM__COMMAND__OPERATION_PUT;
     command.put = &put;
     return pack(&command);

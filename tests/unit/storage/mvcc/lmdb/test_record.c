@@ -10,10 +10,10 @@
 
 static void assert_same(const struct sr_version *a, const struct sr_version *b)
 {
-    uint8_t packed[2][SR_HEADER_BYTES];
+    uint8_t packed[2][SR_ANY_HEADER_BYTES] = {{0}};
     sr_header_pack(packed[0], a);
     sr_header_pack(packed[1], b);
-    assert_memory_equal(packed[0], packed[1], SR_HEADER_BYTES);
+    assert_memory_equal(packed[0], packed[1], SR_ANY_HEADER_BYTES);
 }
 
 static void check_header(struct sr_version version)
@@ -41,9 +41,11 @@ static void extreme_header_values_round_trip(void **state)
     static const struct sr_version versions[] = {
         {.create_revision = 2, .mod_revision = 2, .version = 1},
         {.mod_revision = INT64_MAX, .tombstone = true},
-        {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, INT32_MAX / 2, false, false},
-        {1, 129, 64, INT64_MIN, 128, 16384, false, false},
-        {2, 2, 1, 0, 0, 34, false, true},
+        {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, INT32_MAX / 4, 0, false, false},
+        {1, 129, 64, INT64_MIN, 128, 16384, 0, false, false},
+        {2, 2, 1, 0, 0, 34, 0, false, true},
+        {2, 2, 1, 0, 0, 34, 4096, false, true},
+        {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, 1, SR_REQUEST_BYTES_CEILING, false, false},
     };
     (void)state;
     for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
