@@ -158,8 +158,8 @@ peer:
 
 raft:
   # Followers start an election after one to two times this long without a message from the leader,
-  # 150ms to 1m. 1s tolerates distant regions and stalling disks; 300ms suits the zones of one region.
-  # Use the same value on all members.
+  # 150ms to 1m. 1s tolerates distant regions; strongroom init writes 500ms, for the zones of one region.
+  # If the leader's process exits, they do not wait. Use the same value on all members.
   election_timeout: 1s
   # How often timeouts are checked, 5ms to 1s, and at most a third of election_timeout.
   tick_interval: 50ms

@@ -51,6 +51,12 @@ static void on_link(void *arg, uint64_t member, bool up)
     }
 }
 
+static void on_port_closed(void *arg, uint64_t member)
+{
+    struct sr_consensus *consensus = arg;
+    sr_core_port_closed(consensus->core, member);
+}
+
 static void on_bulk(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose purpose,
                     uint64_t member)
 {
@@ -115,6 +121,7 @@ static int open_peers(struct sr_consensus *consensus, const struct sr_consensus_
         .initial_incarnation_count = options->initial_incarnation_count,
         .events = {.on_frame = on_frame,
                    .on_link = on_link,
+                   .on_port_closed = on_port_closed,
                    .on_removed = on_removed,
                    .on_bulk = options->on_bulk == NULL ? NULL : on_bulk},
         .arg = consensus,

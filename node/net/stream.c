@@ -214,6 +214,7 @@ static void on_connected(uv_connect_t *request, int status)
         return;
     }
     if (status != 0) {
+        stream->is_port_closed = status == UV_ECONNREFUSED;
         stream_abort(stream, SR_NETWORK, "connect to %s: %s", stream->peer_address,
                      uv_strerror(status));
         return;
@@ -314,6 +315,11 @@ struct sr_blocking *sr_stream_detach(struct sr_stream *stream, const atomic_bool
     stream->reason = (struct sr_err){.status = SR_OK};
     stream_close_handles(stream);
     return blocking;
+}
+
+bool sr_stream_found_port_closed(const struct sr_stream *stream)
+{
+    return stream->is_port_closed;
 }
 
 const char *sr_stream_peer_address(const struct sr_stream *stream)

@@ -113,6 +113,9 @@ struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream);
 /* Returns the peer's address for logs, such as "127.0.0.1:4711". */
 const char *sr_stream_peer_address(const struct sr_stream *stream);
 
+/* Whether connecting failed with ECONNREFUSED. Also valid in on_close. */
+bool sr_stream_found_port_closed(const struct sr_stream *stream);
+
 /* Replaces the callbacks with @events, keeping their argument. May be called from a callback. */
 void sr_stream_redirect(struct sr_stream *stream, const struct sr_stream_events *events);
 

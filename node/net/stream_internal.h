@@ -55,7 +55,8 @@ struct sr_stream {
     struct sr_stream_events events;
     void *arg;
     enum stream_state state;
-    unsigned handles; /* not closed yet */
+    unsigned handles;    /* not closed yet */
+    bool is_port_closed; /* connecting failed with ECONNREFUSED */
     bool is_server;
     bool is_plaintext;       /* ssl and tls are NULL */
     bool has_sent_data;      /* the peer has sent something */

@@ -222,7 +222,6 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
 {
     struct outgoing *outgoing = arg;
     struct sr_peers *peers = outgoing->peers;
-    (void)stream;
     bool was_up = outgoing->state == OUTGOING_UP;
     struct sr_err cause = outgoing->problem.status == SR_OK ? *reason : outgoing->problem;
     outgoing->problem = (struct sr_err){0};
@@ -232,10 +231,16 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     link_input_close(&outgoing->input);
     if (!peers->is_closing && !outgoing->member->is_leaving) {
         uv_timer_stop(&outgoing->timer);
+        if (was_up && sr_clock_monotonic_ns() - outgoing->up_since_ns >= STABLE_LINK_NS) {
+            outgoing->backoff_ms = BACKOFF_STABLE_MS;
+        }
         retry_later(outgoing, &cause);
         if (was_up) {
             sr_gauge_set(&outgoing->member->metrics.up, 0);
             peers->events.on_link(peers->arg, outgoing->member->id, false);
+        } else if (sr_stream_found_port_closed(stream) && outgoing->member->current == NULL &&
+                   peers->events.on_port_closed != NULL) {
+            peers->events.on_port_closed(peers->arg, outgoing->member->id);
         }
     }
     members_unreference(outgoing->member);

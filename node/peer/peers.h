@@ -53,6 +53,9 @@ struct sr_peer_events {
     void (*on_frame)(void *arg, uint64_t member, const struct sr_frame *frame);
     /* The link for sending to @member went up, or went down and may have lost frames. */
     void (*on_link)(void *arg, uint64_t member, bool up);
+    /* A connection to @member failed with ECONNREFUSED, and none from it is open, so its process
+     * has probably exited. Called after each such attempt. May be NULL. */
+    void (*on_port_closed)(void *arg, uint64_t member);
     /* The authenticated @member reports that this node was removed from the cluster. May be called
      * more than once. */
     void (*on_removed)(void *arg, uint64_t member);

@@ -44,6 +44,10 @@
 #define HELLO_TIMEOUT_MS   3000
 #define BACKOFF_MIN_MS     50
 #define BACKOFF_MAX_MS     2000
+/* The first backoff after a link that was up for STABLE_LINK_NS closes. The attempt shows whether
+ * the member's process has exited (decision 0099). */
+#define BACKOFF_STABLE_MS 2
+#define STABLE_LINK_NS    ((uint64_t)250 * 1000 * 1000)
 /* The largest frame before the hello is accepted. */
 #define HELLO_FRAME_BYTES_MAX 4096
 /* Limits on incoming connections that have not completed their hello. Members' hosts have separate

@@ -13,7 +13,7 @@ static const unsigned usual[FAULT_COUNT] = {
     [FAULT_STOP] = 3,      [FAULT_PAUSE] = 6,     [FAULT_ISOLATE] = 6,    [FAULT_ONE_WAY] = 6,
     [FAULT_SPLIT] = 4,     [FAULT_STALL] = 6,     [FAULT_RESET] = 6,      [FAULT_HEAL] = 20,
     [FAULT_SLOW_DISK] = 4, [FAULT_FULL_DISK] = 4, [FAULT_DISK_ERROR] = 2, [FAULT_MOVE_LEADER] = 12,
-    [FAULT_ROLLBACK] = 10,
+    [FAULT_ROLLBACK] = 10, [FAULT_REJECT] = 4,    [FAULT_FLAP] = 4,
 };
 
 void faults_init(struct world *world)
@@ -165,6 +165,14 @@ static void do_link(struct world *world, enum fault fault, size_t a, size_t b)
         break;
     case FAULT_RESET:
         network_reset(world, a, b);
+        break;
+    case FAULT_REJECT:
+        network_flap(world, a, b, 1);
+        network_cut(world, a, b);
+        network_cut(world, b, a);
+        break;
+    case FAULT_FLAP:
+        network_flap(world, a, b, 1 + (unsigned)world_random(world, 30));
         break;
     default:
         network_heal(world);

@@ -25,6 +25,8 @@ enum fault {
     FAULT_SPLIT,      /* a partition into two groups */
     FAULT_STALL,      /* a link stops delivering */
     FAULT_RESET,      /* a link breaks briefly */
+    FAULT_REJECT,     /* two members find each other's port closed */
+    FAULT_FLAP,       /* the same, briefly and repeatedly */
     FAULT_HEAL,       /* all links */
     FAULT_SLOW_DISK,  /* toggles */
     FAULT_FULL_DISK,  /* toggles */

@@ -114,6 +114,23 @@ void network_cut(struct world *world, size_t from, size_t to)
     world->network.links[from][to].cut = true;
 }
 
+void network_close_port(struct world *world, size_t from, size_t to)
+{
+    if (from != to) {
+        world->network.links[from][to].attempt_at_ns =
+            world->now_ns + 1 + world_random(world, 3 * world->network.delay_max_ns);
+    }
+}
+
+void network_flap(struct world *world, size_t a, size_t b, unsigned times)
+{
+    network_reset(world, a, b);
+    network_reset(world, b, a);
+    network_close_port(world, a, b);
+    network_close_port(world, b, a);
+    world->network.links[a][b].flaps = times - 1;
+}
+
 void network_stall(struct world *world, size_t from, size_t to, uint64_t ns)
 {
     if (from != to) {
@@ -137,6 +154,7 @@ void network_heal(struct world *world)
         for (size_t to = 0; to < world->count; to++) {
             struct network_link *link = &world->network.links[from][to];
             link->cut = false;
+            link->flaps = 0;
             if (link->stalled_till != 0) {
                 link->stalled_till = world->now_ns;
             }
@@ -163,6 +181,13 @@ static bool has_news(const struct world *world, size_t from, const struct networ
     return runs(&world->members[from]) && (link->broke || link->reported != link->up);
 }
 
+static bool finds_port_closed(const struct world *world, size_t from, size_t to)
+{
+    const struct network *network = &world->network;
+    return network->links[from][to].attempt_at_ns != 0 && !network->links[to][from].up &&
+           runs(&world->members[from]);
+}
+
 static uint64_t link_next(const struct world *world, size_t from, size_t to)
 {
     const struct network_link *link = &world->network.links[from][to];
@@ -178,6 +203,12 @@ static uint64_t link_next(const struct world *world, size_t from, size_t to)
     }
     if (wants_up(world, from, to)) {
         world_earlier(&next, link->up_at_ns);
+    }
+    if (finds_port_closed(world, from, to)) {
+        world_earlier(&next, link->attempt_at_ns);
+    }
+    if (link->up && link->flaps > 0) {
+        world_earlier(&next, link->flap_at_ns);
     }
     return next;
 }
@@ -243,16 +274,27 @@ static void link_step(struct world *world, size_t from, size_t to)
     if (link->stalled_till != 0 && link->stalled_till <= world->now_ns) {
         end_stall(world, from, to);
     }
+    if (link->up && link->flaps > 0 && link->flap_at_ns <= world->now_ns) {
+        network_flap(world, from, to, link->flaps);
+    }
     if (link->up && !membership_may_link(world, from, to)) {
         network_reset(world, from, to);
     }
     if (wants_up(world, from, to) && link->up_at_ns <= world->now_ns) {
         link->up = true;
+        link->attempt_at_ns = 0;
+        link->flap_at_ns = world->now_ns + world_random(world, 10 * RECONNECT_NS);
         membership_met(world, from, to);
         world_trace(world, "link %zu>%zu is up", from + 1, to + 1);
     }
     if (has_news(world, from, link)) {
         report(world, from, to);
+    }
+    if (link->stalled_till == 0 && finds_port_closed(world, from, to) &&
+        link->attempt_at_ns <= world->now_ns) {
+        link->attempt_at_ns = world->now_ns + 50 * RECONNECT_NS;
+        world_trace(world, "member %zu finds the port of %zu closed", from + 1, to + 1);
+        member_port_closed(&world->members[from], to + 1);
     }
     if (link->stalled_till == 0 && link->head != NULL && link->head->at_ns <= world->now_ns &&
         runs(&world->members[to])) {

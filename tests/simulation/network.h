@@ -18,12 +18,15 @@ struct network_link {
     struct network_frame *head;
     struct network_frame *tail;
     size_t bytes;
-    bool cut;              /* stays down */
-    bool up;               /* accepts frames */
-    bool reported;         /* the state last reported to the sender */
-    bool broke;            /* went down since the last report */
-    uint64_t up_at_ns;     /* when it comes up again, if it is not cut */
-    uint64_t stalled_till; /* nothing arrives before; 0: it is not stalled */
+    bool cut;               /* stays down */
+    bool up;                /* accepts frames */
+    bool reported;          /* the state last reported to the sender */
+    bool broke;             /* went down since the last report */
+    uint64_t up_at_ns;      /* when it comes up again, if it is not cut */
+    uint64_t stalled_till;  /* nothing arrives before; 0: it is not stalled */
+    uint64_t attempt_at_ns; /* when the sender next finds the port closed; 0: it does not */
+    unsigned flaps;         /* how often it still breaks soon after it is up */
+    uint64_t flap_at_ns;
 };
 
 struct network {
@@ -46,6 +49,10 @@ bool network_is_up(void *arg, uint64_t member);
 void network_reset(struct world *world, size_t from, size_t to);
 /* Keeps a link down until network_heal. */
 void network_cut(struct world *world, size_t from, size_t to);
+/* Makes connection attempts fail with ECONNREFUSED until the link is up again. */
+void network_close_port(struct world *world, size_t from, size_t to);
+/* Breaks both links between two members @times in a row. Each time, they find the port closed. */
+void network_flap(struct world *world, size_t a, size_t b, unsigned times);
 /* Stalls a link for @ns. Then either all frames arrive late, or the link breaks. */
 void network_stall(struct world *world, size_t from, size_t to, uint64_t ns);
 /* Breaks all links of a member. */

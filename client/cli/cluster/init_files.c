@@ -141,6 +141,7 @@ static bool write_configuration(const struct plan *plan, const char *name, struc
                 i == 2 ? "monitoring-ca" : "ca");
     }
     fputs("  loopback_listen: 127.0.0.1:" PAGE_PORT " # the status page, for ssh -L\n"
+          "raft:\n  election_timeout: 500ms # for the zones of one region; 1s across regions\n"
           "auth:\n  required: true\n  password_min_length: " PASSWORD_LENGTH
           "\n  password_min_classes: " PASSWORD_CLASSES "\n",
           out);

@@ -235,6 +235,14 @@ void sr_core_receive(struct sr_core *core, uint64_t member, const struct sr_fram
     receive(core, peer, frame);
 }
 
+void sr_core_port_closed(struct sr_core *core, uint64_t member)
+{
+    if (!core->failed) {
+        update_time(core);
+        sr_core_failover_start(core, member);
+    }
+}
+
 void sr_core_task_done(struct sr_core *core, struct sr_core_task *task)
 {
     update_time(core);
@@ -288,6 +296,7 @@ void sr_core_step(struct sr_core *core)
     core->step_ns = core->env.now_ns(core->env.arg);
     core->now_ms = core->step_ns / 1000000u;
     sr_core_election_step(core);
+    sr_core_failover_step(core);
     sr_core_members_step(core);
     sr_core_leadership_update(core);
     sr_core_rollback_step(core);

@@ -183,6 +183,9 @@ void sr_core_stop(struct sr_core *core);
 void sr_core_tick(struct sr_core *core);
 void sr_core_receive(struct sr_core *core, uint64_t member, const struct sr_frame *frame);
 void sr_core_link(struct sr_core *core, uint64_t member, bool up);
+/* Reports that @member's process has probably exited: both links are closed, and so is its
+ * port. A false report costs a pre-vote (failover.c). */
+void sr_core_port_closed(struct sr_core *core, uint64_t member);
 /* Report that a log write or a task has completed. Ops must be reported in submission order. */
 void sr_core_op_done(struct sr_core *core, struct sr_core_op *op);
 void sr_core_task_done(struct sr_core *core, struct sr_core_task *task);

@@ -35,13 +35,15 @@ bool sr_core_sole_voter(const struct sr_core *core)
            sr_core_voters(&core->raft.configuration) == 1;
 }
 
+static unsigned randomized_timeout(const struct raft *raft)
+{
+    return raft->state == RAFT_CANDIDATE ? raft->candidate_state.randomized_election_timeout
+                                         : raft->follower_state.randomized_election_timeout;
+}
+
 static bool timer_expires(const struct sr_core *core)
 {
-    const struct raft *raft = &core->raft;
-    unsigned timeout = raft->state == RAFT_CANDIDATE
-                           ? raft->candidate_state.randomized_election_timeout
-                           : raft->follower_state.randomized_election_timeout;
-    return core->now_ms + 1 >= raft->election_timer_start + timeout;
+    return core->now_ms + 1 >= core->raft.election_timer_start + randomized_timeout(&core->raft);
 }
 
 static void advance_term(struct sr_core *core, uint64_t term)
@@ -109,6 +111,12 @@ void sr_core_election_tick(struct sr_core *core)
     }
 }
 
+void sr_core_election_campaign(struct sr_core *core)
+{
+    core->raft.election_timer_start = core->now_ms - randomized_timeout(&core->raft);
+    sr_core_raft_tick(core);
+}
+
 /* ---- a leader deposed only by a higher term ---- */
 
 bool sr_core_election_is_forced(const struct sr_core *core)
@@ -140,9 +148,7 @@ void sr_core_election_step(struct sr_core *core)
     if (raft->state == RAFT_LEADER || raft->follower_state.current_leader.id != 0) {
         core->campaign_until_ms = 0;
     } else if (raft->last_stored == raft_last_index(raft) && sr_core_rollback_can_campaign(core)) {
-        raft->election_timer_start =
-            core->now_ms - raft->follower_state.randomized_election_timeout;
-        sr_core_raft_tick(core);
+        sr_core_election_campaign(core);
     }
 }
 

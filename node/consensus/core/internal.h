@@ -86,11 +86,22 @@ uint64_t sr_core_retention_limit(const struct sr_core *core, uint64_t index);
 void sr_core_snapshot_needed(struct sr_core *core, const struct sr_core_peer *peer,
                              const Strongroom__SnapshotNeeded *message);
 
+/* failover.c */
+/* Starts the failover if @member, whose port is closed, is this node's leader. */
+void sr_core_failover_start(struct sr_core *core, uint64_t member);
+void sr_core_failover_step(struct sr_core *core);
+/* Whether to pass a vote request, or its result, to libraft. */
+bool sr_core_failover_admits_request(struct sr_core *core, const struct raft_request_vote *request);
+bool sr_core_failover_admits_result(const struct sr_core *core,
+                                    const Strongroom__RequestVoteResult *result);
+
 /* election.c */
 void sr_core_election_tick(struct sr_core *core); /* call before libraft's tick */
 bool sr_core_sole_voter(const struct sr_core *core);
 void sr_core_election_higher_term(struct sr_core *core, uint64_t member, uint64_t term);
 void sr_core_election_step(struct sr_core *core);
+/* Starts a pre-vote now. Only on a follower or candidate that has persisted all its entries. */
+void sr_core_election_campaign(struct sr_core *core);
 /* Whether vote requests should also disrupt members that have a leader. */
 bool sr_core_election_is_forced(const struct sr_core *core);
 void sr_core_election_clear_leader(struct sr_core *core);

@@ -319,7 +319,8 @@ static void decode_vote(struct sr_core *core, struct sr_core_peer *peer,
         .pre_vote = message->pre_vote,
     };
     struct sr_log_position last = {message->last_log_term, message->last_log_index};
-    if (!sr_core_rollback_can_vote_for(core, last)) {
+    if (!sr_core_rollback_can_vote_for(core, last) ||
+        !sr_core_failover_admits_request(core, &vote.request_vote)) {
         return;
     }
     sr_core_election_vote(core, peer, &vote);
@@ -335,7 +336,7 @@ static void decode_vote_result(struct sr_core *core, struct sr_core_peer *peer,
     if (core->raft.state != RAFT_CANDIDATE && sr_core_guard_enabled(core, SR_GUARD_VOTE_RESULT)) {
         return; /* late results are normal after an election */
     }
-    if (!sr_core_rollback_can_campaign(core)) {
+    if (!sr_core_rollback_can_campaign(core) || !sr_core_failover_admits_result(core, message)) {
         return;
     }
     struct raft_message result = {.type = RAFT_REQUEST_VOTE_RESULT};

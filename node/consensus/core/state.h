@@ -305,6 +305,14 @@ struct sr_core_conflict {
     uint64_t term;  /* in the local log */
 };
 
+/* An election after the leader's process has exited: failover.c. */
+struct sr_core_failover {
+    uint64_t until_ms; /* 0: none is in progress */
+    unsigned retry_ms; /* replaces the election timeout until then */
+    bool is_due;       /* a pre-vote starts as soon as the log is persisted */
+    bool has_yielded;  /* to a better candidate, since this node's last pre-vote */
+};
+
 /* A leader with a full disk: space.c. */
 struct sr_core_space {
     bool blocked;
@@ -353,6 +361,7 @@ struct sr_core {
     uint64_t leader_contact_ms; /* the last entries or heartbeat of this term */
     uint64_t floor;
     uint64_t campaign_until_ms; /* after being deposed only by a higher term: election.c */
+    struct sr_core_failover failover;
 
     struct sr_core_batches batches;
     struct sr_core_reads reads;

@@ -7,6 +7,7 @@ fault with a fixed duration is listed in LASTS_S.
 
 import fcntl
 import os
+import random
 import shutil
 import signal
 import socket
@@ -222,6 +223,39 @@ def deafen_follower(cluster, chooser):
     return f"zone {node.zone} of the follower {node.name} cannot receive", cluster.network.heal
 
 
+def _leader_and_smallest_zone(cluster):
+    """Returns the leader's zone, and another one without which the leader keeps its quorum."""
+    zone = leader_of(cluster).zone
+    return zone, min(_other_zones(cluster, zone), key=[node.zone for node in cluster.nodes].count)
+
+
+def reject_follower(cluster, _):
+    """Makes a minority of followers find the leader's port closed."""
+    zone, other = _leader_and_smallest_zone(cluster)
+    cluster.network.reject(zone, other)
+    return f"zone {other} finds the ports of the leader's zone {zone} closed", cluster.network.heal
+
+
+def flap_link(cluster, chooser):
+    """Like reject_follower, but repeatedly and briefly."""
+    zone, other = _leader_and_smallest_zone(cluster)
+    pauses, done = random.Random(chooser.random()), threading.Event()
+
+    def flap():
+        while not done.is_set():
+            cluster.network.reject(zone, other)
+            done.wait(pauses.uniform(0.05, 0.3))
+            cluster.network.heal()
+            done.wait(pauses.uniform(0.05, 0.8))
+    thread = threading.Thread(target=flap, daemon=True)
+    thread.start()
+
+    def heal():
+        done.set()
+        thread.join()
+    return f"the links between zone {other} and the leader's zone {zone} flap", heal
+
+
 def cut_zone(cluster, chooser):
     """Disconnects a zone from the other zones and from clients."""
     zone = chooser.choice(cluster.network.zones)
@@ -430,7 +464,7 @@ def leave_behind(cluster, chooser):
 
 
 NETWORK_FAULTS = [partition_leader, partition_two_zones, deafen_leader, mute_leader, deafen_follower,
-                  cut_zone]
+                  reject_follower, flap_link, cut_zone]
 PROCESS_FAULTS = [kill_leader, kill_follower, kill_all, stop_leader, stop_follower, stop_all,
                   unread_log]
 DISK_FAULTS = [fill_disk, freeze_leader, freeze_follower]

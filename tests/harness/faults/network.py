@@ -25,7 +25,7 @@ def why_not():
     """Returns why such a network cannot be created here, or None."""
     if os.geteuid() != 0:
         return "it needs root"
-    for tool in ("ip", "nft", "nsenter"):
+    for tool in ("ip", "nft", "nsenter", "ss"):
         if shutil.which(tool) is None:
             return f"{tool} is missing"
     try:
@@ -116,6 +116,13 @@ class Network:
         for other in others:
             self.deafen(zone, other)
             self.deafen(other, zone)
+
+    def reject(self, zone, other):
+        """Resets all connections between two zones, as if their ports were closed."""
+        for here, there in (zone, other), (other, zone):
+            self._nft(here, f"add rule inet f i ip saddr {self.address(there)} tcp flags == syn "
+                            "reject with tcp reset")
+        run(*self.prefix(zone), "ss", "--kill", "--tcp", "dst", self.address(other))
 
     def cut(self, zone):
         """Disconnects the zone from the other zones and from clients."""

@@ -23,7 +23,7 @@ static void crash_or_restart(struct sim *sim, size_t node)
 {
     struct sr_err err;
     if (sim->nodes[node].alive && alive_count(sim) > 1) {
-        sim_crash(sim, node);
+        (sim_random(sim, 2) == 0 ? sim_kill : sim_crash)(sim, node);
         if (sim->rolls_back) {
             sim_rollbacks_crashed(sim, node);
         }
@@ -75,7 +75,9 @@ static void act(struct sim *sim)
         sim_isolate(sim, a, true);
         break;
     case 4:
-        if (a != b) {
+        if (a != b && sim_random(sim, 3) == 0) {
+            sim_reject(sim, a, b);
+        } else if (a != b) {
             sim_cut(sim, a, b, true);
         }
         break;

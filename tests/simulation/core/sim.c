@@ -130,6 +130,14 @@ void sim_crash(struct sim *sim, size_t at)
     node->core = NULL;
 }
 
+void sim_kill(struct sim *sim, size_t at)
+{
+    sim_crash(sim, at);
+    for (size_t other = 0; other < sim->count; other++) {
+        sim_net_close_port(sim, other, at);
+    }
+}
+
 void sim_cut(struct sim *sim, size_t from, size_t to, bool cut)
 {
     sim->links[from][to].cut = cut;
@@ -146,6 +154,14 @@ void sim_isolate(struct sim *sim, size_t node, bool isolated)
             sim_cut(sim, other, node, isolated);
         }
     }
+}
+
+void sim_reject(struct sim *sim, size_t a, size_t b)
+{
+    sim_cut(sim, a, b, true);
+    sim_cut(sim, b, a, true);
+    sim_net_close_port(sim, a, b);
+    sim_net_close_port(sim, b, a);
 }
 
 void sim_heal(struct sim *sim)

@@ -183,6 +183,9 @@ void member_crash(struct member *member, bool power)
     if (power) {
         disk_cut(&member->disk);
     }
+    for (size_t other = 0; !power && other < world->count; other++) {
+        network_close_port(world, other, member->at);
+    }
     member_rollback_crashed(member);
 }
 

@@ -140,6 +140,7 @@ bool member_core_start(struct member *member, const struct sr_raftlog_state *sta
 /* Inputs of the core. */
 void member_receive(struct member *member, uint64_t from, const struct sr_frame *frame);
 void member_link(struct member *member, uint64_t to, bool up);
+void member_port_closed(struct member *member, uint64_t to);
 void member_propose(struct member *member, struct sr_proposal *proposal);
 /* Propose @command as the controller does. No client waits for its result. */
 void member_propose_own(struct member *member, Strongroom__Command *command);

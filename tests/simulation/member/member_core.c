@@ -126,6 +126,12 @@ void member_link(struct member *member, uint64_t to, bool up)
     sr_core_step(member->core);
 }
 
+void member_port_closed(struct member *member, uint64_t to)
+{
+    sr_core_port_closed(member->core, to);
+    sr_core_step(member->core);
+}
+
 void member_propose(struct member *member, struct sr_proposal *proposal)
 {
     sr_core_propose(member->core, proposal);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests nodes that start an election while the others have a healthy leader. Each guard involved is
- * tested both enabled and disabled.
+ * Tests nodes that start an election while the others have a healthy leader, and the failover
+ * after a leader is killed. Each guard involved is tested both enabled and disabled.
  */
 #include "base/log.h"
 #include "inject.h"
@@ -178,6 +178,146 @@ static void test_the_longer_log_leads_whatever_the_terms(void **state)
     finish();
 }
 
+/* ---- failover ---- */
+
+#define FAILOVER_SEEDS      100
+#define FAILOVER_TIMEOUT_MS 1000
+
+/* Starts a cluster with writes in flight, so that the logs may differ. Returns the term. */
+static uint64_t begin_busy(uint64_t seed, size_t count)
+{
+    sim_init(&sim, seed, count);
+    sim.election_timeout_ms = FAILOVER_TIMEOUT_MS;
+    sim.checks_rollback = true;
+    sim_start(&sim);
+    assert_true(sim_run(&sim, 20000, sim_has_leader));
+    sim_run(&sim, 200, NULL);
+    leader = sim_leader(&sim);
+    candidate = (leader + 1 + sim_random(&sim, count - 1)) % count;
+    for (size_t i = 0; i < count; i++) {
+        sim_propose(&sim, i);
+        sim_run(&sim, (unsigned)sim_random(&sim, 3), NULL);
+    }
+    return raft_current_term(raft_of(leader));
+}
+
+/* Returns how long a write and a read on a follower take from now on. */
+static uint64_t outage_ms(void)
+{
+    uint64_t since_ns = sim.now_ns;
+    size_t write = sim_propose(&sim, candidate);
+    size_t read = sim_read(&sim, candidate);
+    while (sim.commands[write].state == SIM_WAITS || sim.reads[read].waits) {
+        assert_true(sim_run(&sim, 1, NULL));
+    }
+    assert_int_equal(sim.commands[write].state, SIM_ACKED);
+    assert_int_equal(sim.reads[read].error, SR_API_NONE);
+    return (sim.now_ns - since_ns) / 1000000;
+}
+
+static void test_a_killed_leader_is_replaced_before_the_timeout(void **state)
+{
+    (void)state;
+    for (size_t count = 3; count <= 5; count += 2) {
+        unsigned split_votes = 0;
+        for (uint64_t seed = 1; seed <= FAILOVER_SEEDS; seed++) {
+            uint64_t term = begin_busy(seed, count);
+            if (seed % 3 == 0) { /* one log is certainly shorter */
+                sim_cut(&sim, leader, candidate, true);
+                sim_propose(&sim, leader);
+                sim_run(&sim, 20, NULL);
+            }
+            sim_kill(&sim, leader);
+            uint64_t ms = outage_ms();
+            bool was_split = raft_current_term(raft_of(candidate)) > term + 1;
+            assert_in_range(ms, 0, was_split ? FAILOVER_TIMEOUT_MS / 2 : 100);
+            split_votes += was_split;
+            finish();
+        }
+        assert_in_range(split_votes, 0, count == 3 ? 0 : FAILOVER_SEEDS / 20);
+    }
+}
+
+static void test_a_silent_leader_is_replaced_after_the_timeout(void **state)
+{
+    (void)state;
+    begin_busy(1, 3);
+    sim_crash(&sim, leader);
+    assert_in_range(outage_ms(), FAILOVER_TIMEOUT_MS - SIM_TICK_MS, 5 * FAILOVER_TIMEOUT_MS);
+    finish();
+}
+
+/* The best candidate reaches only one other voter of five, and so cannot win. */
+static void test_a_candidate_without_a_quorum_does_not_block_the_failover(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= FAILOVER_SEEDS / 5; seed++) {
+        begin_busy(seed, 5);
+        sim_run(&sim, 100, NULL);
+        size_t best = leader == 0 ? 1 : 0;
+        candidate = leader == 4 ? 3 : 4;
+        sim_isolate(&sim, best, true);
+        sim_cut(&sim, best, candidate, false);
+        sim_cut(&sim, candidate, best, false);
+        sim_run(&sim, 100, NULL);
+        sim_kill(&sim, leader);
+        assert_in_range(outage_ms(), 0, FAILOVER_TIMEOUT_MS);
+        finish();
+    }
+}
+
+static void assert_leader_unchanged(uint64_t term)
+{
+    assert_int_equal(sim_leader(&sim), leader);
+    for (size_t i = 0; i < sim.count; i++) {
+        assert_int_equal(raft_current_term(raft_of(i)), term);
+    }
+}
+
+static void test_a_minority_that_loses_the_leader_does_not_depose_it(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= FAILOVER_SEEDS / 5; seed++) {
+        uint64_t term = begin_busy(seed, seed % 2 == 0 ? 3 : 5);
+        sim_run(&sim, 100, NULL); /* equal logs: only the leader's presence rejects the pre-vote */
+        for (size_t i = 1; i <= sim.count / 2; i++) {
+            candidate = (leader + i) % sim.count;
+            sim_reject(&sim, leader, candidate);
+        }
+        assert_true(sim_run(&sim, 50, stands));
+        sim_run(&sim, 5 * FAILOVER_TIMEOUT_MS, NULL);
+        sim_heal(&sim);
+        assert_in_range(outage_ms(), 0, 200);
+        assert_leader_unchanged(term);
+        finish();
+    }
+}
+
+/* In odd seeds, the links of all followers flap, one after the other. */
+static void test_a_flapping_link_does_not_depose_the_leader(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= FAILOVER_SEEDS / 5; seed++) {
+        uint64_t term = begin_busy(seed, seed % 4 < 2 ? 3 : 5);
+        unsigned pre_votes = 0;
+        for (int flap = 0; flap < 50; flap++) {
+            sim_reject(&sim, leader, candidate);
+            sim_run(&sim, (unsigned)sim_random(&sim, 150), NULL);
+            pre_votes += stands(&sim);
+            sim_heal(&sim);
+            sim_run(&sim, (unsigned)sim_random(&sim, 100), NULL);
+            if (seed % 2 == 1) {
+                outage_ms();
+                candidate = (leader + 1 + sim_random(&sim, sim.count - 1)) % sim.count;
+            }
+        }
+        assert_true(pre_votes > 25);
+        outage_ms();
+        assert_leader_unchanged(term);
+        finish();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -186,6 +326,11 @@ int main(void)
         cmocka_unit_test(test_a_returning_candidate_delays_no_write),
         cmocka_unit_test(test_the_longer_log_leads_whatever_the_terms),
         cmocka_unit_test(test_a_sole_voter_goes_beyond_the_term_of_a_learner),
+        cmocka_unit_test(test_a_killed_leader_is_replaced_before_the_timeout),
+        cmocka_unit_test(test_a_silent_leader_is_replaced_after_the_timeout),
+        cmocka_unit_test(test_a_candidate_without_a_quorum_does_not_block_the_failover),
+        cmocka_unit_test(test_a_minority_that_loses_the_leader_does_not_depose_it),
+        cmocka_unit_test(test_a_flapping_link_does_not_depose_the_leader),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -62,6 +62,13 @@ static void on_frame(void *arg, uint64_t member, const struct sr_frame *frame)
     sr_buf_append(&node->last_payload, frame->payload.data, frame->payload.size);
 }
 
+static void on_port_closed(void *arg, uint64_t member)
+{
+    if (member - ID_OF(0) < MEMBERS) { /* some tests add members that never run */
+        node_of(arg)->ports_closed[member - ID_OF(0)]++;
+    }
+}
+
 static void on_link(void *arg, uint64_t member, bool up)
 {
     struct node *node = node_of(arg);
@@ -89,17 +96,19 @@ void cluster_open_node(struct cluster *cluster, size_t index, const char *stem, 
                                  fixture_path(stem, "key"),
                                  fixture_path("ca", "crt")};
     files.port = cluster->ports[index];
-    struct sr_peers_options options = {
-        .loop = &cluster->loop,
-        .cluster_id = cluster_id,
-        .self = ID_OF(index),
-        .members = cluster->members,
-        .member_count = MEMBERS,
-        .listen = cluster->addresses[index],
-        .tls = &files,
-        .feature_level = 2,
-        .events = {.on_frame = on_frame, .on_link = on_link, .on_removed = on_removed},
-        .arg = &cluster->nodes[index]};
+    struct sr_peers_options options = {.loop = &cluster->loop,
+                                       .cluster_id = cluster_id,
+                                       .self = ID_OF(index),
+                                       .members = cluster->members,
+                                       .member_count = MEMBERS,
+                                       .listen = cluster->addresses[index],
+                                       .tls = &files,
+                                       .feature_level = 2,
+                                       .events = {.on_frame = on_frame,
+                                                  .on_link = on_link,
+                                                  .on_port_closed = on_port_closed,
+                                                  .on_removed = on_removed},
+                                       .arg = &cluster->nodes[index]};
     struct sr_err err = {0};
     cluster->nodes[index].is_done = false;
     int status = sr_peers_open(&options, &cluster->nodes[index].peers, &err);

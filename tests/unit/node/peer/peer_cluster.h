@@ -31,6 +31,7 @@ struct node {
     struct sr_buf last_payload;
     unsigned ups[MEMBERS];
     unsigned downs[MEMBERS];
+    unsigned ports_closed[MEMBERS];
     uint64_t removed_by; /* the member that reported our removal */
     bool is_done;
 };

@@ -29,6 +29,12 @@ static bool has_downs(void *arg)
     return wait->cluster->nodes[wait->at].downs[wait->from] >= wait->count;
 }
 
+static bool has_found_port_closed(void *arg)
+{
+    struct wait *wait = arg;
+    return wait->cluster->nodes[wait->at].ports_closed[wait->from] >= wait->count;
+}
+
 static bool has_round_trips(void *arg)
 {
     struct wait *wait = arg;
@@ -136,11 +142,14 @@ static void a_member_that_leaves_and_returns_is_linked_again(void **state)
     struct cluster cluster;
     cluster_open(&cluster);
     cluster_run(&cluster, all_up, &cluster);
+    memset(cluster.nodes[0].ports_closed, 0, sizeof(cluster.nodes[0].ports_closed));
     cluster_close_node(&cluster, 2);
     struct wait first = {&cluster, 0, 2, 1};
     struct wait second = {&cluster, 1, 2, 1};
     cluster_run(&cluster, has_downs, &first);
     cluster_run(&cluster, has_downs, &second);
+    cluster_run(&cluster, has_found_port_closed, &first);
+    assert_int_equal(cluster.nodes[0].ports_closed[1], 0);
     assert_false(sr_peers_is_up(cluster.nodes[0].peers, ID_OF(2)));
     assert_false(cluster_send(&cluster, 0, 2, 1, "lost"));
     assert_int_equal(sr_counter_read(&cluster_metrics(&cluster, 0, 2)->dropped_messages), 1);
