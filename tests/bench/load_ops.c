@@ -1,255 +1,301 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds the requests. They are packed by hand, because they are simple and the load generator must
- * not be the bottleneck.
+ * Builds the requests and checks the responses. Messages are packed and scanned by hand, because
+ * the load generator must not be the bottleneck.
  */
 #include <stdio.h>
 #include <string.h>
 
-#include "base/alloc.h"
-#include "base/clock.h"
 #include "tests/bench/load.h"
 
+#define KEY_PREFIX "/bench/key-"
 #define KEY_BYTES  24
-#define POOL_BYTES ((size_t)1 << 20)
 
-static struct {
-    const struct load_options *options;
-    uint64_t random;
-    uint64_t filled;
-    uint64_t watched;
-    uint64_t renewed;
-    uint8_t *pool; /* random bytes that values are taken from */
-} ops;
+struct load_seen load_seen;
 
-static uint64_t next_random(void)
+static uint64_t cursor;        /* the next key or lease of an operation that visits each in turn */
+static uint64_t page_revision; /* of the first page */
+static uint64_t watchers;      /* that were created */
+
+static void name_key(uint8_t name[KEY_BYTES], uint64_t number)
 {
-    ops.random ^= ops.random << 13;
-    ops.random ^= ops.random >> 7;
-    ops.random ^= ops.random << 17;
-    return ops.random;
-}
-
-static void randomize(uint8_t *data, size_t size)
-{
-    for (size_t i = 0; i < size; i += 8) {
-        uint64_t random = next_random();
-        memcpy(data + i, &random, size - i < 8 ? size - i : 8);
+    memcpy(name, KEY_PREFIX, sizeof(KEY_PREFIX));
+    for (size_t i = KEY_BYTES; i >= sizeof(KEY_PREFIX); i--, number /= 10) {
+        name[i - 1] = (uint8_t)('0' + number % 10);
     }
 }
 
-void load_ops_init(const struct load_options *options)
+static uint64_t key_number(uint64_t index)
 {
-    ops.options = options;
-    ops.random = options->seed * UINT64_C(0x9e3779b97f4a7c15) + 1;
-    ops.pool = sr_alloc(POOL_BYTES);
-    randomize(ops.pool, POOL_BYTES);
+    return load_options.first_key + index * load_options.stride;
 }
 
-static void put_varint(struct sr_buf *out, uint64_t value)
+/* ---- Requests ---- */
+
+static void put_field(struct sr_buf *out, unsigned tag, uint64_t value)
 {
-    while (value >= 0x80) {
+    sr_buf_append_u8(out, (uint8_t)tag);
+    for (; value >= 0x80; value >>= 7) {
         sr_buf_append_u8(out, (uint8_t)(value | 0x80));
-        value >>= 7;
     }
     sr_buf_append_u8(out, (uint8_t)value);
 }
 
-static void put_bytes(struct sr_buf *out, unsigned field, const void *data, size_t size)
-{
-    sr_buf_append_u8(out, (uint8_t)(field << 3 | 2));
-    put_varint(out, size);
-    sr_buf_append(out, data, size);
-}
-
 static void put_number(struct sr_buf *out, unsigned field, uint64_t value)
 {
-    sr_buf_append_u8(out, (uint8_t)(field << 3));
-    put_varint(out, value);
+    put_field(out, field << 3, value);
 }
 
-/* A permutation of the 43-bit numbers, which have at most 13 digits. 0 maps to 0. */
-static uint64_t scattered(uint64_t number)
+/* Returns the space for the field's content. */
+static uint8_t *put_bytes(struct sr_buf *out, unsigned field, size_t size)
 {
-    for (unsigned round = 0; round < 3; round++) {
-        number = (number * UINT64_C(0x9e3779b97f4a7c15)) & ((UINT64_C(1) << 43) - 1);
-        number ^= number >> 21;
-    }
-    return number;
+    put_field(out, field << 3 | 2, size);
+    return sr_buf_extend(out, size);
 }
 
-static void put_key(struct sr_buf *out, unsigned field, uint64_t key)
+/* Appends the message @inner as a field, and empties it. */
+static void put_message(struct sr_buf *out, unsigned field, struct sr_buf *inner)
 {
-    char name[KEY_BYTES + 8];
-    uint64_t number = ops.options->first_key + key;
-    snprintf(name, sizeof(name),
-             ops.options->subjects ? "/bench/%013llu/key" : "/bench/key-%013llu",
-             (unsigned long long)(ops.options->scatter ? scattered(number) : number));
-    put_bytes(out, field, name, KEY_BYTES);
+    memcpy(put_bytes(out, field, inner->size), inner->data, inner->size);
+    sr_buf_clear(inner);
 }
 
-/* Returns the offset of the message, for end_message. */
-static size_t begin_message(struct sr_buf *out)
+static void put_key(struct sr_buf *out, unsigned field, uint64_t number)
 {
-    sr_buf_append(out, "\0\0\0\0\0", 5);
-    return out->size;
+    name_key(put_bytes(out, field, KEY_BYTES), number);
 }
 
-static void end_message(struct sr_buf *out, size_t begin)
+static void put_record(struct sr_buf *out, uint64_t number)
 {
-    sr_put_u32(out->data + begin - 4, (uint32_t)(out->size - begin));
+    put_key(out, 1, number);
+    load_record(put_bytes(out, 2, load_options.value_bytes), load_options.value_bytes);
 }
 
-/* Starts a single-message request whose first field is a key. */
-static void begin(struct load_request *request, const char *path, uint64_t key)
+static void put_transaction(struct sr_buf *out)
 {
-    request->path = path;
-    (void)begin_message(&request->message);
-    put_key(&request->message, 1, key);
-}
-
-static void end(struct load_request *request)
-{
-    end_message(&request->message, 5);
-}
-
-static void put_value(struct sr_buf *out)
-{
-    size_t offset = next_random() % (POOL_BYTES - ops.options->value_bytes);
-    if (ops.options->op == LOAD_FILL) {
-        /* Reused bytes would compress, and make backups unrealistically small. */
-        randomize(ops.pool + offset, ops.options->value_bytes);
-    }
-    put_bytes(out, 2, ops.pool + offset, ops.options->value_bytes);
-}
-
-static void make_put(struct load_request *request, uint64_t key)
-{
-    begin(request, "/etcdserverpb.KV/Put", key);
-    put_value(&request->message);
-    if (ops.options->op != LOAD_FILL &&
-        ops.options->value_bytes >= 8) { /* a timestamp for --op watch */
-        sr_put_u64(request->message.data + request->message.size - 8, sr_clock_monotonic_ns());
-    }
-    request->is_get = false;
-    end(request);
-}
-
-/* The next keys of a fill, in one transaction. */
-static void make_puts(struct load_request *request)
-{
-    struct sr_buf put = {0};
-    struct sr_buf operation = {0};
-    request->path = "/etcdserverpb.KV/Txn";
-    (void)begin_message(&request->message);
-    for (unsigned i = 0; i < ops.options->per_call && ops.filled < ops.options->keys; i++) {
-        sr_buf_clear(&put);
-        sr_buf_clear(&operation);
-        put_key(&put, 1, ops.filled++);
-        put_value(&put);
-        put_bytes(&operation, 2, put.data, put.size);                    /* request_put */
-        put_bytes(&request->message, 2, operation.data, operation.size); /* success */
-    }
-    end(request);
-    sr_buf_close(&put);
-    sr_buf_close(&operation);
-}
-
-static void make_get(struct load_request *request, uint64_t key, bool serializable)
-{
-    begin(request, "/etcdserverpb.KV/Range", key);
-    if (serializable) {
-        sr_buf_append(&request->message, "\x38\x01", 2);
-    }
-    request->is_get = true;
-    end(request);
-}
-
-static void append_watcher(struct sr_buf *message)
-{
-    size_t begin = begin_message(message);
-    sr_buf_append_u8(message, 1 << 3 | 2); /* create_request */
-    put_varint(message, 2 + KEY_BYTES);
-    put_key(message, 1, ops.watched++ % ops.options->keys);
-    end_message(message, begin);
-}
-
-void load_append_renewal(struct sr_buf *message)
-{
-    size_t begin = begin_message(message);
-    put_number(message, 1, 1 + ops.renewed++ % ops.options->keys);
-    end_message(message, begin);
-}
-
-static void make_stream(struct load_request *request, const char *path,
-                        void (*append)(struct sr_buf *message))
-{
-    request->path = path;
-    request->is_stream = true;
-    request->stays_open = true;
-    for (unsigned i = 0; i < ops.options->per_call; i++) {
-        append(&request->message);
+    static struct sr_buf put;
+    static struct sr_buf operation;
+    for (uint64_t i = 0; i < load_options.per_call && cursor < load_options.keys; i++) {
+        put_record(&put, key_number(cursor++));
+        put_message(&operation, 2, &put); /* request_put */
+        put_message(out, 2, &operation);  /* success */
     }
 }
 
-static void make_grant(struct load_request *request, uint64_t id)
+static void put_range(struct load_client *client)
 {
-    request->path = "/etcdserverpb.Lease/LeaseGrant";
-    (void)begin_message(&request->message);
-    put_number(&request->message, 1, 86400);
-    put_number(&request->message, 2, id);
-    end(request);
+    client->key = key_number(cursor);
+    put_key(&client->request, 1, client->key);
+    put_key(&client->request, 2, key_number(load_options.keys));
+    put_number(&client->request, 3, load_options.per_call);
+    put_number(&client->request, 4, page_revision);
+    put_number(&client->request, 9, load_options.op == LOAD_COUNT);
 }
 
-static void make_range_stream(struct load_request *request)
+static void put_watcher(struct load_client *client)
 {
-    begin(request, "/etcdserverpb.KV/RangeStream", 0);
-    put_key(&request->message, 2, ops.options->keys);
-    request->is_stream = true;
-    end(request);
+    static struct sr_buf create;
+    client->key = key_number(cursor++);
+    client->stays_open = true;
+    put_key(&create, 1, client->key);
+    if (load_options.per_call > 1) {
+        put_key(&create, 2, client->key + load_options.per_call);
+    }
+    put_number(&create, 3, load_options.revision);
+    put_message(&client->request, 1, &create);
 }
 
-bool load_next_request(struct load_request *request)
+/* Appends the request's fields. Returns its path, or NULL if there is no further request. */
+static const char *put_request(struct load_client *client, struct sr_buf *out)
 {
-    uint64_t key = next_random() % ops.options->keys;
-    sr_buf_clear(&request->message);
-    switch (ops.options->op) {
-    case LOAD_FILL:
-        if (ops.filled == ops.options->keys) {
-            return false;
-        }
-        if (ops.options->per_call > 1) {
-            make_puts(request);
-        } else {
-            make_put(request, ops.filled++);
-        }
-        return true;
+    bool is_over = cursor >= load_options.keys;
+    switch (load_options.op) {
     case LOAD_PUT:
-        make_put(request, key);
-        return true;
+        put_record(out, key_number(load_random() % load_options.keys));
+        return "/etcdserverpb.KV/Put";
+    case LOAD_FILL:
+        put_transaction(out);
+        return is_over ? NULL : "/etcdserverpb.KV/Txn";
     case LOAD_GET:
-    case LOAD_SERIALIZABLE_GET:
-        make_get(request, key, ops.options->op == LOAD_SERIALIZABLE_GET);
-        return true;
-    case LOAD_MIX: /* 90 % linearizable gets, 10 % puts */
-        if (next_random() % 10 == 0) {
-            make_put(request, key);
-        } else {
-            make_get(request, key, false);
-        }
-        return true;
+        client->key = key_number(load_random() % load_options.keys);
+        put_key(out, 1, client->key);
+        return "/etcdserverpb.KV/Range";
+    case LOAD_RANGE:
+    case LOAD_COUNT:
+    case LOAD_PAGES:
+        put_range(client);
+        cursor += load_options.op == LOAD_PAGES ? load_options.per_call : 0;
+        return is_over ? NULL : "/etcdserverpb.KV/Range";
+    case LOAD_STREAM:
+        put_range(client);
+        return "/etcdserverpb.KV/RangeStream";
     case LOAD_WATCH:
-        make_stream(request, "/etcdserverpb.Watch/Watch", append_watcher);
-        return true;
-    case LOAD_RENEW:
-        make_stream(request, "/etcdserverpb.Lease/LeaseKeepAlive", load_append_renewal);
-        return true;
+        put_watcher(client);
+        return "/etcdserverpb.Watch/Watch";
     case LOAD_GRANT:
-        make_grant(request, ++ops.filled);
-        return ops.filled <= ops.options->keys;
-    case LOAD_RANGE_STREAM:
-        make_range_stream(request);
-        return ops.filled++ == 0;
+        put_number(out, 1, load_options.ttl);
+        put_number(out, 2, ++cursor);
+        return is_over ? NULL : "/etcdserverpb.Lease/LeaseGrant";
+    case LOAD_RENEW:
+        put_number(out, 1, 1 + cursor++ % load_options.keys);
+        return "/etcdserverpb.Lease/LeaseKeepAlive";
+    case LOAD_COMPACT:
+        put_number(out, 1, load_options.revision);
+        return "/etcdserverpb.KV/Compact";
+    default:
+        return "/etcdserverpb.Maintenance/Status";
     }
-    return false;
+}
+
+bool load_next_request(struct load_client *client)
+{
+    if (client->stays_open) {
+        return false;
+    }
+    sr_buf_clear(&client->request);
+    sr_buf_append(&client->request, "\0\0\0\0\0", 5);
+    client->path = put_request(client, &client->request);
+    sr_put_u32(client->request.data + 1, (uint32_t)client->request.size - 5);
+    sr_buf_clear(&client->response);
+    client->messages = client->items = client->count = 0;
+    return client->path != NULL;
+}
+
+/* ---- Responses ---- */
+
+struct field {
+    unsigned number; /* 0: the end of the message */
+    uint64_t value;  /* or the length */
+    struct sr_reader content;
+};
+
+static void expect(bool condition, const char *what)
+{
+    if (!condition) {
+        load_die("wrong result", what);
+    }
+}
+
+static struct field next_field(struct sr_reader *message)
+{
+    struct field field = {0};
+    if (sr_reader_left(message) > 0) {
+        uint64_t tag = sr_read_varint(message);
+        field.number = (unsigned)(tag >> 3);
+        field.value = sr_read_varint(message);
+        struct sr_bytes content = sr_read_bytes(message, (tag & 7) == 2 ? field.value : 0);
+        field.content = sr_reader_of(content.data, content.size);
+        expect(!message->failed, "a truncated message");
+    }
+    return field;
+}
+
+static struct field find_field(struct sr_reader message, unsigned number)
+{
+    struct field field;
+    do {
+        field = next_field(&message);
+    } while (field.number != 0 && field.number != number);
+    return field;
+}
+
+/* Checks that a KeyValue has a key from @first to @last, and a whole record. */
+static void check_record(struct sr_reader record, uint64_t first, uint64_t last)
+{
+    uint8_t low[KEY_BYTES];
+    uint8_t high[KEY_BYTES];
+    name_key(low, first);
+    name_key(high, last);
+    struct field field = find_field(record, 1);
+    struct sr_bytes key = sr_read_bytes(&field.content, field.value);
+    expect(key.size == KEY_BYTES && memcmp(key.data, low, KEY_BYTES) >= 0 &&
+               memcmp(key.data, high, KEY_BYTES) <= 0,
+           "an unexpected key");
+    field = find_field(record, 5);
+    struct sr_bytes value = sr_read_bytes(&field.content, field.value);
+    expect(value.size == load_options.value_bytes && value.data[0] == '{' &&
+               value.data[value.size - 1] == '}',
+           "an unexpected value");
+}
+
+static void take_range(struct load_client *client, struct sr_reader message)
+{
+    for (struct field field; (field = next_field(&message)).number != 0;) {
+        if (field.number == 2) {
+            uint64_t number = client->key + client->items++;
+            check_record(field.content, number, number);
+        } else if (field.number == 4) {
+            client->count = field.value;
+        }
+    }
+}
+
+static void take_events(struct load_client *client, struct sr_reader message)
+{
+    for (struct field field; (field = next_field(&message)).number != 0;) {
+        expect(field.number != 4, "a watcher was canceled");
+        if (field.number == 3 && ++watchers == load_options.clients) {
+            puts("watching");
+            fflush(stdout);
+        } else if (field.number == 11) {
+            check_record(find_field(field.content, 2).content, client->key,
+                         client->key + load_options.per_call - 1);
+            expect(++client->items <= load_options.events, "too many events");
+        }
+    }
+}
+
+static void take_message(struct load_client *client, struct sr_reader message)
+{
+    enum load_op op = load_options.op;
+    if (op == LOAD_STREAM) {
+        message = find_field(message, 1).content;
+    }
+    struct sr_reader header = find_field(message, 1).content;
+    uint64_t revision = find_field(header, 3).value;
+    uint64_t term = find_field(header, 4).value;
+    load_seen.revision = revision > load_seen.revision ? revision : load_seen.revision;
+    load_seen.term = term > load_seen.term ? term : load_seen.term;
+    client->messages++;
+    if (op >= LOAD_GET && op <= LOAD_STREAM) {
+        page_revision = op == LOAD_PAGES && page_revision == 0 ? revision : page_revision;
+        take_range(client, message);
+    } else if (op == LOAD_WATCH) {
+        take_events(client, message);
+    } else if (op == LOAD_RENEW) {
+        load_seen.lost_leases += find_field(message, 3).value == 0; /* TTL */
+    } else if (op == LOAD_STATUS) {
+        load_seen.is_leader = find_field(message, 4).value == find_field(header, 2).value;
+    }
+}
+
+bool load_receive(struct load_client *client, struct sr_bytes bytes)
+{
+    struct sr_buf *all = &client->response;
+    sr_buf_append(all, bytes.data, bytes.size);
+    size_t at = 0;
+    while (all->size - at >= 5 && all->size - at - 5 >= sr_get_u32(all->data + at + 1)) {
+        size_t size = sr_get_u32(all->data + at + 1);
+        take_message(client, sr_reader_of(all->data + at + 5, size));
+        at += 5 + size;
+    }
+    if (at > 0) {
+        sr_buf_consume(all, at);
+    }
+    return client->stays_open && client->items == load_options.events;
+}
+
+void load_check_complete(const struct load_client *client)
+{
+    enum load_op op = load_options.op;
+    expect(client->messages > 0 && client->response.size == 0, "an incomplete response");
+    if (op == LOAD_WATCH) {
+        expect(client->items == load_options.events, "too few events");
+    } else if (op >= LOAD_GET && op <= LOAD_STREAM) {
+        uint64_t count = op == LOAD_GET ? 1 : key_number(load_options.keys) - client->key;
+        uint64_t limit = load_options.per_call;
+        uint64_t keys = limit > 0 && limit < count ? limit : count;
+        expect(client->items == (op == LOAD_COUNT ? 0 : keys), "the number of keys");
+        expect(client->count == count, "the count");
+    }
 }

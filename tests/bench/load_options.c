@@ -2,146 +2,124 @@
  *
  * Parses the command line of strongroom-load.
  */
-#include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "tests/bench/load.h"
 
-static enum load_op parse_op(const char *name)
+struct load_options load_options = {
+    .clients = 1, .keys = 1, .stride = 1, .value_bytes = 256, .ttl = 60, .seed = 1};
+
+static const char *op_name = "";
+
+static const struct {
+    const char *name;
+    const char *help;
+} ops[LOAD_OPS] = {
+    [LOAD_PUT] = {"put", "put random keys"},
+    [LOAD_FILL] = {"fill", "put each key once, --per-call in a transaction"},
+    [LOAD_GET] = {"get", "get random keys"},
+    [LOAD_RANGE] = {"range", "get the range of all keys, with the limit --per-call"},
+    [LOAD_COUNT] = {"count", "count all keys"},
+    [LOAD_PAGES] = {"pages", "get all keys once, in pages of --per-call, at one revision"},
+    [LOAD_STREAM] = {"stream", "get all keys by RangeStream"},
+    [LOAD_WATCH] = {"watch", "client i watches --per-call keys from key i; prints \"watching\""},
+    [LOAD_GRANT] = {"grant", "grant the leases 1 to --keys"},
+    [LOAD_RENEW] = {"renew", "renew them in turn"},
+    [LOAD_COMPACT] = {"compact", "compact at --revision"},
+    [LOAD_STATUS] = {"status", "report whether the node is the leader"},
+};
+
+static const struct {
+    const char *name;
+    const char **text;
+    uint64_t *number;
+    const char *help;
+} options[] = {
+    {"--endpoints", &load_options.endpoints, NULL, "HOST:PORT,... (required)"},
+    {"--cacert", &load_options.ca, NULL, "(required)"},
+    {"--cert", &load_options.certificate, NULL, "(required)"},
+    {"--key", &load_options.key, NULL, "(required)"},
+    {"--op", &op_name, NULL, "one of the operations below (required)"},
+    {"--clients", NULL, &load_options.clients, "concurrent calls"},
+    {"--connections", NULL, &load_options.connections, "default: one per client, up to 16"},
+    {"--keys", NULL, &load_options.keys, "the number of keys"},
+    {"--first-key", NULL, &load_options.first_key, "key i has the number first-key + i * stride"},
+    {"--stride", NULL, &load_options.stride, "default: 1"},
+    {"--value-bytes", NULL, &load_options.value_bytes, "the size of each value, written or read"},
+    {"--per-call", NULL, &load_options.per_call, "see the operations"},
+    {"--events", NULL, &load_options.events, "a watcher ends after this many events"},
+    {"--revision", NULL, &load_options.revision, "of a watcher or a compaction"},
+    {"--ttl", NULL, &load_options.ttl, "of a lease, in seconds"},
+    {"--calls", NULL, &load_options.calls, "stop after this many calls"},
+    {"--milliseconds", NULL, &load_options.milliseconds, "stop after this time"},
+    {"--rate", NULL, &load_options.rate, "calls per second, each timed from when it was due"},
+    {"--reconnect", NULL, &load_options.reconnect, "1: use a new connection for each call"},
+    {"--resume", NULL, &load_options.resume, "1: offer the previous TLS session on it"},
+    {"--seed", NULL, &load_options.seed, "of the keys and records"},
+};
+#define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
+
+void load_die(const char *what, const char *detail)
 {
-    static const char *const names[] = {"put",   "get",   "sget",  "mix",   "fill",
-                                        "watch", "grant", "renew", "stream"};
-    for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (strcmp(name, names[i]) == 0) {
-            return (enum load_op)i;
-        }
-    }
-    load_die("unknown --op; see --help", name);
+    fprintf(stderr, "strongroom-load: %s: %s\n", what, detail == NULL ? "failed" : detail);
+    _Exit(1);
 }
 
-static void print_help(void)
+static _Noreturn void usage(const char *problem)
 {
-    puts("usage: strongroom-load --endpoints H:P[,H:P] --cacert F --cert F --key F\n"
-         "  --op put|get|sget|mix|fill   workload (sget: serializable get; mix: 90 % gets)\n"
-         "  --op watch                   watch keys, then print \"watching\". Calls are events,\n"
-         "                               each timed from its put. SIGTERM stops it early\n"
-         "  --op grant|renew             grant --keys leases; renew them, one stream per client\n"
-         "  --op stream                  read all keys once by RangeStream. Calls are keys\n"
-         "  --per-call N                 watchers or renewals in flight per client;\n"
-         "                               fill: puts per transaction\n"
-         "  --scatter                    name keys by a fixed permutation of their numbers\n"
-         "  --subjects                   put each key under its own subject\n"
-         "  --first-key N                start of the key space\n"
-         "  --clients N                  concurrent calls\n"
-         "  --connections N              default: the smaller of clients and 16\n"
-         "  --keys N --value-bytes N     key space and size of values\n"
-         "  --seconds S                  duration (fill: until every key is written)\n"
-         "  --rate N                     start N calls per second, timed from when each was due.\n"
-         "                               Default: start the next call after each response\n"
-         "  --survive                    connect to the next endpoint when a server fails, and\n"
-         "                               report the outages\n"
-         "  --seed N\n"
-         "STRONGROOM_TOKEN in the environment is sent as the token.");
-    exit(0);
+    fputs("usage: strongroom-load OPTION VALUE...\n"
+          "After SIGTERM, it stops as soon as a call that starts later has succeeded.\n",
+          stderr);
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        fprintf(stderr, "  %-16s %s\n", options[i].name, options[i].help);
+    }
+    for (size_t i = 0; i < LOAD_OPS; i++) {
+        fprintf(stderr, "  --op %-11s %s\n", ops[i].name, ops[i].help);
+    }
+    load_die("invalid arguments", problem);
 }
 
-void load_parse(int argc, char **argv, struct load_options *options)
+static void set(const char *name, const char *value)
 {
-    static const struct option names[] = {{"endpoints", 1, NULL, 'e'},
-                                          {"cacert", 1, NULL, 'a'},
-                                          {"cert", 1, NULL, 'c'},
-                                          {"key", 1, NULL, 'k'},
-                                          {"op", 1, NULL, 'o'},
-                                          {"clients", 1, NULL, 'n'},
-                                          {"connections", 1, NULL, 'm'},
-                                          {"keys", 1, NULL, 'K'},
-                                          {"value-bytes", 1, NULL, 'v'},
-                                          {"seconds", 1, NULL, 's'},
-                                          {"seed", 1, NULL, 'S'},
-                                          {"survive", 0, NULL, 'u'},
-                                          {"rate", 1, NULL, 'r'},
-                                          {"per-call", 1, NULL, 'p'},
-                                          {"first-key", 1, NULL, 'f'},
-                                          {"scatter", 0, NULL, 'x'},
-                                          {"subjects", 0, NULL, 'j'},
-                                          {"help", 0, NULL, 'h'},
-                                          {NULL, 0, NULL, 0}};
-    options->token = getenv("STRONGROOM_TOKEN");
-    int option = 0;
-    while ((option = getopt_long(argc, argv, "", names, NULL)) != -1) {
-        switch (option) {
-        case 'e':
-            options->endpoints = optarg;
-            break;
-        case 'a':
-            options->ca = optarg;
-            break;
-        case 'c':
-            options->certificate = optarg;
-            break;
-        case 'k':
-            options->key = optarg;
-            break;
-        case 'o':
-            options->op = parse_op(optarg);
-            break;
-        case 'n':
-            options->clients = (unsigned)strtoul(optarg, NULL, 10);
-            break;
-        case 'm':
-            options->connections = (unsigned)strtoul(optarg, NULL, 10);
-            break;
-        case 'K':
-            options->keys = strtoull(optarg, NULL, 10);
-            break;
-        case 'f':
-            options->first_key = strtoull(optarg, NULL, 10);
-            break;
-        case 'p':
-            options->per_call = (unsigned)strtoul(optarg, NULL, 10);
-            break;
-        case 'v':
-            options->value_bytes = (unsigned)strtoul(optarg, NULL, 10);
-            break;
-        case 's':
-            options->seconds = strtod(optarg, NULL);
-            break;
-        case 'r':
-            options->rate = strtod(optarg, NULL);
-            break;
-        case 'S':
-            options->seed = strtoull(optarg, NULL, 10);
-            break;
-        case 'u':
-            options->survive = true;
-            break;
-        case 'j':
-            options->subjects = true;
-            break;
-        case 'x':
-            options->scatter = true;
-            break;
-        case 'h':
-            print_help();
-            break;
-        default:
-            exit(2);
-        }
+    size_t i = 0;
+    while (i < OPTION_COUNT && strcmp(options[i].name, name) != 0) {
+        i++;
     }
-    if (options->endpoints == NULL || options->ca == NULL || options->certificate == NULL ||
-        options->key == NULL || options->clients == 0 || options->keys == 0) {
-        load_die("usage", "--endpoints, --cacert, --cert and --key are required; see --help");
+    if (i == OPTION_COUNT || value == NULL) {
+        usage(name);
     }
-    if (options->rate < 0 ||
-        (options->rate > 0 && (options->survive || options->op == LOAD_FILL))) {
-        load_die("--rate", "must be above 0, and cannot be used with --survive or --op fill");
+    if (options[i].text != NULL) {
+        *options[i].text = value;
+        return;
     }
-    if (options->connections == 0) {
-        options->connections = options->clients < 16 ? options->clients : 16;
+    char *end = NULL;
+    *options[i].number = strtoull(value, &end, 10);
+    if (*end != 0) {
+        usage(name);
     }
-    if (options->connections > LOAD_CONNECTIONS_MAX || options->connections > options->clients) {
-        load_die("--connections", "must be at most 1024, and at most one per client");
+}
+
+void load_parse(int argc, char **argv)
+{
+    struct load_options *all = &load_options;
+    for (int i = 1; i < argc; i += 2) {
+        set(argv[i], argv[i + 1]);
+    }
+    while (all->op < LOAD_OPS && strcmp(ops[all->op].name, op_name) != 0) {
+        all->op++;
+    }
+    if (all->op == LOAD_OPS || all->endpoints == NULL || all->ca == NULL ||
+        all->certificate == NULL || all->key == NULL) {
+        usage("a required option is missing");
+    }
+    if (all->connections == 0) {
+        all->connections = all->clients < 16 || all->reconnect ? all->clients : 16;
+    }
+    if (all->keys == 0 || all->connections == 0 || all->connections > LOAD_CONNECTIONS_MAX ||
+        all->value_bytes < LOAD_RECORD_BYTES_MIN ||
+        (all->reconnect && (all->connections != all->clients || all->rate > 0))) {
+        usage("a number is out of range");
     }
 }

@@ -1,84 +1,111 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Formats benchmark results as Markdown."""
+"""Formats benchmark results as a Markdown table and an SVG chart.
 
+The results map a row's name to {"about": text, "passes": {system: [pass]}, "failures": {system: text}}.
+"""
+
+import html
+import math
 import os
 import pathlib
-import platform
-import time
+import re
+import statistics
+
+from rows import ROWS
+
+OURS = "Strongroom"
+# The chart has no background: these colors are legible on white and on black.
+INK, BETTER, WORSE = "#777f89", "#169c78", "#d9730d"
 
 
-def machine(directory):
-    model = "unknown processor"
-    for line in pathlib.Path("/proc/cpuinfo").read_text().splitlines():
-        if line.startswith("model name"):
-            model = line.split(":", 1)[1].strip()
-            break
-    memory_kib = int(pathlib.Path("/proc/meminfo").read_text().split()[1])
-    return (f"{os.cpu_count()} × {model}, {memory_kib / 1024 / 1024:.0f} GiB, "
-            f"Linux {platform.release()}; a write of 4 KiB with fdatasync takes "
-            f"{sync_ms(directory):.2f} ms at the median; load average before the run "
-            f"{os.getloadavg()[0]:.1f}")
-
-
-def available_bytes():
-    """Returns the memory available to the page cache."""
-    return int(pathlib.Path("/proc/meminfo").read_text().split("MemAvailable:")[1].split()[0]) * 1024
-
-
-def processor_times():
-    """Jiffies so far: all, and those that the hypervisor gave to others."""
-    fields = [int(field) for field in
-              pathlib.Path("/proc/stat").read_text().splitlines()[0].split()[1:9]]
-    return sum(fields), fields[7]
-
-
-def stolen_percent(before, after):
-    return (after[1] - before[1]) / max(after[0] - before[0], 1) * 100
-
-
-def sync_ms(directory, rounds=200):
-    path = pathlib.Path(directory) / "sync-probe"
-    times = []
-    with open(path, "wb", buffering=0) as probe:
-        probe.write(bytes(4096 * rounds))
-        os.fsync(probe.fileno())
-        probe.seek(0)
-        for _ in range(rounds):
-            started = time.perf_counter()
-            probe.write(os.urandom(4096))
-            os.fdatasync(probe.fileno())
-            times.append(time.perf_counter() - started)
-    path.unlink()
-    return sorted(times)[rounds // 2] * 1000
+def machine():
+    model = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
+    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    return f"{os.cpu_count()} × {model[1] if model else 'unknown CPU'}, {memory / 2 ** 30:.0f} GiB"
 
 
 def number(value):
-    if value >= 1000:
-        return f"{value:,.0f}"
-    return f"{value:.3g}" if value < 100 else f"{value:.0f}"
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
 
 
-def table_line(cells):
-    return "| " + " | ".join(cells) + " |"
+def ratios(name, result, other, field="value"):
+    """Returns, for each pass, how many times better we are than @other."""
+    pairs = zip(result["passes"].get(OURS, []), result["passes"].get(other, []))
+    is_rate = field == "value" and ROWS[name].unit.endswith("/s")
+    return [(ours[field] / theirs[field]) ** (1 if is_rate else -1) for ours, theirs in pairs
+            if ours.get(field) and theirs.get(field)]
 
 
-def table_head(cells):
-    return table_line(cells) + "\n|---|" + "--:|" * (len(cells) - 1)
+def figure_cell(name, result, system):
+    passes, unit = result["passes"].get(system), ROWS[name].unit
+    if not passes:
+        return "failed" if system in result["failures"] else ""
+    text = number(statistics.median(one["value"] for one in passes)) + (unit if unit == "/s" else f" {unit}")
+    return f"{text}<br>{passes[-1]['note']}" if passes[-1].get("note") else text
 
 
-def write_section(path, group, name, text):
-    """Replaces the text between the markers of @name, adding them at the end of @group if necessary."""
-    begin, end, last = f"<!-- {group} {name} -->", f"<!-- /{group} {name} -->", f"<!-- /{group} -->"
-    old = path.read_text()
-    if begin not in old:
-        path.write_text(old.replace(last, f"{begin}\n{end}\n\n{last}"))
-    write_between(path, begin, end, text)
+def ratio_cell(values):
+    if not values:
+        return ""
+    spread = f" ({min(values):.2f}–{max(values):.2f})" if len(values) > 1 else ""
+    return f"**{statistics.median(values):.2f}**{spread}"
 
 
-def write_between(path, begin, end, text):
-    """Replaces the text between two existing markers."""
-    before, _, rest = path.read_text().partition(begin)
-    _, mark, after = rest.partition(end)
-    if not mark:
-        raise RuntimeError(f"{path} has no place for it: {begin} {end}")
-    path.write_text(f"{before}{begin}\n{text}\n{end}{after}")
+def cpu_cell(result, systems):
+    passes = [result["passes"][system] for system in systems if result["passes"].get(system)]
+    if not passes or "cpu_us" not in passes[0][0]:
+        return ""
+    times = [statistics.median(one["cpu_us"] for one in each) for each in passes]
+    divisor, unit = next(pair for pair in ((1e6, "s"), (1e3, "ms"), (1, "µs")) if max(times) >= pair[0] or pair[0] == 1)
+    return " / ".join(number(time / divisor) for time in times) + f" {unit}"
+
+
+def table(results):
+    others = [system for system in ("etcd", "before") if any(system in each["passes"] for each in results.values())]
+    systems = [*others, OURS]
+    head = ["work", *systems, *(f"advantage over {other}" for other in others), f"CPU time: {' / '.join(systems)}"]
+    lines = [head + ["CPU advantage over before"] * ("before" in others)]
+    lines.append(["---"] + ["--:"] * (len(lines[0]) - 1))
+    for name in filter(results.get, ROWS):
+        result = results[name]
+        lines.append([f"{ROWS[name].title} (`{name}`)", *(figure_cell(name, result, system) for system in systems),
+                      *(ratio_cell(ratios(name, result, other)) for other in others), cpu_cell(result, systems)]
+                     + [ratio_cell(ratios(name, result, "before", "cpu_us"))] * ("before" in others))
+    about = dict.fromkeys(result["about"] for result in results.values())
+    return "\n".join([*about, "", *("| " + " | ".join(cells) + " |" for cells in lines)])
+
+
+def chart(results):
+    """Draws each row's advantage over etcd as a bar from 1, on a logarithmic axis."""
+    bars = {name: ratios(name, results[name], "etcd") for name in filter(results.get, ROWS)}
+    bars = sorted(((statistics.median(values), ROWS[name].title) for name, values in bars.items() if values), reverse=True)
+    low, high = min(bars[-1][0], 1) / 1.8, max(bars[0][0], 2) * 1.8
+    left, right, top, step = 330, 860, 56, 22
+    bottom = top + step * len(bars)
+
+    def x_of(ratio):
+        return left + (right - left) * math.log(ratio / low, high / low)
+
+    def text(x, y, words, anchor):
+        return f'<text x="{x:.1f}" y="{y}" text-anchor="{anchor}">{html.escape(words)}</text>'
+
+    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="880" height="{bottom + 10}" viewBox="0 0 880 {bottom + 10}" '
+             f'font-family="DejaVu Sans, sans-serif" font-size="13" fill="{INK}">',
+             text((left + right) / 2, 20, "Strongroom's advantage over etcd (logarithmic; below 1, etcd wins)", "middle")]
+    for mark in (0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30, 100, 300, 1000):
+        if low <= mark <= high:
+            parts += [f'<path d="M{x_of(mark):.1f} {top - 4}V{bottom}" stroke="{INK}" '
+                      f'stroke-opacity="{1 if mark == 1 else 0.25}"/>', text(x_of(mark), top - 10, f"{mark:g}×", "middle")]
+    for i, (ratio, title) in enumerate(bars):
+        y, (begin, end) = top + step * i, sorted((x_of(1), x_of(ratio)))
+        parts += [text(left - 10, y + 15, title, "end"),
+                  f'<rect x="{begin:.1f}" y="{y + 3}" width="{end - begin:.1f}" height="15" '
+                  f'fill="{BETTER if ratio >= 1 else WORSE}"/>',
+                  text(end + 6, y + 15, f"{ratio:.2f}" if ratio < 2 else f"{ratio:.{ratio < 20:d}f}", "start")]
+    return "\n".join([*parts, "</svg>\n"])
+
+
+def write(results, docs):
+    (docs / "benchmarks.svg").write_text(chart(results))
+    before, begin, rest = (docs / "benchmarks.md").read_text().partition("<!-- results -->\n")
+    (docs / "benchmarks.md").write_text(before + begin + table(results) + "\n" + rest[rest.index("<!-- /results -->"):])

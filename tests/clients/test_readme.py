@@ -34,8 +34,28 @@ def test_other_scripts_run_the_remaining_commands():
 
 
 def test_the_benchmark(tmp_path):
-    shorter = f" --keys 200 --seconds 0.2 --passes 1 --settle 0 --rows put1 --dir {tmp_path} --port-base 11100"
-    assert "÷ etcd" in run("bash", "-ec", BENCHMARK + shorter, cwd=ROOT).stdout
+    """The second run keeps the rows of the first."""
+    shorter = (f" --scale 0.002 --seconds 0.1 --passes 1 --settle 0 --etcd etcd --dir {tmp_path} --port-base 11100"
+               f" --json {tmp_path}/saved.json --rows ")
+    for rows in ("pages resume backup", "put", ""):
+        table = run("bash", "-ec", BENCHMARK + shorter + rows, cwd=ROOT).stdout
+    assert re.findall(r"\(`(\w+)`\) \|.*\*\*[\d.]+\*\*", table) == ["put", "pages", "resume", "backup"]
+
+
+def test_the_load_generator_of_the_benchmark_rejects_wrong_results():
+    script = """
+        load() { "$0" --endpoints "${ETCDCTL_ENDPOINTS#https://}" --cacert "$ETCDCTL_CACERT" --cert "$ETCDCTL_CERT" \\
+                      --key "$ETCDCTL_KEY" --calls 1 "$@" 2>&1 >/dev/null | cut -d: -f3; }
+        load --op fill --first-key 1 --keys 5 --per-call 5
+        load --op range --first-key 1 --keys 5
+        load --op count --first-key 1 --keys 6
+        load --op range --keys 5
+        load --op get --first-key 9
+        load --op get --first-key 1 --value-bytes 300
+        load --op watch --first-key 1 --per-call 5 --revision 1 --events 4"""
+    printed = run(STRONGROOM, "dev", "--", "sh", "-c", script, BUILD / "tests/bench/strongroom-load").stdout
+    assert [line.strip() for line in printed.splitlines()] == [
+        "the count", "an unexpected key", "the number of keys", "an unexpected value", "too many events"]
 
 
 @pytest.mark.parametrize("language", ["c", "go", "python"])
