@@ -268,6 +268,8 @@ static const struct sr_family watch_families[] = {
           "Watchers that are catching up or blocked by a slow client."),
     WATCH(COUNTER, events, "watch_events_total", "Events sent to watchers."),
     WATCH(COUNTER, messages, "watch_messages_total", "Watch responses sent with events."),
+    WATCH(COUNTER, history_batches, "watch_history_batches_total",
+          "Batches of past events read for watchers that are catching up."),
     WATCH(COUNTER, canceled, "watchers_canceled_total",
           "Watchers canceled by the node, usually because their revision was compacted."),
 };

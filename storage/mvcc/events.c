@@ -33,12 +33,21 @@ bool sr_events_are_available(const struct sr_view *view, int64_t revision)
     return revision >= view->state.compact_revision || table_of(view, revision) != NULL;
 }
 
+static bool is_in_interval(const void *interval, struct sr_bytes key)
+{
+    return sr_interval_contains(interval, key);
+}
+
+struct sr_event_filter sr_event_filter_of(const struct sr_interval *interval)
+{
+    return (struct sr_event_filter){is_in_interval, interval};
+}
+
 void sr_events_open(struct sr_events *events, struct sr_view *view, int64_t revision, uint32_t sub,
-                    const struct sr_interval *interval)
+                    const struct sr_event_filter *filter)
 {
     sr_check(sr_view_is_open(view));
-    *events =
-        (struct sr_events){.view = view, .interval = interval, .revision = revision, .sub = sub};
+    *events = (struct sr_events){.view = view, .filter = filter, .revision = revision, .sub = sub};
     events->stored.decryptor = &view->decryptor;
     events->stored.cursor = view->log;
 }
@@ -56,7 +65,7 @@ static void move_to(struct sr_events *events, int64_t revision, uint32_t sub)
 
 static bool is_wanted(const struct sr_events *events)
 {
-    return events->interval == NULL || sr_interval_contains(events->interval, events->key);
+    return events->filter == NULL || events->filter->wants(events->filter->arg, events->key);
 }
 
 /* Advances one step in @table. SR_AGAIN: the event is filtered out, or the table is exhausted. */

@@ -12,10 +12,19 @@
 #include "storage/mvcc/event.h"
 #include "storage/mvcc/mvcc.h"
 
+/* Selects events by key, before their values are decrypted. */
+struct sr_event_filter {
+    bool (*wants)(const void *arg, struct sr_bytes key);
+    const void *arg;
+};
+
+/* Returns a filter for the keys in @interval, which it borrows. */
+struct sr_event_filter sr_event_filter_of(const struct sr_interval *interval);
+
 struct sr_events {
     struct sr_view *view;
-    const struct sr_interval *interval; /* NULL: all keys */
-    int64_t revision;                   /* the next event is at (revision, sub) or after */
+    const struct sr_event_filter *filter; /* NULL: all keys */
+    int64_t revision;                     /* the next event is at (revision, sub) or after */
     uint32_t sub;
     /* The current event. Its bytes are valid until the next call. */
     struct sr_version version;
@@ -26,10 +35,10 @@ struct sr_events {
     struct sr_event_reader stored;
 };
 
-/* Starts at (@revision, @sub), limited to the keys in @interval if it is not NULL. The view and the
- * bytes of the interval must stay valid until sr_events_close. */
+/* Starts at (@revision, @sub), limited by @filter if it is not NULL. The view and the
+ * filter must stay valid until sr_events_close. */
 void sr_events_open(struct sr_events *events, struct sr_view *view, int64_t revision, uint32_t sub,
-                    const struct sr_interval *interval);
+                    const struct sr_event_filter *filter);
 /* Reads the next event. SR_NOT_FOUND, without @err: no more events; events->revision is then the
  * view's revision + 1. SR_AGAIN: @work is exhausted; resume later at (events->revision,
  * events->sub). Any other error means that the store has failed. */

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Catches up unsynced watchers, which take turns reading one batch of history each. A batch yields
- * one message of complete revisions, with the store's revision in the header.
+ * Catches up unsynced watchers, which take turns reading one batch of history. They normally read
+ * it as a group (watch_group.c). This file reads for one watcher at a revision that is too large
+ * for that. A batch yields one message of complete revisions, with the store's revision in the
+ * header.
  *
  * A revision that spans batches must be buffered, since its events belong in one message. To bound
  * memory, only one watcher of a loop does that at a time.
@@ -10,9 +12,8 @@
 #include "node/api/watch/watch_internal.h"
 #include "proto/budgets.h"
 
-/* Limits for one message. The number of revisions is etcd's. */
+/* etcd's limit for one message. */
 #define REVISIONS_MAX 1000
-#define BATCH_BYTES   ((size_t)64 * 1024)
 /* The maximum size of a fragment that has more than one event. */
 #define FRAGMENT_BYTES ((size_t)SR_MESSAGE_BYTES_MAX)
 
@@ -78,7 +79,8 @@ static int read_events(struct batch *batch, struct sr_event_iter *iter, struct s
         if (event.revision != batch->revision) {
             batch->complete_bytes = batch->body.size;
             batch->resume = (struct sr_event_position){.revision = event.revision};
-            if (revisions++ == REVISIONS_MAX || batch->complete_bytes >= BATCH_BYTES) {
+            if (revisions++ == REVISIONS_MAX ||
+                batch->complete_bytes >= WATCH_HISTORY_MESSAGE_BYTES) {
                 return SR_OK;
             }
             batch->revision = event.revision;
@@ -102,9 +104,8 @@ static void save_partial(struct batch *batch, struct sr_event_position next)
             "strongroom: one revision has more events than a message can hold: request fragments");
         return;
     }
-    sr_list_remove(&watcher->link);
     if (watches->long_read.watcher != NULL && watches->long_read.watcher != watcher) {
-        sr_list_append(&watches->stalled, &watcher->link);
+        watcher_stall(watches, watcher);
         return;
     }
     if (!sr_call_reserve(watcher->stream->stream.call, batch->body.size)) {
@@ -112,6 +113,7 @@ static void save_partial(struct batch *batch, struct sr_event_position next)
         watcher_set_unsynced(watches, watcher);
         return;
     }
+    sr_list_remove(&watcher->link);
     sr_list_append(&watches->unsynced, &watcher->link);
     watches->long_read.watcher = watcher;
     watches->long_read.body = batch->body;
@@ -136,6 +138,7 @@ static void finish_batch(struct batch *batch, int status, struct sr_event_positi
         return;
     }
     watcher->position = batch->resume;
+    watcher->reads_alone = false;
     if (watcher->position.revision > batch->view_revision) {
         watcher_set_live(watches, watcher, batch->view_revision);
     } else {
@@ -143,17 +146,8 @@ static void finish_batch(struct batch *batch, int status, struct sr_event_positi
     }
 }
 
-void watch_history_read(struct api_watches *watches, struct sr_view *view)
+static void read_alone(struct api_watches *watches, struct watcher *watcher, struct sr_view *view)
 {
-    struct watcher *watcher = sr_container(watches->unsynced.next, struct watcher, link);
-    if (watch_is_blocked(watcher->stream, watcher)) {
-        watcher_set_unsynced(watches, watcher);
-        return;
-    }
-    if (watcher->position.revision < sr_view_compact_revision(view)) {
-        watcher_abort(watches, watcher, sr_view_compact_revision(view), "");
-        return;
-    }
     struct batch batch = {.watches = watches,
                           .watcher = watcher,
                           .view_revision = sr_view_revision(view),
@@ -167,7 +161,8 @@ void watch_history_read(struct api_watches *watches, struct sr_view *view)
     }
     struct sr_err err = {0};
     const struct sr_interval interval = watch_set_interval(watcher->set);
-    struct sr_event_iter *iter = sr_event_iter_open(view, next, &interval);
+    const struct sr_event_filter filter = sr_event_filter_of(&interval);
+    struct sr_event_iter *iter = sr_event_iter_open(view, next, &filter);
     int status = read_events(&batch, iter, &err);
     next = sr_event_position(iter);
     sr_event_iter_close(iter);
@@ -177,8 +172,24 @@ void watch_history_read(struct api_watches *watches, struct sr_view *view)
         watcher_set_unsynced(watches, watcher); /* it waits for its client */
     } else {
         sr_log(SR_LOG_ERROR, "api", "failed to read watch events", "reason=\"%s\"", err.text);
-        sr_list_remove(&watcher->link); /* stop reading: the next tick fails all calls */
-        sr_list_append(&watches->stalled, &watcher->link);
+        watcher_stall(watches, watcher); /* the next tick fails all calls */
     }
     sr_buf_wipe(&batch.body);
+}
+
+void watch_history_read(struct api_watches *watches, struct sr_view *view)
+{
+    struct watcher *watcher = sr_container(watches->unsynced.next, struct watcher, link);
+    if (watch_is_blocked(watcher->stream, watcher)) {
+        watcher_set_unsynced(watches, watcher);
+    } else if (watcher->position.revision < sr_view_compact_revision(view)) {
+        watcher_abort(watches, watcher, sr_view_compact_revision(view), "");
+    } else {
+        sr_count(&watches->api->env->watch_metrics->history_batches, 1);
+        if (watcher->reads_alone) {
+            read_alone(watches, watcher, view);
+        } else {
+            watch_group_read(watches, view);
+        }
+    }
 }

@@ -7,8 +7,9 @@
  *                 └── client can receive ── waiting ◄── slow client ──┘
  *
  * One reader delivers new events to all live watchers (watch_live.c). Unsynced watchers read the
- * history separately (watch_history.c). No events are queued: a watcher is only a position in the
- * history, so a slow one uses no memory and delays no other.
+ * history in groups (watch_group.c), and very large revisions alone (watch_history.c). No events
+ * are queued: a watcher is only a position in the history, so a slow one uses no memory and delays
+ * no other.
  */
 #ifndef SR_NODE_API_WATCH_WATCH_INTERNAL_H
 #define SR_NODE_API_WATCH_WATCH_INTERNAL_H
@@ -60,9 +61,10 @@ struct watcher {
     struct watch_set *set;
     int64_t id;
     struct sr_event_position position; /* all earlier events have been sent */
-    uint32_t last_match : 23;          /* watch_live.c, while it delivers a revision */
+    uint32_t last_match : 22;          /* watch_live.c, while it delivers a revision */
     enum watcher_state state : 2;
-    bool is_future : 1; /* position is a start revision that the store may not have reached */
+    bool is_future : 1;   /* position is a start revision that the store may not have reached */
+    bool reads_alone : 1; /* the revision at position is too large for a group */
     bool with_previous : 1;
     bool fragments : 1;
     bool progress_notify : 1;
@@ -96,6 +98,7 @@ struct api_watches {
     struct sr_list blocked;
     struct sr_list unsynced;
     struct sr_list stalled; /* unsynced, and waiting for long_read to finish */
+    bool starts_at_oldest;  /* alternates: see watch_group.c */
     uint64_t term;          /* for the headers of this iteration */
     uint64_t users_epoch;   /* of the auth state that the watchers were checked against */
     char rejection[WATCH_REJECTION_MAX];
@@ -138,6 +141,8 @@ void watcher_free(struct api_watches *watches, struct watcher *watcher);
 void watcher_unlink(struct api_watches *watches, struct watcher *watcher);
 /* Makes @watcher read the history from its position. */
 void watcher_set_unsynced(struct api_watches *watches, struct watcher *watcher);
+/* Moves the unsynced @watcher out of the queue, until long_read finishes. */
+void watcher_stall(struct api_watches *watches, struct watcher *watcher);
 /* Marks @watcher as caught up: it has received everything up to @revision, that of the current
  * view. */
 void watcher_set_live(struct api_watches *watches, struct watcher *watcher, int64_t revision);
@@ -180,8 +185,16 @@ static inline bool watcher_is_synced(const struct watcher *watcher, int64_t revi
 
 /* ---- watch_history.c ---- */
 
-/* Reads one batch for the first unsynced watcher. */
+/* A message with past events gets no further revision once it has this size. */
+#define WATCH_HISTORY_MESSAGE_BYTES ((size_t)64 * 1024)
+
+/* Reads one batch for unsynced watchers. There must be one. */
 void watch_history_read(struct api_watches *watches, struct sr_view *view);
+
+/* ---- watch_group.c ---- */
+
+/* Reads one batch for a group. The first unsynced watcher must be able to join one. */
+void watch_group_read(struct api_watches *watches, struct sr_view *view);
 
 static inline bool watcher_wants(const struct watcher *watcher, const struct sr_watch_event *event)
 {

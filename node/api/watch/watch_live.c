@@ -15,7 +15,7 @@
 #define EVENTS_MAX  1000
 #define BYTES_MAX   SR_STREAM_BYTES_WAITING_MAX
 #define MATCHES_MAX ((size_t)1 << 20)
-_Static_assert(MATCHES_MAX + SR_WATCHERS_MAX <= 1 << 22, "watcher.last_match holds each number");
+_Static_assert(MATCHES_MAX + SR_WATCHERS_MAX < 1 << 22, "watcher.last_match holds each number");
 /* How many events are read between checks of the clock. */
 #define STEP_EVENTS 1000
 

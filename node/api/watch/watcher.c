@@ -46,6 +46,12 @@ void watcher_set_unsynced(struct api_watches *watches, struct watcher *watcher)
                 watch_is_blocked(watcher->stream, watcher) ? WATCHER_WAITING : WATCHER_UNSYNCED);
 }
 
+void watcher_stall(struct api_watches *watches, struct watcher *watcher)
+{
+    sr_list_remove(&watcher->link);
+    sr_list_append(&watches->stalled, &watcher->link);
+}
+
 /* @watcher must be unlinked, and have received everything up to @revision. The live reader must
  * start there even if the store has advanced, since other watchers join it from the same view. */
 static void enter_live(struct api_watches *watches, struct watcher *watcher, int64_t revision)

@@ -8,7 +8,6 @@
 #include "base/alloc.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
-#include "storage/mvcc/events.h"
 #include "storage/state/kv/response.h"
 
 enum { RESPONSE_EVENTS = 11 };
@@ -26,11 +25,11 @@ bool sr_event_iter_is_available(const struct sr_view *view, int64_t revision)
 }
 
 struct sr_event_iter *sr_event_iter_open(struct sr_view *view, struct sr_event_position position,
-                                         const struct sr_interval *interval)
+                                         const struct sr_event_filter *filter)
 {
     struct sr_event_iter *iter = sr_alloc(sizeof(*iter));
     iter->decrypted = (struct sr_buf){0};
-    sr_events_open(&iter->events, view, position.revision, position.sub, interval);
+    sr_events_open(&iter->events, view, position.revision, position.sub, filter);
     return iter;
 }
 

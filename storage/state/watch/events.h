@@ -9,6 +9,7 @@
 #ifndef SR_STORAGE_STATE_WATCH_EVENTS_H
 #define SR_STORAGE_STATE_WATCH_EVENTS_H
 
+#include "storage/mvcc/events.h"
 #include "storage/mvcc/interval.h"
 #include "storage/mvcc/view.h"
 
@@ -19,7 +20,8 @@ struct sr_watch_metrics {
     struct sr_gauge key_bytes; /* of their keys and range ends */
     struct sr_gauge slow;      /* of these, those that are not in sync */
     struct sr_counter events;
-    struct sr_counter messages; /* with events */
+    struct sr_counter messages;        /* with events */
+    struct sr_counter history_batches; /* read for watchers that are not in sync */
     struct sr_counter canceled; /* watchers that the node canceled, mostly after a compaction */
 };
 
@@ -41,10 +43,10 @@ struct sr_watch_event {
 /* Whether @view has all events from @revision on. If not, they have been compacted. */
 bool sr_event_iter_is_available(const struct sr_view *view, int64_t revision);
 
-/* Read from @position on; with @interval, only the events of its keys. The view and the bytes of
- * the interval must stay valid until sr_event_iter_close. */
+/* Read from @position on; with @filter, only the events that it wants. The view and
+ * the filter must stay valid until sr_event_iter_close. */
 struct sr_event_iter *sr_event_iter_open(struct sr_view *view, struct sr_event_position position,
-                                         const struct sr_interval *interval);
+                                         const struct sr_event_filter *filter);
 void sr_event_iter_close(struct sr_event_iter *iter); /* before its view; accepts NULL */
 
 /* Reads the next event. *work is charged for the events examined and the KiB of values read.

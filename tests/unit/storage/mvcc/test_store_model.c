@@ -321,7 +321,8 @@ static void check_events(void (*meanwhile)(void))
             sr_view_close(view);
             return;
         }
-        sr_events_open(&events, view, revision, sub, interval);
+        const struct sr_event_filter filter = sr_event_filter_of(interval);
+        sr_events_open(&events, view, revision, sub, interval == NULL ? NULL : &filter);
         while (status == SR_OK) {
             const struct model_key *key = NULL;
             const struct model_version *want = model_event(interval, revision, sub, &key);

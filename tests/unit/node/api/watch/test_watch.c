@@ -428,6 +428,161 @@ static void a_long_revision_is_never_split(void **state)
     call_cancel(world, one);
 }
 
+/* ---- Watchers that read the history together ---- */
+
+static uint64_t history_batches(struct world *world)
+{
+    return sr_counter_read(&world->watch_metrics.history_batches);
+}
+
+static struct test_call *watch_from(struct world *world, create_request create, int64_t revision)
+{
+    create.start_revision = revision;
+    struct test_call *test = watch(world, create);
+    assert_non_null(strstr(next(test), "0 created"));
+    return test;
+}
+
+/* Asserts that the pending messages have one event of each revision from @first to @last. */
+static void expect_revisions(struct test_call *test, int64_t first, int64_t last)
+{
+    while (test->sent.size > 0) {
+        Etcdserverpb__WatchResponse *response =
+            expect_message(test, &etcdserverpb__watch_response__descriptor);
+        for (size_t i = 0; i < response->n_events; i++) {
+            assert_int_equal(response->events[i]->kv->mod_revision, first++);
+        }
+        etcdserverpb__watch_response__free_unpacked(response, NULL);
+    }
+    assert_int_equal(first, last + 1);
+}
+
+static void watchers_read_the_history_together(void **state)
+{
+    struct world *world = *state;
+    enum { COUNT = 10000, WATCHERS = 40 };
+    struct test_call *calls[WATCHERS];
+    put_many(world, "k", COUNT); /* key i at revision i + 2 */
+    flush(world);
+    for (int i = 0; i < WATCHERS; i++) {
+        char key[16];
+        snprintf(key, sizeof(key), "k%05d", COUNT - 1 - i);
+        calls[i] = watch_from(world, i % 2 == 0 ? range(key, "") : range("k", "l"), 2 + 200 * i);
+    }
+    iterate_until_idle(world);
+    assert_in_range(history_batches(world), 10, 30); /* one pass has 10, and separate ones 250 */
+    assert_int_equal(sr_gauge_read(&world->watch_metrics.slow), 0);
+    for (int i = 0; i < WATCHERS; i++) {
+        expect_revisions(calls[i], i % 2 == 0 ? COUNT + 1 - i : 2 + 200 * i,
+                         i % 2 == 0 ? COUNT + 1 - i : COUNT + 1);
+        call_cancel(world, calls[i]);
+    }
+}
+
+static void a_stalled_client_drops_out_of_its_group(void **state)
+{
+    struct world *world = *state;
+    enum { COUNT = 3000 };
+    put_many(world, "k", COUNT);
+    struct test_call *slow = watch_from(world, range("k", "l"), 2);
+    struct test_call *quick = watch_from(world, range("k", "l"), 2);
+    slow->is_not_reading = true;
+    iterate_until_idle(world);
+    expect_revisions(quick, 2, COUNT + 1);
+    expect(slow, "");
+    slow->is_not_reading = false;
+    tick(world, SECOND_NS);
+    expect_revisions(slow, 2, COUNT + 1);
+    expect(quick, "");
+    call_cancel(world, slow);
+    call_cancel(world, quick);
+}
+
+/* Both watchers are on one stream, so the order of the messages shows which was served first. */
+static void a_watcher_far_behind_does_not_starve_another(void **state)
+{
+    struct world *world = *state;
+    enum { COUNT = 10000 };
+    put_many(world, "k", COUNT);
+    struct test_call *test = watch_from(world, range("k05000", ""), 2);
+    create_request recent = range("k09999", "");
+    recent.start_revision = COUNT;
+    assert_true(watch_more(world, test, recent));
+    expect(test, "1 created 10001");
+    iterate_until_idle(world);
+    assert_non_null(strstr(next(test), "1 10001: k09999"));
+    assert_non_null(strstr(next(test), "0 10001: k05000"));
+    call_cancel(world, test);
+}
+
+static void each_watcher_of_a_group_has_its_own_options(void **state)
+{
+    struct world *world = *state;
+    Etcdserverpb__WatchCreateRequest__FilterType no_puts =
+        ETCDSERVERPB__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT;
+    put(world, "a", "2");
+    put(world, "a", "3");
+    put(world, "b", "4");
+    delete_range(world, "a", "c");
+    create_request creates[] = {range("a", "c"), range("a", "c"), range("a", "c"), range("b", "")};
+    const char *wanted[] = {"0 5: a=2 a=3 b=4 a- b-", "0 5: a=3(2) b=4 a-(3) b-(4)", "0 5: a- b-",
+                            "0 5: b=4 b-"};
+    creates[1].prev_kv = true;
+    creates[2].filters = &no_puts;
+    creates[2].n_filters = 1;
+    struct test_call *calls[4];
+    for (int i = 0; i < 4; i++) {
+        calls[i] = watch_from(world, creates[i], i == 1 ? 3 : 2);
+    }
+    iterate_until_idle(world);
+    assert_int_equal(history_batches(world), 1);
+    for (int i = 0; i < 4; i++) {
+        expect(calls[i], wanted[i]);
+        expect(calls[i], "");
+        call_cancel(world, calls[i]);
+    }
+}
+
+/* Deletes of 10 to 2,560 keys end before, at, and after the end of a batch. */
+static void a_group_never_splits_a_revision(void **state)
+{
+    struct world *world = *state;
+    enum { COUNT = 5110, DELETES = 9, FIRST = COUNT + 2, WATCHERS = 12 };
+    char keys[2][16];
+    put_many(world, "k", COUNT);
+    for (int size = 10; size < 10 << DELETES; size *= 2) {
+        snprintf(keys[0], sizeof(keys[0]), "k%05d", 2 * size - 10);
+        delete_range(world, "k", keys[0]);
+    }
+    flush(world);
+    struct test_call *calls[WATCHERS];
+    for (int i = 0; i < WATCHERS; i++) {
+        snprintf(keys[0], sizeof(keys[0]), "k%05d", 450 * i);
+        snprintf(keys[1], sizeof(keys[1]), "k%05d", i % 2 == 0 ? COUNT : 450 * i + 100);
+        calls[i] = watch_from(world, range(keys[0], keys[1]), FIRST);
+    }
+    iterate_until_idle(world);
+    for (int i = 0; i < WATCHERS; i++) {
+        int number = 450 * i;
+        int64_t revision = 0; /* the last of the previous message */
+        while (calls[i]->sent.size > 0) {
+            Etcdserverpb__WatchResponse *response =
+                expect_message(calls[i], &etcdserverpb__watch_response__descriptor);
+            assert_true(response->events[0]->kv->mod_revision > revision);
+            for (size_t k = 0; k < response->n_events; k++) {
+                snprintf(keys[0], sizeof(keys[0]), "k%05d", number++);
+                assert_memory_equal(response->events[k]->kv->key.data, keys[0], 6);
+                revision = response->events[k]->kv->mod_revision;
+            }
+            etcdserverpb__watch_response__free_unpacked(response, NULL);
+        }
+        assert_int_equal(number, i % 2 == 0 ? COUNT : 450 * i + 100);
+        call_cancel(world, calls[i]);
+    }
+}
+
+/* ---- Compaction ---- */
+
 static void compaction_cancels_lagging_watchers(void **state)
 {
     struct world *world = *state;
@@ -712,6 +867,11 @@ int main(void)
         TEST(a_future_start_revision_is_awaited),
         TEST(long_histories_come_in_batches),
         TEST(a_long_revision_is_never_split),
+        TEST(watchers_read_the_history_together),
+        TEST(a_stalled_client_drops_out_of_its_group),
+        TEST(a_watcher_far_behind_does_not_starve_another),
+        TEST(each_watcher_of_a_group_has_its_own_options),
+        TEST(a_group_never_splits_a_revision),
         TEST(compaction_cancels_lagging_watchers),
         TEST(a_stalled_client_misses_nothing),
         TEST(a_stalled_client_can_be_overtaken_by_compaction),
