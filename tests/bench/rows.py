@@ -163,6 +163,13 @@ def ranges(cluster, options, op, count, limit=0):
     return {**result, "value": result["p50_ms"]}
 
 
+def first_count(cluster, options):
+    """Must run before the other ranges, because Strongroom caches what a count has scanned."""
+    keys = large_set(cluster, options, 100_000)
+    result = measured(cluster, "count", warm_leader(cluster), calls=1, **keys)
+    return {**result, "value": result["p50_ms"]}
+
+
 def all_pages(cluster, options):
     keys = large_set(cluster, options, 100_000)
     result = measured(cluster, "pages", warm_leader(cluster), per_call=500, **keys)
@@ -328,6 +335,7 @@ ROWS = {
     "cloud": row("cloud", "put with cloud latency, 64 clients", "/s", puts, size=RECORD, clients=64),
     "size": row("large", "database size for 1.09 GB", "MB", database_size, once=True),
     "size-plain": row("large", "database size without compression", "MB", uncompressed_size, once=True),
+    "first-count": row("large", "first count of 100,000 keys after loading them", "ms", first_count, once=True),
     "count": row("large", "count of 100,000 keys", "ms", ranges, op="count", count=100_000),
     "limit": row("large", "limit 1 of 400,000 keys", "ms", ranges, op="range", count=400_000, limit=1),
     "page": row("large", "first page (500) of 100,000 keys", "ms", ranges, op="range", count=100_000, limit=500),
