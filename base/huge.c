@@ -11,13 +11,17 @@
 #include <stdint.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
+#include "base/buf.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/secret.h"
 
 #define SPARES_MAX 8
 #define SPARE_NS   UINT64_C(1500000000) /* slower turnover gains little from reuse */
+/* Above glibc's largest threshold for a separate mapping, which free() unmaps at once. */
+#define GROWN_BYTES ((size_t)64 * 1024 * 1024)
 
 struct spare {
     void *memory; /* SR_HUGE_BYTES of zeros */
@@ -99,4 +103,14 @@ void *sr_huge_map(size_t size)
     }
     (void)madvise(memory + before, size, MADV_HUGEPAGE); /* small pages also work */
     return memory + before;
+}
+
+void sr_huge_grow(struct sr_buf *buf, size_t more)
+{
+    if (buf->size + more > SR_HUGE_BYTES && buf->capacity < GROWN_BYTES &&
+        sr_buf_try_reserve(buf, GROWN_BYTES - buf->size)) {
+        /* The advice covers entire pages, so that the mapping stays in one piece for mremap. */
+        size_t offset = (uintptr_t)buf->data % (size_t)sysconf(_SC_PAGESIZE);
+        (void)madvise(buf->data - offset, offset + buf->capacity, MADV_HUGEPAGE);
+    }
 }

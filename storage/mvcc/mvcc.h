@@ -96,6 +96,8 @@ void sr_scan_close(struct sr_scan *scan); /* before its view; accepts NULL */
  * owns it. It is valid until the current sr_store_apply returns. Pass INT64_MAX as the revision to
  * read the newest versions. */
 struct sr_view *sr_writer_view(struct sr_store *store);
+/* Whether @view is that one. Any thread. */
+bool sr_view_is_writer(const struct sr_view *view);
 
 /* Add a version to the active memtable. Other threads see it only once its revision is published.
  * Key and value are copied. */

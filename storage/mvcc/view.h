@@ -46,10 +46,9 @@ size_t sr_range_held_bytes(const struct sr_range *range);
  * least one key unless the result is empty. If the revision is compacted after the first chunk, the
  * range fails. @request must sort by key. */
 struct sr_range *sr_range_new_chunked(const Etcdserverpb__RangeRequest *request);
-/* A complete chunk, which is packed `kvs` of a RangeResponse. Empty: there is none. It must be
- * taken before the next step. */
-struct sr_bytes sr_range_chunk(const struct sr_range *range);
-void sr_range_chunk_taken(struct sr_range *range);
+/* The buffer for a complete chunk, which is a packed RangeStreamResponse. Empty: there is none. The
+ * range owns it, and the caller must clear it before the next step. */
+struct sr_buf *sr_range_chunk(struct sr_range *range);
 
 /* A read-only transaction, which needs no consensus. It evaluates the compares, then the ranges of
  * the branch taken. Like a Range, it runs in batches at one revision, with equivalent functions. */

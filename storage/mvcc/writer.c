@@ -22,6 +22,11 @@ struct sr_view *sr_writer_view(struct sr_store *store)
     return view;
 }
 
+bool sr_view_is_writer(const struct sr_view *view)
+{
+    return view == view->store->writer;
+}
+
 void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes value,
                    const struct sr_version *version)
 {

@@ -19,7 +19,6 @@ struct range_stream {
     struct sr_arena arena;
     const Etcdserverpb__RangeRequest *request; /* in `arena` */
     struct sr_range *range;
-    struct sr_buf message; /* complete, and not sent yet */
     bool is_last;
 };
 
@@ -41,7 +40,6 @@ static void range_free(struct sr_api *api, struct api_stream *stream)
     (void)api;
     struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
     sr_range_free(range_stream->range);
-    sr_buf_close(&range_stream->message);
     sr_arena_close(&range_stream->arena);
     sr_free(range_stream);
 }
@@ -55,19 +53,13 @@ static void poll_range(struct sr_api *api, struct api_stream *stream)
     }
 }
 
-/* Wraps @content, a chunk of the response, in a message. */
-static void pack_chunk(struct range_stream *range_stream, struct sr_bytes content)
-{
-    api_message_begin(&range_stream->message, content.size);
-    sr_buf_append(&range_stream->message, content.data, content.size);
-}
-
 static void pack_last(const struct sr_api *api, struct range_stream *range_stream, uint64_t term)
 {
     struct sr_buf content = {0};
     api_header_append(api, &content, sr_range_header_revision(range_stream->range), term);
     sr_range_pack(range_stream->range, &content);
-    pack_chunk(range_stream, (struct sr_bytes){content.data, content.size});
+    api_message_begin(sr_range_chunk(range_stream->range), content.size);
+    sr_buf_append(sr_range_chunk(range_stream->range), content.data, content.size);
     sr_buf_close(&content);
     range_stream->is_last = true;
 }
@@ -81,9 +73,6 @@ static bool read_batch(struct sr_api *api, struct range_stream *range_stream, st
     int status = sr_range_step(range_stream->range, view, SR_READ_BATCH_KEYS, &error, &err);
     if (status == SR_OK) {
         pack_last(api, range_stream, term);
-    } else if (status == SR_AGAIN && sr_range_chunk(range_stream->range).size > 0) {
-        pack_chunk(range_stream, sr_range_chunk(range_stream->range));
-        sr_range_chunk_taken(range_stream->range);
     } else if (status != SR_AGAIN) {
         if (status != SR_INVALID) {
             sr_log(SR_LOG_ERROR, "api", "read failed", "reason=\"%s\"", err.text);
@@ -97,7 +86,7 @@ static bool read_batch(struct sr_api *api, struct range_stream *range_stream, st
 
 static void send_message(struct sr_api *api, struct range_stream *range_stream)
 {
-    if (!sr_call_send(range_stream->stream.call, &range_stream->message)) {
+    if (!sr_call_send(range_stream->stream.call, sr_range_chunk(range_stream->range))) {
         api->responses_full = true;
         return;
     }
@@ -113,12 +102,13 @@ static void read_stream(struct sr_api *api, struct api_stream *stream, struct sr
                         uint64_t term)
 {
     struct range_stream *range_stream = sr_container(stream, struct range_stream, stream);
+    const struct sr_buf *message = sr_range_chunk(range_stream->range);
     api_access_refresh(api);
     enum sr_api_error error = api_permits_request(api, stream->call, &range_stream->request->base);
     if (error != SR_API_NONE) {
         api_stream_fail(api, stream, error);
-    } else if ((range_stream->message.size > 0 || read_batch(api, range_stream, view, term)) &&
-               range_stream->message.size > 0) {
+    } else if ((message->size > 0 || read_batch(api, range_stream, view, term)) &&
+               message->size > 0) {
         send_message(api, range_stream);
     }
 }

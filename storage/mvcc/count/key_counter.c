@@ -83,11 +83,6 @@ void sr_key_counter_free(struct sr_key_counter *counter)
     }
 }
 
-bool sr_key_counter_accepts(const struct sr_view *view)
-{
-    return view != view->store->writer;
-}
-
 /* Sums the known blocks from the position up to the next hidden subject. False: there is none. */
 static bool sum_blocks(struct sr_key_counter *counter, struct sr_view *view, struct sr_work *work,
                        int64_t *count)
@@ -194,7 +189,7 @@ static int scan_piece(struct sr_key_counter *counter, struct sr_view *view, stru
 int sr_key_counter_step(struct sr_key_counter *counter, struct sr_view *view, struct sr_work *work,
                         int64_t *count, bool *found_erased, struct sr_err *err)
 {
-    sr_check(sr_key_counter_accepts(view));
+    sr_check(!sr_view_is_writer(view));
     while (!counter->is_done) {
         if (work->left == 0) {
             return SR_AGAIN;

@@ -25,7 +25,4 @@ void sr_key_counter_free(struct sr_key_counter *counter); /* accepts NULL */
 int sr_key_counter_step(struct sr_key_counter *counter, struct sr_view *view, struct sr_work *work,
                         int64_t *count, bool *found_erased, struct sr_err *err);
 
-/* Whether a counter may use @view. */
-bool sr_key_counter_accepts(const struct sr_view *view);
-
 #endif

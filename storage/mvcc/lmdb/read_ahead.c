@@ -27,6 +27,21 @@ bool sr_read_ahead_is_sequential(const struct sr_read_ahead *ahead)
     return ahead->run >= RUN_MIN;
 }
 
+/* Starts reading the @size bytes at @begin, unless they are cached: checking that takes a fraction
+ * of the time that the advice does. */
+static void request(uint8_t *begin, size_t size)
+{
+    unsigned char cached[CHUNK_PAGES] = {0};
+    bool is_cached = size <= sizeof(cached) * 4096 && mincore(begin, size, cached) == 0;
+
+    for (size_t i = 0; is_cached && i < sizeof(cached); i++) {
+        is_cached = (cached[i] & 1) != 0;
+    }
+    if (!is_cached) {
+        (void)madvise(begin, size, MADV_WILLNEED);
+    }
+}
+
 void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
 {
     uintptr_t page = (uintptr_t)at / page_bytes;
@@ -50,8 +65,7 @@ void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
     uintptr_t until = page + (4 * ahead->run < AHEAD_MAX ? 4 * ahead->run : AHEAD_MAX);
     for (ahead->requested = ahead->requested > page ? ahead->requested : page;
          ahead->requested < until; ahead->requested += CHUNK_PAGES) {
-        (void)madvise(begin + (ahead->requested - page) * page_bytes, CHUNK_PAGES * page_bytes,
-                      MADV_WILLNEED);
+        request(begin + (ahead->requested - page) * page_bytes, CHUNK_PAGES * page_bytes);
     }
 }
 

@@ -24,6 +24,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/huge.h"
 #include "proto/limits.h"
 #include "storage/mvcc/count/key_counter.h"
 #include "storage/mvcc/erasure/hidden.h"
@@ -36,7 +37,7 @@
  * many keys. */
 #define FIRST_CHUNK_KEYS 10
 
-enum { RESPONSE_KVS = 2, RESPONSE_MORE = 3, RESPONSE_COUNT = 4 };
+enum { RESPONSE_KVS = 2, RESPONSE_MORE = 3, RESPONSE_COUNT = 4, STREAM_RESPONSE = 1 };
 
 enum phase { PHASE_START, PHASE_SCAN, PHASE_COUNT, PHASE_FILL, PHASE_DONE };
 
@@ -80,17 +81,13 @@ struct sr_range *sr_range_new_chunked(const Etcdserverpb__RangeRequest *request)
 {
     struct sr_range *range = sr_range_new(request);
     range->chunk_keys_max = FIRST_CHUNK_KEYS;
+    range->begin = sr_response_begin(&range->own, SR_RESPONSE_BYTES(STREAM_RESPONSE));
     return range;
 }
 
-struct sr_bytes sr_range_chunk(const struct sr_range *range)
+struct sr_buf *sr_range_chunk(struct sr_range *range)
 {
-    return (struct sr_bytes){range->chunk.data, range->chunk.size};
-}
-
-void sr_range_chunk_taken(struct sr_range *range)
-{
-    sr_buf_clear(&range->chunk);
+    return &range->chunk;
 }
 
 struct sr_range *sr_range_new_at(const Etcdserverpb__RangeRequest *request, int64_t revision,
@@ -196,10 +193,13 @@ static int resume(struct sr_range *range, struct sr_view *view, enum sr_api_erro
 static void cut_chunk(struct sr_range *range, size_t size, struct sr_work *work)
 {
     if (range->chunk_keys == range->chunk_keys_max ||
-        (range->chunk_keys > 0 && range->own.size + size > SR_RANGE_CHUNK_BYTES_MAX)) {
+        (range->chunk_keys > 0 &&
+         range->own.size - range->begin + size > SR_RANGE_CHUNK_BYTES_MAX)) {
         struct sr_buf empty = range->chunk;
+        sr_response_end(&range->own, range->begin);
         range->chunk = range->own;
         range->own = empty;
+        (void)sr_response_begin(&range->own, SR_RESPONSE_BYTES(STREAM_RESPONSE));
         range->restarts = RESTARTS_MAX; /* the client gets what was read at this revision */
         range->chunk_keys_max += range->chunk_keys_max < SIZE_MAX / 2 ? range->chunk_keys_max : 0;
         range->chunk_keys = 0;
@@ -219,6 +219,9 @@ static int pack_one(struct sr_range *range, struct sr_view *view, struct sr_byte
     }
     if (range->body->size > range->bytes_max || size > range->bytes_max - range->body->size) {
         return reject_range(SR_API_RESPONSE_TOO_LARGE, ret_error, err);
+    }
+    if (range->chunk_keys_max == 0 && !sr_view_is_writer(view)) {
+        sr_huge_grow(range->body, size);
     }
     if (with_value) {
         sr_work_spend_value(work, version);
@@ -278,7 +281,7 @@ static bool needs_only_count(const struct sr_range *range, const struct sr_view 
 {
     const Etcdserverpb__RangeRequest *request = range->request;
     return (request->count_only || (request->limit > 0 && range->matched > request->limit)) &&
-           range->sorter == NULL && sr_key_counter_accepts(view);
+           range->sorter == NULL && !sr_view_is_writer(view);
 }
 
 static int scan_batch(struct sr_range *range, struct sr_view *view, struct sr_work *work,
@@ -417,8 +420,8 @@ int sr_range_step(struct sr_range *range, struct sr_view *view, size_t work_max,
 void sr_range_pack(struct sr_range *range, struct sr_buf *body)
 {
     sr_check(range->phase == PHASE_DONE && range->body == &range->own);
-    if (body->size > 0) {
-        sr_buf_append(body, range->own.data, range->own.size);
+    if (body->size > 0 || range->begin > 0) {
+        sr_buf_append(body, range->own.data + range->begin, range->own.size - range->begin);
         return;
     }
     sr_buf_close(body);
