@@ -181,8 +181,9 @@ raft:
   # The log is written with direct I/O in 512-byte sectors if the disk supports that. Some disks with
   # larger sectors do it slowly. If log syncs are slow, try true.
   log_buffered_io: false
-  # The total rate at which this node sends snapshots, 1 MiB to 4 GiB. 0: no limit.
-  snapshot_bytes_per_second: 67108864
+  # The highest total rate at which this node sends snapshots, 1 MiB to 4 GiB. 0: no fixed limit. In any
+  # case the node slows down as client load rises, to 64 MiB/s. Set it if the network has less to spare.
+  snapshot_bytes_per_second: 0
 
 # The admin port, for operators and Prometheus: /, /livez, /readyz, /health, and /metrics over HTTP.
 admin:

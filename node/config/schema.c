@@ -230,7 +230,7 @@ static const struct sr_config_key config_keys[] = {
     NUMBER("raft.log_retention_bytes", raft.log_retention_bytes, 0, TIB, GIB),
     NUMBER("raft.log_retention_entries", raft.log_retention_entries, 0, 1000000000, 2000000),
     BOOLEAN("raft.log_buffered_io", raft.log_buffered_io),
-    NUMBER("raft.snapshot_bytes_per_second", raft.snapshot_bytes_per_second, 0, 4 * GIB, 64 * MIB, RELOAD),
+    NUMBER("raft.snapshot_bytes_per_second", raft.snapshot_bytes_per_second, 0, 4 * GIB, 0, RELOAD),
 
     TEXT("admin.listen", admin.listen, .check = address),
     TEXT("admin.loopback_listen", admin.loopback_listen, .check = address),

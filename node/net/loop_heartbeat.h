@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Detects stalled event loops in this process.
+ * Detects stalled event loops in this process, and measures their load.
  */
 #ifndef SR_NODE_NET_LOOP_HEARTBEAT_H
 #define SR_NODE_NET_LOOP_HEARTBEAT_H
@@ -16,5 +16,9 @@ void sr_loop_heartbeat_stop(void);
 /* Whether a loop has had no heartbeat for @limit_ns, and is not blocked on disk I/O. Do not call on
  * a loop. */
 bool sr_loop_heartbeat_is_missing(uint64_t limit_ns);
+/* Returns the processor time that all loops together used recently, in thousandths of one core. It
+ * measures client load, including writes that followers forward, for pacing background work
+ * (decision 0105). An idle node has less than 10. Any thread. */
+unsigned sr_loop_load(void);
 
 #endif

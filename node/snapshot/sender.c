@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Serves one snapshot transfer: reads the request, gets a snapshot from a slot (sender_slots.h),
- * and sends its chunks at the configured rate.
+ * and sends its chunks at a rate that falls as client load rises (decision 0105).
  */
 #include "node/snapshot/sender.h"
 
@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/rate_limit.h"
 #include "base/thread.h"
+#include "node/net/loop_heartbeat.h"
 #include "node/snapshot/sender_slots.h"
 
 #define KEEP_MS         60000
@@ -21,10 +22,15 @@
 #define LOG_INTERVAL_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 #define RETRIES_MAX     600 /* retries of a reader that hits a limit, POLL_MS apart */
 #define REASON_BYTES    256
+/* From this load on, the rate is lowest. Below it, the rate is inversely proportional to the load.
+ */
+#define BUSY_LOAD             160
+#define BUSY_BYTES_PER_SECOND ((uint64_t)64 * 1024 * 1024)
 
 struct sr_snapshot_sender {
     struct sr_snapshot_sender_options options;
     struct sr_snapshot_sender_metrics metrics;
+    _Atomic uint64_t bytes_per_second; /* as configured */
     struct sr_rate rate;
     struct sr_sender_slots slots;
 };
@@ -122,11 +128,20 @@ static int send_begin(struct transfer *transfer, bool resumed, struct sr_err *er
     return sr_bulk_send(transfer->bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
 }
 
+uint64_t sr_snapshot_rate(uint64_t bytes_per_second, unsigned load)
+{
+    uint64_t rate = load >= BUSY_LOAD ? BUSY_BYTES_PER_SECOND
+                                      : BUSY_BYTES_PER_SECOND * BUSY_LOAD / (load > 0 ? load : 1);
+    return bytes_per_second != 0 && bytes_per_second < rate ? bytes_per_second : rate;
+}
+
 /* Wait until @bytes may be sent. False: the node is stopping. */
 static bool wait_for_rate(struct transfer *transfer, size_t bytes)
 {
-    uint64_t left_ms =
-        sr_rate_take(&transfer->sender->rate, bytes, sr_clock_monotonic_ns()) / 1000000;
+    struct sr_snapshot_sender *sender = transfer->sender;
+    sr_rate_set(&sender->rate,
+                sr_snapshot_rate(atomic_load(&sender->bytes_per_second), sr_loop_load()));
+    uint64_t left_ms = sr_rate_take(&sender->rate, bytes, sr_clock_monotonic_ns()) / 1000000;
     while (left_ms > 0 && !sr_bulk_is_stopped(transfer->bulk)) {
         uint64_t sleep_ms = left_ms < POLL_MS ? left_ms : POLL_MS;
         (void)sr_clock_sleep(sleep_ms, NULL);
@@ -276,6 +291,7 @@ sr_snapshot_sender_start(const struct sr_snapshot_sender_options *options)
 {
     struct sr_snapshot_sender *sender = sr_zalloc(sizeof(*sender));
     sender->options = *options;
+    atomic_init(&sender->bytes_per_second, options->bytes_per_second);
     sr_rate_init(&sender->rate, options->bytes_per_second, sr_clock_monotonic_ns());
     sr_sender_slots_start(&sender->slots, options->keep_ms != 0 ? options->keep_ms : KEEP_MS);
     return sender;
@@ -299,5 +315,5 @@ sr_snapshot_sender_metrics(const struct sr_snapshot_sender *sender)
 
 void sr_snapshot_sender_set_rate(struct sr_snapshot_sender *sender, uint64_t bytes_per_second)
 {
-    sr_rate_set(&sender->rate, bytes_per_second);
+    atomic_store(&sender->bytes_per_second, bytes_per_second);
 }

@@ -15,7 +15,7 @@ struct sr_snapshot_sender;
 
 struct sr_snapshot_sender_options {
     struct sr_store *store;
-    uint64_t bytes_per_second; /* of all transfers together; 0: no limit */
+    uint64_t bytes_per_second; /* at most, of all transfers together; 0: no fixed limit */
     unsigned keep_ms;          /* how long to keep the snapshot of a broken transfer; 0: a minute */
     /* @bytes of about @total were sent to @member. Both 0: nothing is being sent. Any thread. */
     void (*on_progress)(void *arg, uint64_t member, uint64_t bytes, uint64_t total);
@@ -41,6 +41,9 @@ void sr_snapshot_sender_serve(struct sr_snapshot_sender *sender, struct sr_bulk 
 
 const struct sr_snapshot_sender_metrics *
 sr_snapshot_sender_metrics(const struct sr_snapshot_sender *sender);
+
+/* Returns the rate for the configured @bytes_per_second and the @load of sr_loop_load. */
+uint64_t sr_snapshot_rate(uint64_t bytes_per_second, unsigned load);
 
 /* Change the limit, also of transfers that run. Any thread. */
 void sr_snapshot_sender_set_rate(struct sr_snapshot_sender *sender, uint64_t bytes_per_second);

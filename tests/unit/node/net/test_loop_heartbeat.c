@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -72,8 +73,26 @@ static void a_wait_for_the_disk_is_excused(void **state)
     assert_false(sr_loop_heartbeat_is_missing(0));
 }
 
+static void the_load_follows_the_processor_time(void **state)
+{
+    (void)state;
+    assert_int_equal(sr_loop_load(), 0);
+    for (time_t start = time(NULL); sr_loop_load() < 20 && time(NULL) - start < 60;) {
+        sr_loop_heartbeat();
+    }
+    assert_in_range(sr_loop_load(), 20, 1100);
+    for (int i = 0; i < 1200 && sr_loop_load() >= 10; i++) {
+        usleep(50000);
+        sr_loop_heartbeat();
+    }
+    assert_true(sr_loop_load() < 10);
+    sr_loop_heartbeat_stop();
+    assert_int_equal(sr_loop_load(), 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_wait_for_the_disk_is_excused)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_wait_for_the_disk_is_excused),
+                                       cmocka_unit_test(the_load_follows_the_processor_time)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -652,11 +652,24 @@ static int remove_pki(void **state)
 }
 
 /* Without an argument, runs all tests except the slow stall test. */
+static void the_rate_falls_with_client_load(void **state)
+{
+    const uint64_t mib = 1 << 20;
+    (void)state;
+    assert_true(sr_snapshot_rate(0, 0) > 1024 * mib);
+    assert_int_equal(sr_snapshot_rate(0, 40), 256 * mib);
+    assert_int_equal(sr_snapshot_rate(0, 8000), 64 * mib);
+    assert_int_equal(sr_snapshot_rate(100 * mib, 0), 100 * mib);
+    assert_int_equal(sr_snapshot_rate(100 * mib, 8000), 64 * mib);
+    assert_int_equal(sr_snapshot_rate(mib, 8000), mib);
+}
+
 int main(int argc, char **argv)
 {
     (void)argv;
     signal(SIGPIPE, SIG_IGN);
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_rate_falls_with_client_load),
         cmocka_unit_test(a_snapshot_arrives_intact),
         cmocka_unit_test(a_broken_transfer_resumes),
         cmocka_unit_test(a_snapshot_that_the_sender_dropped_is_restarted),
