@@ -47,6 +47,12 @@ static uint64_t monotonic_ns(void *arg)
     return sr_clock_monotonic_ns();
 }
 
+static void flush(void *arg, uint64_t index)
+{
+    const struct sr_backups *backups = arg;
+    sr_consensus_flush(backups->consensus, index);
+}
+
 static enum sr_backup_rank rank(void *arg)
 {
     const struct sr_backups *backups = arg;
@@ -118,6 +124,7 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
                                 .erasure = propose_erasure,
                                 .audit = audit,
                                 .on_full_backup = on_full_backup,
+                                .flush = flush,
                                 .arg = backups};
     struct sr_backup_scheduler_options scheduler = {
         .config = config->backup,

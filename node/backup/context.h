@@ -35,6 +35,8 @@ struct sr_backup_env {
     enum sr_api_error (*audit)(void *arg, const Strongroom__V1__AuditChange *change); /* likewise */
     /* Called when a full backup is recorded in the catalog; may block. Optional. */
     void (*on_full_backup)(void *arg, const char *target, uint64_t sequence);
+    /* Starts flushing the state up to the applied entry @index. Optional. */
+    void (*flush)(void *arg, uint64_t index);
     void *arg;
 };
 

@@ -224,6 +224,10 @@ static int probe(struct sr_backup_job *job, struct sr_err *err)
 static void await_flush(const struct sr_backup_job *job)
 {
     uint64_t requested = sr_store_applied_index(job->context->store);
+    const struct sr_backup_env *env = &job->context->env;
+    if (env->flush != NULL) {
+        env->flush(env->arg, requested);
+    }
     for (unsigned waited_ms = 0; waited_ms < FLUSH_WAIT_MS && !job_is_stopping(job) &&
                                  sr_store_durable_index(job->context->store) < requested;
          waited_ms += PAUSE_MS) {

@@ -149,6 +149,8 @@ static int finish_state(const struct sr_create *create, struct sr_store_point *r
                                        .cluster_id = create->dir.cluster_id,
                                        .member_id = create->dir.member_id,
                                        .map_bytes = create->config->storage.max_db_bytes,
+                                       /* Its writer has just checked all of it. */
+                                       .check_bytes_max = create->config->storage.start_check_bytes,
                                        .must_exist = true};
     struct sr_store *store = NULL;
     int status = sr_store_open(&options, &store, err);

@@ -68,6 +68,7 @@ static int open_writer(struct attempt *attempt, struct sr_err *err)
         .map_bytes = options->map_bytes,
         .disk_reserve_bytes = options->disk_reserve_bytes,
         .staged_entries_max = options->staged_entries_max,
+        .defers_sync = true,
     };
     return sr_snapshot_writer_open(&writer, &attempt->writer, err);
 }
@@ -292,10 +293,11 @@ static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
     return status == SR_OK ? finish_snapshot(attempt, err) : status;
 }
 
-/* Errors that would recur if the staged data were resumed. */
+/* Errors that would recur if the staged data were resumed. After SR_IO, the disk may lack pages
+ * that the cache has. */
 static bool is_staging_corrupt(int status)
 {
-    return status == SR_CORRUPT || status == SR_FORMAT || status == SR_KEY;
+    return status == SR_CORRUPT || status == SR_FORMAT || status == SR_KEY || status == SR_IO;
 }
 
 /* Try once to fetch a snapshot from @member. Blocks. SR_OK: it is complete. */

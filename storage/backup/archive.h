@@ -82,7 +82,7 @@ struct sr_archive_info {
 
 struct sr_archive_options {
     const struct sr_archive_keys *keys;
-    int level; /* of zstd; 0: 3 */
+    int level; /* of zstd; 0: 1 */
     /* Incremental only. Both fields of the markers ascend; those up to since are skipped. The end
      * of the archive gets the time of the first marker at or after it, or @time_ms if that is
      * earlier. */

@@ -306,7 +306,7 @@ static int check_content(struct sr_archive_check *check, struct sr_bytes data, s
     return sr_err_set(err, SR_FORMAT, "unknown chunk kind %d", kind);
 }
 
-int sr_archive_check_chunk(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)
+static int check_chunk(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)
 {
     struct sr_archive_info *info = &check->info;
     uint64_t number = info->chunks;
@@ -317,9 +317,6 @@ int sr_archive_check_chunk(struct sr_archive_check *check, struct sr_bytes data,
                           (unsigned long long)number, data.size);
     }
     status = check_content(check, data, err);
-    if (status == SR_OK) {
-        status = sr_snapshot_content_add(info->content, number, data, err);
-    }
     if (status != SR_OK) {
         return sr_err_prefix(err, "chunk %llu", (unsigned long long)number);
     }
@@ -329,4 +326,20 @@ int sr_archive_check_chunk(struct sr_archive_check *check, struct sr_bytes data,
     info->requests = check->position.requests;
     check->position.bytes = info->plain_bytes;
     return SR_OK;
+}
+
+int sr_archive_check_chunk(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)
+{
+    uint64_t number = check->info.chunks;
+    int status = check_chunk(check, data, err);
+
+    return status == SR_OK ? sr_snapshot_content_add(check->info.content, number, data, err)
+                           : status;
+}
+
+int sr_archive_check_hashed(struct sr_archive_check *check, const struct sr_snapshot_chunk *chunk,
+                            struct sr_err *err)
+{
+    memcpy(check->info.content, chunk->content, sizeof(check->info.content));
+    return check_chunk(check, chunk->data, err);
 }

@@ -30,5 +30,9 @@ void sr_archive_check_begin(struct sr_archive_check *check, const struct sr_arch
  * SR_CORRUPT, with what is wrong; SR_FORMAT. */
 int sr_archive_check_chunk(struct sr_archive_check *check, struct sr_bytes data,
                            struct sr_err *err);
+/* The same without hashing, for a chunk whose running hash a reader in this process has computed.
+ */
+int sr_archive_check_hashed(struct sr_archive_check *check, const struct sr_snapshot_chunk *chunk,
+                            struct sr_err *err);
 
 #endif

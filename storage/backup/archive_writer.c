@@ -16,8 +16,9 @@
 #include "storage/backup/archive_format.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/incremental.h"
+#include "storage/snapshot/pipeline.h"
 
-#define LEVEL_DEFAULT 3
+#define LEVEL_DEFAULT 1 /* level 3 takes 2.5 times as long, and saves an eighth */
 /* If all views are taken, try again for half a minute. */
 #define BUSY_PAUSE_MS  10
 #define BUSY_TIMES_MAX 3000
@@ -151,10 +152,12 @@ static int compress(struct writer *writer, const void *data, size_t size, ZSTD_E
     return status;
 }
 
-static int put_chunk(struct writer *writer, struct sr_bytes data, struct sr_err *err)
+static int put_chunk(void *arg, const struct sr_snapshot_chunk *chunk, struct sr_err *err)
 {
+    struct writer *writer = arg;
+    struct sr_bytes data = chunk->data;
     uint8_t size[4];
-    int status = sr_archive_check_chunk(&writer->check, data, err);
+    int status = sr_archive_check_hashed(&writer->check, chunk, err);
 
     sr_put_u32(size, (uint32_t)data.size);
     if (status == SR_OK) {
@@ -194,9 +197,9 @@ static int next_incremental_chunk(void *reader, struct sr_snapshot_chunk *ret, s
     return sr_incremental_reader_next(reader, ret, err);
 }
 
-static int next_chunk(const struct stream *stream, struct sr_snapshot_chunk *ret,
-                      struct sr_err *err)
+static int next_chunk(void *arg, struct sr_snapshot_chunk *ret, struct sr_err *err)
 {
+    const struct stream *stream = arg;
     int status = stream->next(stream->reader, ret, err);
 
     for (unsigned i = 0; status == SR_LIMIT && i < BUSY_TIMES_MAX; i++) {
@@ -206,21 +209,14 @@ static int next_chunk(const struct stream *stream, struct sr_snapshot_chunk *ret
     return status;
 }
 
-static int write_stream(struct writer *writer, const struct stream *stream, struct sr_err *err)
+static int write_stream(struct writer *writer, struct stream *stream, struct sr_err *err)
 {
-    struct sr_snapshot_chunk chunk = {0};
-    int status = SR_OK;
+    int status = sr_pipeline_run(&(struct sr_pipeline){next_chunk, stream, put_chunk, writer}, err);
 
-    while (status == SR_OK && !chunk.last) {
-        status = next_chunk(stream, &chunk, err);
-        if (status == SR_OK) {
-            status = put_chunk(writer, chunk.data, err);
-        }
-    }
     return status == SR_OK ? end_archive(writer, err) : status;
 }
 
-static int write_archive(const struct stream *stream, struct sr_archive_header *header,
+static int write_archive(struct stream *stream, struct sr_archive_header *header,
                          const struct sr_archive_options *options,
                          const struct sr_archive_sink *sink, struct sr_archive_info *ret,
                          struct sr_err *err)

@@ -114,11 +114,16 @@ struct sr_snapshot_writer_options {
     const struct sr_keyring *keyring;
     uint64_t cluster_id; /* of the snapshot too */
     uint64_t member_id;
-    size_t map_bytes;                  /* as in struct sr_store_options */
-    uint64_t disk_reserve_bytes;       /* likewise: below it, SR_NO_SPACE */
-    size_t staged_entries_max;         /* entries in one transaction, about; 0: 50,000.
-                                        * The index follows after twice as many; 0: the store's default */
-    size_t staged_bytes_max;           /* their bytes, about; 0: 4 MiB */
+    size_t map_bytes;            /* as in struct sr_store_options */
+    uint64_t disk_reserve_bytes; /* likewise: below it, SR_NO_SPACE */
+    size_t staged_entries_max;   /* entries in one transaction, about; 0: 50,000.
+                                  * The index follows after twice as many; 0: the store's default */
+    size_t staged_bytes_max;     /* their bytes, about; 0: 4 MiB */
+    /* Sync only when the state is finished. Staging then resumes after a crash of the process, but
+     * may have to restart after one of the machine. After SR_IO, delete the directory. */
+    bool defers_sync;
+    /* The pages of a larger state are checked while it is read back, not before; 0: 64 MiB. */
+    uint64_t check_first_bytes_max;
     sr_snapshot_throttle_fn *throttle; /* may be NULL */
     void *arg;
 };

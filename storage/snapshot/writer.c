@@ -12,7 +12,11 @@
  * Until it is finished, the staged state has applied index 0, so it cannot be mistaken for a
  * complete one.
  */
+#include <errno.h>
+#include <fcntl.h>
+
 #include "base/alloc.h"
+#include "base/check.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
@@ -21,7 +25,8 @@
 #define STAGED_BYTES_MAX   ((size_t)4 * 1024 * 1024)
 #define STAGED_ENTRIES_MAX 50000
 
-int sr_snapshot_writer_reopen(struct sr_snapshot_writer *writer, struct sr_err *err)
+int sr_snapshot_writer_reopen(struct sr_snapshot_writer *writer, uint64_t check_bytes_max,
+                              struct sr_err *err)
 {
     const struct sr_snapshot_writer_options *options = &writer->options;
     struct sr_store_options store = {
@@ -36,6 +41,7 @@ int sr_snapshot_writer_reopen(struct sr_snapshot_writer *writer, struct sr_err *
             options->staged_bytes_max != 0 ? options->staged_bytes_max : STAGED_BYTES_MAX,
         .index_buffer_entries_max = 2 * options->staged_entries_max,
         .disk_reserve_bytes = options->disk_reserve_bytes,
+        .check_bytes_max = check_bytes_max,
     };
 
     sr_store_close(writer->store);
@@ -120,8 +126,9 @@ int sr_snapshot_writer_open_new_cluster(const struct sr_snapshot_writer_options 
     writer->dir = sr_strdup(options->dir);
     writer->options.dir = writer->dir;
     writer->new_cluster = new_cluster;
-    status = sr_snapshot_writer_reopen(writer, err);
+    status = sr_snapshot_writer_reopen(writer, 0, err);
     if (status == SR_OK) {
+        sr_check(mdb_env_set_flags(writer->store->lmdb.env, MDB_NOSYNC, options->defers_sync) == 0);
         status = resume(writer, err);
     }
     if (status == SR_OK && new_cluster != NULL && writer->position.chunk > 0) {
@@ -176,6 +183,21 @@ static void save_position(struct sr_snapshot_writer *writer)
     sr_buf_append(incoming, writer->header.data, writer->header.size);
 }
 
+/* Waits until the disk has the previous transaction, and starts writing this one. The disk then
+ * works while the next one is built, and dirty pages do not accumulate. */
+static int write_behind(struct sr_store *store, struct sr_err *err)
+{
+    mdb_filehandle_t fd = -1;
+
+    sr_check(mdb_env_get_fd(store->lmdb.env, &fd) == MDB_SUCCESS);
+    if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) != 0 &&
+        errno != ENOSYS) {
+        /* Never SR_NO_SPACE: a retry would not write the lost pages again. */
+        return sr_err_set(err, SR_IO, "write the database: %s", mdb_strerror(errno));
+    }
+    return SR_OK;
+}
+
 int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, struct sr_err *err)
 {
     struct sr_store *store = writer->store;
@@ -190,6 +212,9 @@ int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, stru
     }
     save_position(writer);
     status = sr_store_flush(store, err);
+    if (status == SR_OK && writer->options.defers_sync) {
+        status = write_behind(store, err);
+    }
     if (status == SR_OK) {
         writer->durable = writer->position;
     }
@@ -386,7 +411,7 @@ static int put_content(struct sr_snapshot_writer *writer, const struct sr_snapsh
 
 /* Checks that @chunk is intact and is the next one of this snapshot. */
 static int check_chunk(const struct sr_snapshot_writer *writer,
-                       const struct sr_snapshot_chunk *chunk, struct sr_err *err)
+                       const struct sr_snapshot_chunk *chunk, bool is_hashed, struct sr_err *err)
 {
     uint8_t content[SR_SNAPSHOT_HASH_BYTES];
     int status;
@@ -400,6 +425,9 @@ static int check_chunk(const struct sr_snapshot_writer *writer,
     }
     if (chunk->data.size == 0 || chunk->data.size > SR_SNAPSHOT_CHUNK_BYTES_MAX) {
         return sr_err_set(err, SR_CORRUPT, "invalid size %zu", chunk->data.size);
+    }
+    if (is_hashed) {
+        return SR_OK;
     }
     memcpy(content, writer->position.content, sizeof(content));
     status = sr_snapshot_content_add(content, chunk->number, chunk->data, err);
@@ -454,11 +482,11 @@ static int update_expected_hash(struct sr_snapshot_writer *writer,
     return status;
 }
 
-static int put_chunk(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
-                     struct sr_err *err)
+static int check_and_put(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
+                         bool is_hashed, struct sr_err *err)
 {
     struct sr_snapshot_position *position = &writer->position;
-    int status = check_chunk(writer, chunk, err);
+    int status = check_chunk(writer, chunk, is_hashed, err);
 
     if (status == SR_OK && starts_revision(writer, chunk)) {
         status = sr_snapshot_writer_flush(writer, false, err);
@@ -469,7 +497,7 @@ static int put_chunk(struct sr_snapshot_writer *writer, const struct sr_snapshot
     if (status == SR_OK) {
         status = put_content(writer, chunk, err);
     }
-    if (status == SR_OK) {
+    if (status == SR_OK && !is_hashed) {
         status = update_expected_hash(writer, chunk, err);
     }
     writer->failed = status != SR_OK;
@@ -479,18 +507,30 @@ static int put_chunk(struct sr_snapshot_writer *writer, const struct sr_snapshot
     return status;
 }
 
-int sr_snapshot_writer_put(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
-                           struct sr_err *err)
+static int put_chunk(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
+                     bool is_hashed, struct sr_err *err)
 {
     int status;
 
     if (writer->failed) {
         return sr_err_set(err, SR_CLOSED, "stage snapshot: aborted by an earlier error");
     }
-    status = put_chunk(writer, chunk, err);
+    status = check_and_put(writer, chunk, is_hashed, err);
     return status == SR_OK ? SR_OK
                            : sr_err_prefix(err, "stage snapshot: chunk %llu",
                                            (unsigned long long)chunk->number);
+}
+
+int sr_snapshot_writer_put(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
+                           struct sr_err *err)
+{
+    return put_chunk(writer, chunk, false, err);
+}
+
+int sr_snapshot_writer_put_hashed(struct sr_snapshot_writer *writer,
+                                  const struct sr_snapshot_chunk *chunk, struct sr_err *err)
+{
+    return put_chunk(writer, chunk, true, err);
 }
 
 int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
@@ -529,44 +569,12 @@ static int set_state(struct sr_snapshot_writer *writer, struct sr_err *err)
     return sr_snapshot_writer_set_state(writer, &header, err);
 }
 
-int sr_snapshot_writer_check_count(const struct sr_snapshot_writer *writer, uint64_t versions,
-                                   struct sr_err *err)
+static int read_back(void *arg, struct sr_err *err)
 {
-    struct sr_lmdb *lmdb = &writer->store->lmdb;
-    MDB_stat stat = {0};
-    MDB_txn *txn;
-    int status;
+    const struct sr_snapshot_writer *writer = arg;
 
-    sr_lmdb_enter(lmdb);
-    status = mdb_txn_begin(lmdb->env, NULL, MDB_RDONLY, &txn);
-    if (status != 0) {
-        return sr_lmdb_failed(status, "count", err);
-    }
-    status = mdb_stat(txn, lmdb->idx, &stat);
-    mdb_txn_abort(txn);
-    if (status != 0) {
-        return sr_lmdb_failed(status, "count", err);
-    }
-    stat.ms_entries -= lmdb->digests.sums[SR_DIGEST_LINK_COUNT];
-    if (stat.ms_entries != versions) {
-        return sr_err_set(err, SR_CORRUPT, "the index has %zu entries, expected %llu",
-                          stat.ms_entries, (unsigned long long)versions);
-    }
-    return SR_OK;
-}
-
-/* Open what is on disk, as a node would, and read all of it. */
-static int verify(struct sr_snapshot_writer *writer, struct sr_err *err)
-{
-    int status;
-
-    status = sr_snapshot_writer_reopen(writer, err);
-    if (status == SR_OK) {
-        status = sr_snapshot_writer_check_count(writer, writer->position.versions, err);
-    }
-    return status == SR_OK ? sr_snapshot_verify(writer->store, writer->expected,
-                                                writer->options.throttle, writer->options.arg, err)
-                           : status;
+    return sr_snapshot_verify(writer->store, writer->expected, writer->options.throttle,
+                              writer->options.arg, err);
 }
 
 int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *err)
@@ -595,7 +603,8 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
         return sr_err_prefix(err, "stage snapshot");
     }
     if (status == SR_OK) {
-        status = verify(writer, err);
+        status =
+            sr_snapshot_writer_verify(writer, writer->position.versions, read_back, writer, err);
     }
     writer->failed = status != SR_OK;
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage snapshot");

@@ -23,11 +23,17 @@ struct sr_snapshot_writer {
     bool failed;
 };
 
-/* Close the store and open it again. */
-int sr_snapshot_writer_reopen(struct sr_snapshot_writer *writer, struct sr_err *err);
+/* Close the store and open it again, with @check_bytes_max as in struct sr_store_options. From then
+ * on, every flush syncs. */
+int sr_snapshot_writer_reopen(struct sr_snapshot_writer *writer, uint64_t check_bytes_max,
+                              struct sr_err *err);
 /* Flush what was put, if a flush is due or @force is set. If an earlier flush ran out of space, it
  * is finished first; nothing has been put since. Never call this in the middle of a revision. */
 int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, struct sr_err *err);
+/* As sr_snapshot_writer_put, for a caller that has verified the chunk's running hash, and that does
+ * not use sr_snapshot_writer_finish. */
+int sr_snapshot_writer_put_hashed(struct sr_snapshot_writer *writer,
+                                  const struct sr_snapshot_chunk *chunk, struct sr_err *err);
 /* Appends the blocks in @reader to the audit log, skipping those that it already has.
  * SR_CORRUPT. */
 int sr_snapshot_writer_put_audit(struct sr_snapshot_writer *writer, struct sr_reader *reader,
@@ -42,8 +48,12 @@ bool sr_snapshot_writer_is_duplicate(const struct sr_snapshot_writer *writer,
  * second call changes nothing. */
 int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
                                  const struct sr_snapshot_header *header, struct sr_err *err);
-/* SR_OK when the index has @versions entries. */
-int sr_snapshot_writer_check_count(const struct sr_snapshot_writer *writer, uint64_t versions,
-                                   struct sr_err *err);
+
+/* writer_check.c: syncs the flushed state, and opens it as a node would. Checks all its pages, and
+ * that the index has @versions entries. Meanwhile it calls @read_back, which compares the content
+ * of writer->store with what was put. */
+int sr_snapshot_writer_verify(struct sr_snapshot_writer *writer, uint64_t versions,
+                              int (*read_back)(void *arg, struct sr_err *err), void *arg,
+                              struct sr_err *err);
 
 #endif

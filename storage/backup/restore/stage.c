@@ -47,19 +47,6 @@ static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_e
     return SR_OK;
 }
 
-static int put_chunks(struct staging *staging, struct sr_archive_reader *reader, struct sr_err *err)
-{
-    struct sr_snapshot_chunk chunk = {0};
-    int status = sr_staged_begin(staging->staged, sr_archive_reader_header(reader), err);
-    while (status == SR_OK && !chunk.last) {
-        status = sr_archive_reader_next(reader, &chunk, err);
-        if (status == SR_OK) {
-            status = sr_staged_put(staging->staged, &chunk, err);
-        }
-    }
-    return status == SR_OK ? sr_staged_end(staging->staged, err) : status;
-}
-
 /* The reader returns the header before it is authenticated. The manifest is signed, so compare the
  * two before any content of the archive is read. */
 static int put_archive(struct staging *staging, const struct sr_manifest *manifest,
@@ -72,7 +59,7 @@ static int put_archive(struct staging *staging, const struct sr_manifest *manife
         status = sr_manifest_check_header(manifest, sr_archive_reader_header(reader), err);
     }
     if (status == SR_OK) {
-        status = put_chunks(staging, reader, err);
+        status = sr_staged_put_all(staging->staged, reader, err);
     }
     if (status == SR_OK) {
         sr_archive_reader_info(reader, &staging->info);

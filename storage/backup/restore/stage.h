@@ -34,6 +34,7 @@ struct sr_stage {
     struct sr_staged_options staged;
     const atomic_bool *stopping; /* NULL: never */
     /* Called periodically: @bytes of step @number (from 0) are staged. Optional. */
+    /* A second thread may call it, but never two at once. */
     void (*progress)(void *arg, size_t number, uint64_t bytes);
     void *arg;
 };

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/snapshot/pipeline.h"
 
 /* Entries of a transaction. The index buffer holds as many headers while it fills, and as many
  * while it flushes. Fewer than on a node, to save memory. */
@@ -56,8 +57,8 @@ int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **r
         .configuration = {staged->configuration.data, staged->configuration.size},
         .membership = {staged->membership.data, staged->membership.size}};
     staged->hash = sr_statehash_new();
-    staged->sum = EVP_MD_CTX_new();
-    sr_check(staged->sum != NULL && EVP_DigestInit_ex2(staged->sum, EVP_sha256(), NULL) == 1);
+    sr_staged_sums_begin(staged);
+    staged->options.writer.defers_sync = true;
     if (staged->options.writer.staged_entries_max == 0) {
         staged->options.writer.staged_entries_max = STAGED_ENTRIES_MAX;
     }
@@ -82,7 +83,8 @@ void sr_staged_close(struct sr_staged *staged)
     }
     sr_snapshot_writer_close(staged->writer);
     sr_statehash_free(staged->hash);
-    EVP_MD_CTX_free(staged->sum);
+    EVP_CIPHER_CTX_free(staged->sum);
+    EVP_CIPHER_CTX_free(staged->readback_sum);
     sr_buf_close(&staged->configuration);
     sr_buf_close(&staged->membership);
     sr_buf_wipe(&staged->audit_state);
@@ -104,13 +106,6 @@ bool sr_staged_is_complete(const struct sr_staged *staged)
     int64_t bound = staged->options.until_revision;
 
     return staged->stopped || (bound > 0 && staged->state.revision >= bound);
-}
-
-int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struct sr_err *err)
-{
-    return EVP_DigestUpdate(staged->sum, data, size) == 1
-               ? SR_OK
-               : sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
 }
 
 /* ---- Archives ---- */
@@ -172,7 +167,7 @@ int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *he
 static int put_full(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
                     struct sr_err *err)
 {
-    int status = sr_snapshot_writer_put(staged->writer, chunk, err);
+    int status = sr_snapshot_writer_put_hashed(staged->writer, chunk, err);
 
     if (status == SR_OK && chunk->data.data[0] == SR_SNAPSHOT_VERSIONS) {
         status = sr_staged_sum(staged, chunk->data.data + 1, chunk->data.size - 1, err);
@@ -180,9 +175,10 @@ static int put_full(struct sr_staged *staged, const struct sr_snapshot_chunk *ch
     return status;
 }
 
-/* Put a chunk. It must be the next one of the archive. */
-static int put_chunk(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
-                     struct sr_err *err)
+/* Put a chunk. It must be the next one of the archive. @is_hashed: an archive reader has computed
+ * its running hash. */
+static int check_and_put(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
+                         bool is_hashed, struct sr_err *err)
 {
     struct sr_archive_check check = staged->check;
     int status;
@@ -191,7 +187,8 @@ static int put_chunk(struct sr_staged *staged, const struct sr_snapshot_chunk *c
         return sr_err_set(err, SR_CORRUPT, "chunk %llu: %llu was expected",
                           (unsigned long long)chunk->number, (unsigned long long)check.info.chunks);
     }
-    status = sr_archive_check_chunk(&check, chunk->data, err);
+    status = is_hashed ? sr_archive_check_hashed(&check, chunk, err)
+                       : sr_archive_check_chunk(&check, chunk->data, err);
     if (status == SR_OK &&
         memcmp(check.info.content, chunk->content, sizeof(chunk->content)) != 0) {
         status = sr_err_set(err, SR_CORRUPT, "chunk %llu: checksum mismatch",
@@ -207,20 +204,26 @@ static int put_chunk(struct sr_staged *staged, const struct sr_snapshot_chunk *c
     return status;
 }
 
-int sr_staged_put(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
-                  struct sr_err *err)
+static int put_chunk(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
+                     bool is_hashed, struct sr_err *err)
 {
     int status;
 
     if (staged->phase != SR_STAGED_FULL && staged->phase != SR_STAGED_INCREMENTAL) {
         return sr_err_set(err, SR_CLOSED, "stage an archive: none was started, or it has failed");
     }
-    status = put_chunk(staged, chunk, err);
+    status = check_and_put(staged, chunk, is_hashed, err);
     if (status == SR_OK || status == SR_NO_SPACE) {
         return status;
     }
     staged->phase = SR_STAGED_FAILED;
     return sr_err_prefix(err, "stage an archive");
+}
+
+int sr_staged_put(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
+                  struct sr_err *err)
+{
+    return put_chunk(staged, chunk, false, err);
 }
 
 static void end_full(struct sr_staged *staged)
@@ -252,17 +255,24 @@ int sr_staged_end(struct sr_staged *staged, struct sr_err *err)
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "stage an archive");
 }
 
-static int put_chunks(struct sr_staged *staged, struct sr_archive_reader *reader,
+static int read_chunk(void *reader, struct sr_snapshot_chunk *ret, struct sr_err *err)
+{
+    return sr_archive_reader_next(reader, ret, err);
+}
+
+static int put_read_chunk(void *staged, const struct sr_snapshot_chunk *chunk, struct sr_err *err)
+{
+    return put_chunk(staged, chunk, true, err);
+}
+
+int sr_staged_put_all(struct sr_staged *staged, struct sr_archive_reader *reader,
                       struct sr_err *err)
 {
-    struct sr_snapshot_chunk chunk = {0};
     int status = sr_staged_begin(staged, sr_archive_reader_header(reader), err);
 
-    while (status == SR_OK && !chunk.last) {
-        status = sr_archive_reader_next(reader, &chunk, err);
-        if (status == SR_OK) {
-            status = sr_staged_put(staged, &chunk, err);
-        }
+    if (status == SR_OK) {
+        status =
+            sr_pipeline_run(&(struct sr_pipeline){read_chunk, reader, put_read_chunk, staged}, err);
     }
     return status == SR_OK ? sr_staged_end(staged, err) : status;
 }
@@ -275,7 +285,7 @@ int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_sour
     int status = sr_archive_reader_open(source, keys, &reader, err);
 
     if (status == SR_OK) {
-        status = put_chunks(staged, reader, err);
+        status = sr_staged_put_all(staged, reader, err);
     }
     if (status == SR_OK && ret != NULL) {
         sr_archive_reader_info(reader, ret);
@@ -337,14 +347,8 @@ static int finish_state(struct sr_staged *staged, struct sr_err *err)
     }
     sr_pin_end(staged->writer->store, &staged->pin);
     staged->pinned = false;
-    status = sr_snapshot_writer_reopen(staged->writer, err);
-    if (status == SR_OK) {
-        status = sr_snapshot_writer_check_count(staged->writer, staged->versions, err);
-    }
-    if (status == SR_OK) {
-        status = sr_staged_verify(staged, err);
-    }
-    return status;
+    return sr_snapshot_writer_verify(staged->writer, staged->versions, sr_staged_verify, staged,
+                                     err);
 }
 
 static void fill_result(const struct sr_staged *staged, struct sr_staged_result *ret)

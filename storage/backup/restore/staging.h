@@ -11,7 +11,7 @@
  * overlap is skipped. finish completes the state, reads it back from disk, and compares it with
  * what was put. The directory must be empty at the start. After a failure, delete it.
  *
- * Blocks. Use it on one thread at a time. Memory is bounded by one chunk and one memtable.
+ * Blocks. Use it on one thread at a time. Memory is bounded by a few chunks and one memtable.
  */
 #ifndef SR_STORAGE_BACKUP_RESTORE_STAGING_H
 #define SR_STORAGE_BACKUP_RESTORE_STAGING_H
@@ -83,7 +83,11 @@ struct sr_staged_result {
 int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err);
 void sr_staged_close(struct sr_staged *staged); /* accepts NULL */
 
-/* Reads the entire archive @source: begin, put each chunk, end. */
+/* Stages all of @reader, which has returned no chunk yet: begin, put each chunk, end. A second
+ * thread may call its source meanwhile (storage/snapshot/pipeline.h). */
+int sr_staged_put_all(struct sr_staged *staged, struct sr_archive_reader *reader,
+                      struct sr_err *err);
+/* The same for the archive @source. */
 int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_source *source,
                           const struct sr_archive_keys *keys, struct sr_archive_info *ret,
                           struct sr_err *err);

@@ -38,9 +38,10 @@ struct sr_staged {
     uint64_t versions;
     uint64_t requests;
     uint64_t time_ms;
-    struct sr_buf audit_state; /* empty: that of the full backup */
-    uint64_t erased, keyless;  /* as in struct sr_staged_result */
-    EVP_MD_CTX *sum;           /* over all versions, as they were put */
+    struct sr_buf audit_state;    /* empty: that of the full backup */
+    uint64_t erased, keyless;     /* as in struct sr_staged_result */
+    EVP_CIPHER_CTX *sum;          /* over all versions, as they were put */
+    EVP_CIPHER_CTX *readback_sum; /* likewise, as they are read back */
 
     /* The incremental backup that is being put. */
     struct sr_incremental_info incremental;
@@ -60,15 +61,17 @@ struct sr_staged {
 int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
                               struct sr_err *err);
 int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err);
-/* Add @size bytes of packed versions to the sum. SR_CRYPTO. */
-int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struct sr_err *err);
 
 /* staging_subjects.c: give the verified state its subjects' keys, and delete the records of erased
  * subjects. SR_CORRUPT, SR_CLOSED, SR_NO_SPACE. It cannot be repeated. */
 int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err);
 
-/* staging_verify.c: read all versions back from disk and compare them with what was put. Then read
- * everything that a snapshot would need. SR_CORRUPT, SR_CLOSED. */
-int sr_staged_verify(struct sr_staged *staged, struct sr_err *err);
+/* staging_verify.c: set up both sums. */
+void sr_staged_sums_begin(struct sr_staged *staged);
+/* Add @size bytes of packed versions to staged->sum. SR_CRYPTO. */
+int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struct sr_err *err);
+/* Read all versions of the struct sr_staged @arg back from disk and compare them with what was put.
+ * Then read everything else that a snapshot would need. SR_CORRUPT, SR_CLOSED. */
+int sr_staged_verify(void *arg, struct sr_err *err);
 
 #endif

@@ -229,5 +229,5 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
     }
     sr_pin_end(store, &staged->pin);
     staged->pinned = false;
-    return sr_snapshot_writer_reopen(staged->writer, err); /* reads the keys back */
+    return sr_snapshot_writer_reopen(staged->writer, 0, err); /* reads the keys back */
 }

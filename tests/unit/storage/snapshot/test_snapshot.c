@@ -5,6 +5,7 @@
  */
 #include "storage/snapshot/new_cluster.h"
 #include "storage/snapshot/snapshot.h"
+#include "storage/snapshot/writer_impl.h"
 #include "tests/unit/storage/cluster_commands.h"
 #include "tests/unit/storage/random_commands.h"
 
@@ -649,6 +650,51 @@ static void staged_data_is_verified(void **state)
     stream_free(stream);
 }
 
+/* Changes a byte of the first header in the index, which reading the records back does not use. */
+static void corrupt_index(struct sr_lmdb *lmdb)
+{
+    MDB_txn *txn = NULL;
+    MDB_cursor *cursor = NULL;
+    MDB_val key;
+    MDB_val value;
+    sr_lmdb_enter(lmdb);
+    assert_int_equal(mdb_txn_begin(lmdb->env, NULL, 0, &txn), 0);
+    assert_int_equal(mdb_cursor_open(txn, lmdb->idx, &cursor), 0);
+    assert_int_equal(mdb_cursor_get(cursor, &key, &value, MDB_FIRST), 0);
+    uint8_t *changed = memcpy(commands_alloc(value.mv_size), value.mv_data, value.mv_size);
+    changed[value.mv_size - 1] ^= 1;
+    value.mv_data = changed;
+    assert_int_equal(mdb_cursor_put(cursor, &key, &value, MDB_CURRENT), 0);
+    assert_int_equal(mdb_txn_commit(txn), 0);
+}
+
+static void a_large_state_is_checked_while_it_is_read_back(void **state)
+{
+    struct fixture *source = *state;
+    configure(source);
+    for (uint64_t i = 0; i < 40; i++) {
+        applied(source, put_large(i, 100000));
+    }
+    fixture_flush(source);
+    struct stream *stream = stream_of(source);
+    for (int is_corrupt = 0; is_corrupt < 2; is_corrupt++) {
+        struct fixture target;
+        struct sr_err err = {0};
+        target_init(&target);
+        struct sr_snapshot_writer *writer = writer_open_staging(&target, 4);
+        writer->options.check_first_bytes_max = 1;
+        put_from(writer, stream, 0);
+        if (is_corrupt) {
+            corrupt_index(&writer->store->lmdb);
+        }
+        assert_int_equal(sr_snapshot_writer_finish(writer, &err), is_corrupt ? SR_CORRUPT : SR_OK);
+        assert_true(writer->store->lmdb.fully_checked);
+        sr_snapshot_writer_close(writer);
+        fixture_close(&target);
+    }
+    stream_free(stream);
+}
+
 static void a_transfer_resumes_after_a_full_disk(void **state)
 {
     struct fixture *source = *state;
@@ -791,6 +837,7 @@ int main(void)
         commands_test(a_snapshot_of_another_cluster_is_rejected),
         commands_test(an_existing_store_is_not_overwritten),
         commands_test(staged_data_is_verified),
+        commands_test(a_large_state_is_checked_while_it_is_read_back),
         commands_test(a_transfer_resumes_after_a_full_disk),
         commands_test(a_snapshot_can_seed_a_new_cluster),
         commands_test(snapshots_are_consistent_during_writes),

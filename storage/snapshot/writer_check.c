@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Verifies a staged state on disk. The check of its pages and index takes about as long as reading
+ * its records back, so for a large state a second thread runs it. The records are then read under
+ * the protection that a running node has (decision 0050).
+ */
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/thread.h"
+#include "storage/mvcc/lmdb/index_check.h"
+#include "storage/mvcc/lmdb/pages.h"
+#include "storage/snapshot/writer_impl.h"
+
+#define CHECK_FIRST_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
+
+static int check_count(const struct sr_snapshot_writer *writer, uint64_t versions,
+                       struct sr_err *err)
+{
+    struct sr_lmdb *lmdb = &writer->store->lmdb;
+    MDB_stat stat = {0};
+    MDB_txn *txn;
+    int status;
+
+    sr_lmdb_enter(lmdb);
+    status = mdb_txn_begin(lmdb->env, NULL, MDB_RDONLY, &txn);
+    if (status != 0) {
+        return sr_lmdb_failed(status, "count", err);
+    }
+    status = mdb_stat(txn, lmdb->idx, &stat);
+    mdb_txn_abort(txn);
+    if (status != 0) {
+        return sr_lmdb_failed(status, "count", err);
+    }
+    stat.ms_entries -= lmdb->digests.sums[SR_DIGEST_LINK_COUNT];
+    if (stat.ms_entries != versions) {
+        return sr_err_set(err, SR_CORRUPT, "the index has %zu entries, expected %llu",
+                          stat.ms_entries, (unsigned long long)versions);
+    }
+    return SR_OK;
+}
+
+struct full_check {
+    struct sr_store *store;
+    int status;
+    struct sr_err err;
+};
+
+/* Runs the checks that opening the store has skipped. */
+static int check_fully(struct sr_store *store, struct sr_err *err)
+{
+    char path[PATH_MAX + 16];
+    bool is_empty = false;
+    MDB_txn *txn = NULL;
+
+    (void)snprintf(path, sizeof(path), "%s/data.mdb", store->dir);
+    int status = sr_pages_check(path, "idx", &is_empty, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    store->lmdb.fully_checked = true; /* views do not read it */
+    sr_lmdb_enter(&store->lmdb);
+    int code = mdb_txn_begin(store->lmdb.env, NULL, MDB_RDONLY, &txn);
+    if (code != 0) {
+        return sr_lmdb_failed(code, "check the index", err);
+    }
+    status = sr_verify_tables(&store->lmdb, txn, store->dir, store->index_buffer.indexed, err);
+    mdb_txn_abort(txn);
+    return status;
+}
+
+static void *run_full_check(void *arg)
+{
+    struct full_check *check = arg;
+
+    check->status = check_fully(check->store, &check->err);
+    return NULL;
+}
+
+static int sync_and_reopen(struct sr_snapshot_writer *writer, struct sr_err *err)
+{
+    uint64_t bytes_max = writer->options.check_first_bytes_max;
+    int code = writer->options.defers_sync ? mdb_env_sync(writer->store->lmdb.env, 1) : 0;
+
+    if (code != 0) { /* never SR_NO_SPACE: a retry would not write the lost pages again */
+        return sr_err_set(err, SR_IO, "sync the database: %s", mdb_strerror(code));
+    }
+    return sr_snapshot_writer_reopen(writer, bytes_max != 0 ? bytes_max : CHECK_FIRST_BYTES_MAX,
+                                     err);
+}
+
+int sr_snapshot_writer_verify(struct sr_snapshot_writer *writer, uint64_t versions,
+                              int (*read_back)(void *arg, struct sr_err *err), void *arg,
+                              struct sr_err *err)
+{
+    int status = sync_and_reopen(writer, err);
+    struct full_check check = {.store = writer->store};
+    pthread_t thread;
+
+    if (status == SR_OK) {
+        status = check_count(writer, versions, err);
+    }
+    if (status != SR_OK || writer->store->lmdb.fully_checked) {
+        return status == SR_OK ? read_back(arg, err) : status;
+    }
+    if (sr_thread_start(&thread, run_full_check, &check) != 0) {
+        status = check_fully(writer->store, err);
+        return status == SR_OK ? read_back(arg, err) : status;
+    }
+    status = read_back(arg, err);
+    (void)pthread_join(thread, NULL);
+    if (status == SR_OK && check.status != SR_OK && err != NULL) {
+        *err = check.err;
+    }
+    return status == SR_OK ? check.status : status;
+}
