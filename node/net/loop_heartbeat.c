@@ -17,8 +17,8 @@
 
 static struct slot {
     atomic_int thread;      /* 0: the slot is free */
-    _Atomic uint64_t at_ns; /* 0: no heartbeat yet */
     atomic_uint load;       /* in the last window */
+    _Atomic uint64_t at_ns; /* 0: no heartbeat yet */
     /* The start of the current window; only the loop's thread uses these. */
     uint64_t window_ns;
     uint64_t window_cpu_ns;
