@@ -135,7 +135,10 @@ const struct sr_clock sr_clock_real = {.monotonic_ns = real_monotonic_ns, .wall_
 
 /* ---- The checked clock ---- */
 
+#define DOWNTIME_MS_MAX (UINT64_C(31) * 24 * 3600 * 1000)
+
 static _Atomic uint64_t reference;
+static _Atomic uint64_t downtime;
 
 /* The time within the tolerance of @center_ms that is closest to @time_ms. */
 static uint64_t limit(uint64_t time_ms, uint64_t center_ms)
@@ -153,6 +156,18 @@ struct sr_time_range sr_checked_clock(uint64_t wall_ms)
     uint64_t limited_ms = reference_ms == 0 ? wall_ms : limit(wall_ms, reference_ms);
     return limited_ms < wall_ms ? (struct sr_time_range){limited_ms, wall_ms}
                                 : (struct sr_time_range){wall_ms, limited_ms};
+}
+
+uint64_t sr_commit_clock(uint64_t wall_ms)
+{
+    struct sr_time_range now = sr_checked_clock(wall_ms);
+    uint64_t max_ms = now.earliest_ms + atomic_load(&downtime);
+    return now.latest_ms == wall_ms && wall_ms > max_ms ? max_ms : now.latest_ms;
+}
+
+void sr_commit_clock_set_downtime(uint64_t downtime_ms)
+{
+    atomic_store(&downtime, downtime_ms < DOWNTIME_MS_MAX ? downtime_ms : DOWNTIME_MS_MAX);
 }
 
 void sr_checked_clock_set(uint64_t reference_ms)

@@ -65,6 +65,13 @@ struct sr_time_range {
 /* Check @wall_ms, a current reading of the wall clock. Without a reference it is trusted. */
 struct sr_time_range sr_checked_clock(uint64_t wall_ms);
 
+/* Returns the time that a leader writes to the log when the wall clock reads @wall_ms (decision
+ * 0089). It is within the tolerance of the reference, apart from a downtime. */
+uint64_t sr_commit_clock(uint64_t wall_ms);
+/* Lets sr_commit_clock run ahead of the reference by @downtime_ms, up to 31 days. That is how far
+ * the wall clock was ahead when the process started. */
+void sr_commit_clock_set_downtime(uint64_t downtime_ms);
+
 /* Set the reference of this process; 0: none. A node does so in node/datadir/clock_guard.h. */
 void sr_checked_clock_set(uint64_t reference_ms);
 

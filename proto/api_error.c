@@ -36,5 +36,6 @@ enum sr_api_error sr_api_error_of_text(const char *text)
             return (enum sr_api_error)i;
         }
     }
-    return SR_API_NONE;
+    const char *start = errors[SR_API_TIME_COMPACTED].text;
+    return strncmp(text, start, strlen(start)) == 0 ? SR_API_TIME_COMPACTED : SR_API_NONE;
 }

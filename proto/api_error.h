@@ -185,6 +185,8 @@ enum sr_grpc_code {
     X(EXPORT_DENIED, PERMISSION_DENIED,                                                            \
       "strongroom: an etcd snapshot is unencrypted and requires the role `export`, which even "    \
       "root must be granted")                                                                      \
+    X(TIME_COMPACTED, OUT_OF_RANGE, "strongroom: the history of that time has been compacted")     \
+    X(PAGE_TOKEN, INVALID_ARGUMENT, "strongroom: page_token: it is not from this request")         \
     X(COMPRESSION_INVALID, INTERNAL, "strongroom: invalid sizes of compressed values")
 
 enum sr_api_error {
@@ -196,7 +198,8 @@ enum sr_api_error {
 
 enum sr_grpc_code sr_api_error_code(enum sr_api_error error);
 const char *sr_api_error_text(enum sr_api_error error);
-/* Returns the error whose message is @text, or SR_API_NONE. */
+/* Returns the error whose message is @text, or SR_API_NONE. The message of SR_API_TIME_COMPACTED
+ * may be followed by details. */
 enum sr_api_error sr_api_error_of_text(const char *text);
 
 #endif

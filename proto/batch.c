@@ -10,7 +10,7 @@
 #define BATCH_FORMAT       1
 #define BATCH_COUNT_OFFSET 4
 
-void sr_batch_begin(struct sr_buf *buf, uint64_t term)
+void sr_batch_begin(struct sr_buf *buf, uint64_t term, uint64_t time_ms)
 {
     sr_check(buf->size == 0);
     sr_buf_append_u8(buf, BATCH_MAGIC);
@@ -18,6 +18,7 @@ void sr_batch_begin(struct sr_buf *buf, uint64_t term)
     sr_buf_append_u16(buf, 0);
     sr_buf_append_u32(buf, 0);
     sr_buf_append_u64(buf, term);
+    sr_buf_append_u64(buf, time_ms);
     sr_check(buf->size == SR_BATCH_HEADER_BYTES);
 }
 
@@ -47,6 +48,7 @@ int sr_batch_open(struct sr_batch_reader *batch, const uint8_t *data, size_t siz
     uint8_t incompatible = sr_read_u8(&reader);
     uint32_t count = sr_read_u32(&reader);
     uint64_t term = sr_read_u64(&reader);
+    uint64_t time_ms = sr_read_u64(&reader);
     if (reader.failed) {
         return sr_err_set(err, SR_CORRUPT, "batch: header truncated at %zu bytes", size);
     }
@@ -69,7 +71,8 @@ int sr_batch_open(struct sr_batch_reader *batch, const uint8_t *data, size_t siz
         return sr_err_set(err, SR_CORRUPT, "batch: %zu bytes after its last command",
                           sr_reader_left(&reader));
     }
-    *batch = (struct sr_batch_reader){.reader = first, .term = term, .left = count};
+    *batch =
+        (struct sr_batch_reader){.reader = first, .term = term, .time_ms = time_ms, .left = count};
     return SR_OK;
 }
 

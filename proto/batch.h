@@ -2,12 +2,13 @@
  *
  * Defines the payload of a Raft log entry: a batch of packed commands.
  *
- *    magic u8 = 0xB1, format u8 = 1, compatible u8, incompatible u8, count u32, term u64,
+ *    magic u8 = 0xB1, format u8 = 1, compatible u8, incompatible u8, count u32, term u64, time u64,
  *    then per command: length u32, packed strongroom.Command
  *
  * Integers are big-endian. The batch contains the term of the leader that created it, because
- * libraft does not pass the term to apply. A batch with an unknown format or incompatible feature
- * is rejected, never skipped. Unknown compatible features are ignored.
+ * libraft does not pass the term to apply, and that leader's time in milliseconds since 1970. A
+ * batch with an unknown format or incompatible feature is rejected, never skipped. Unknown
+ * compatible features are ignored.
  */
 #ifndef SR_PROTO_BATCH_H
 #define SR_PROTO_BATCH_H
@@ -15,10 +16,10 @@
 #include "base/buf.h"
 #include "base/err.h"
 
-#define SR_BATCH_HEADER_BYTES 16
+#define SR_BATCH_HEADER_BYTES 24
 
 /* Start a batch in the empty @buf. */
-void sr_batch_begin(struct sr_buf *buf, uint64_t term);
+void sr_batch_begin(struct sr_buf *buf, uint64_t term, uint64_t time_ms);
 /* Add one packed command. */
 void sr_batch_add(struct sr_buf *buf, const uint8_t *command, size_t size);
 /* Number of commands so far. */
@@ -27,6 +28,7 @@ uint32_t sr_batch_count(const struct sr_buf *buf);
 struct sr_batch_reader {
     struct sr_reader reader;
     uint64_t term;
+    uint64_t time_ms;
     uint32_t left;
 };
 

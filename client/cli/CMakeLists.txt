@@ -11,6 +11,7 @@ add_executable(strongroom
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
     erasure/erase.c erasure/erase_print.c
+    history/history.c
     kv/export.c kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/txn.c
     lease/lease.c
     lock/child.c lock/lock.c lock/supervisor.c

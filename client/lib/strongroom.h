@@ -116,6 +116,28 @@ enum strongroom_code strongroom_delete(struct strongroom *client, struct strongr
                                        const struct strongroom_options *options,
                                        const struct strongroom_result **ret);
 
+/* ---- History. Each revision has a commit time, which never decreases. History is retained for 30
+ * days by default. etcd does not support these calls: they fail with REJECTED. ---- */
+
+/* Finds the revision that was current at @time_ms (since 1970 UTC). Pass it as options->revision to
+ * read records as they were then. For a future time, it is the current revision.
+ * - Result: revision.
+ * - Errors: COMPACTED, with the oldest available time in the message. */
+enum strongroom_code strongroom_revision_at(struct strongroom *client, uint64_t time_ms,
+                                            const struct strongroom_options *options,
+                                            const struct strongroom_result **ret);
+/* Reads one page of the retained changes of @key, newest first. With a range, it does so for each
+ * key in order, including deleted ones. Pass an empty @page_token at first, and then that of the
+ * previous result while `more` is set. A page may be shorter than the limit, or even empty.
+ * - Options: a range, limit (default 100), KEYS_ONLY.
+ * - Result: changes, more, page_token, revision; in `number`, the revision up to which older
+ *   changes have been compacted, or 0.
+ * - Errors: COMPACTED, if that happened to the revision of the first page. */
+enum strongroom_code strongroom_history(struct strongroom *client, struct strongroom_bytes key,
+                                        struct strongroom_bytes page_token,
+                                        const struct strongroom_options *options,
+                                        const struct strongroom_result **ret);
+
 /* ---- Transactions. A builder is not thread-safe, and copies its arguments. strongroom_commit
  * reports invalid arguments and allocation failures, so all these functions accept a NULL @txn.
  * ---- */

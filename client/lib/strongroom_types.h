@@ -113,6 +113,18 @@ struct strongroom_event {
     struct strongroom_record previous; /* with STRONGROOM_PREVIOUS, if there was one */
 };
 
+/* One change in the history of a key. */
+struct strongroom_change {
+    struct strongroom_record record; /* of a delete: only key and mod_revision */
+    bool is_delete;
+    uint64_t time_ms; /* when it was committed, since 1970 UTC */
+    uint64_t size;    /* of the value, also with STRONGROOM_KEYS_ONLY */
+    /* From the audit log; "" if it has no entry, or if you may not read it. */
+    const char *author;
+    const char *on_behalf_of;
+    const char *purpose;
+};
+
 /* The result of one operation of a transaction. The fields are as in struct strongroom_result. */
 struct strongroom_response {
     const struct strongroom_record *records;
@@ -176,6 +188,10 @@ struct strongroom_result {
     size_t member_count;
     const struct strongroom_status *status;
     struct strongroom_bytes packed; /* a protobuf message */
+
+    const struct strongroom_change *changes;
+    size_t change_count;
+    struct strongroom_bytes page_token;
 };
 
 enum strongroom_flag {

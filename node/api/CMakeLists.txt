@@ -11,6 +11,7 @@ strongroom_library(sr_api
         cluster/admin.c cluster/member_changes.c cluster/members.c cluster/members_view.c
         encryption/rotation.c
         erasure/erasure.c
+        history/history.c
         kv/kv.c kv/range_stream.c
         lease/keepalive.c lease/lease.c
         lock/lock.c lock/queue.c

@@ -10,6 +10,7 @@
 #include "node/api/cluster/cluster.h"
 #include "node/api/encryption/encryption.h"
 #include "node/api/erasure/erasure.h"
+#include "node/api/history/history.h"
 #include "node/api/kv/kv.h"
 #include "node/api/lease/lease.h"
 #include "node/api/lock/lock.h"
@@ -17,12 +18,22 @@
 #include "node/api/watch/watch.h"
 
 /* Methods and service states are searched in this order, so the busiest come first. */
-static const struct api_service *const services[] = {
-    &api_kv_service,          &api_lease_service,      &api_auth_service,
-    &api_audit_service,       &api_erasure_service,    &api_watch_service,
-    &api_lock_service,        &api_cluster_service,    &api_cluster_admin_service,
-    &api_maintenance_service, &api_node_service,       &api_health_service,
-    &api_backup_service,      &api_encryption_service, NULL};
+static const struct api_service *const services[] = {&api_kv_service,
+                                                     &api_lease_service,
+                                                     &api_auth_service,
+                                                     &api_audit_service,
+                                                     &api_erasure_service,
+                                                     &api_watch_service,
+                                                     &api_lock_service,
+                                                     &api_cluster_service,
+                                                     &api_cluster_admin_service,
+                                                     &api_maintenance_service,
+                                                     &api_node_service,
+                                                     &api_health_service,
+                                                     &api_backup_service,
+                                                     &api_encryption_service,
+                                                     &api_history_service,
+                                                     NULL};
 
 static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command,
                     Strongroom__Caller *caller)

@@ -14,7 +14,6 @@
 struct sr_compactor {
     uint64_t retention_ms;        /* 0: retain by revisions, or never compact */
     uint64_t retention_revisions; /* 0: retain by time, or never compact */
-    uint64_t sampled_at_ms;       /* 0: not called yet */
     uint64_t compacted_at_ms;     /* 0: not yet */
 };
 
@@ -25,11 +24,8 @@ struct sr_compactor_input {
     int64_t expired; /* the revision as of retention_ms ago; 0: unknown */
 };
 
-/* Call both functions once a second. @now_ms is monotonic and above 0. */
-
-/* Whether the revision-to-time index is due for a sample. */
-bool sr_compactor_sample_is_due(struct sr_compactor *compactor, uint64_t now_ms);
-/* Returns the revision to compact to, or 0. */
+/* Returns the revision to compact to, or 0. Call it once a second. @now_ms is monotonic and above
+ * 0. */
 int64_t sr_compactor_tick(struct sr_compactor *compactor, uint64_t now_ms, bool is_leader,
                           struct sr_compactor_input input);
 

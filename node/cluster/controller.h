@@ -40,7 +40,6 @@ struct sr_controller_env {
     enum sr_api_error (*change)(void *arg, const Strongroom__ClusterChange *change);
     enum sr_api_error (*backup)(void *arg, const Strongroom__BackupChange *change);
     enum sr_api_error (*compact)(void *arg, int64_t revision);
-    enum sr_api_error (*sample)(void *arg, int64_t revision, uint64_t time_ms);
     /* Sends a consistency check hash to the leader, which may be this node. */
     void (*report)(void *arg, const struct sr_store_check *check);
     /* Returns the latest report of each member. */

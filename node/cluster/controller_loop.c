@@ -103,13 +103,6 @@ static enum sr_api_error compact(void *arg, int64_t revision)
                                CHANGE_TIMEOUT_MS);
 }
 
-static enum sr_api_error sample(void *arg, int64_t revision, uint64_t time_ms)
-{
-    const struct sr_controller_loop *loop = arg;
-    return sr_proposer_revision_time(loop->options.proposer, revision, time_ms,
-                                     loop->options.config->name, CHANGE_TIMEOUT_MS);
-}
-
 static void report(void *arg, const struct sr_store_check *check)
 {
     const struct sr_controller_loop *loop = arg;
@@ -204,7 +197,6 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
                 .change = change,
                 .backup = backup,
                 .compact = compact,
-                .sample = sample,
                 .report = report,
                 .reports = reports,
                 .move_leader = move_leader,

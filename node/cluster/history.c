@@ -8,23 +8,27 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "storage/state/kv/revision_times.h"
+#include "proto/limits.h"
+#include "storage/state/history/time_search.h"
 
-static void sample_revision(const struct sr_controller_options *options)
+/* Returns the revision as of @time_ms, or 0 if it is compacted or cannot be read now. */
+static int64_t revision_at(struct sr_store *store, uint64_t time_ms)
 {
-    /* Read the revision first: the sample asserts that it existed by that time. */
-    int64_t revision = sr_store_revision(options->store);
-    struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
-    bool is_trusted = now.earliest_ms == now.latest_ms;
-    if (is_trusted && revision > sr_revision_at_time(options->store, UINT64_MAX)) {
-        /* If it fails, the next sample covers these revisions. */
-        (void)options->env.sample(options->env.arg, revision, now.latest_ms);
+    struct sr_time_search search = {.time_ms = time_ms};
+    int status = SR_AGAIN;
+    while (status == SR_AGAIN) {
+        struct sr_view *view = NULL;
+        status = sr_view_open(store, &view, NULL);
+        if (status == SR_OK) {
+            status = sr_time_search_step(&search, view, SR_READ_BATCH_KEYS, NULL);
+        }
+        sr_view_close(view);
     }
+    return status == SR_OK ? search.revision : 0;
 }
 
-static void compact_history(struct sr_compactor *compactor,
-                            const struct sr_controller_options *options, uint64_t now_ms,
-                            bool is_leader)
+void sr_history_tick(struct sr_compactor *compactor, const struct sr_controller_options *options,
+                     uint64_t now_ms, bool is_leader)
 {
     struct sr_store *store = options->store;
     uint64_t wall_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
@@ -32,7 +36,11 @@ static void compact_history(struct sr_compactor *compactor,
     struct sr_compactor_input input = {
         .revision = sr_store_revision(store),
         .compacted = sr_store_compact_revision(store),
-        .expired = wall_ms > retention_ms ? sr_revision_at_time(store, wall_ms - retention_ms) : 0};
+    };
+    if (is_leader && retention_ms > 0 && wall_ms > retention_ms) {
+        int64_t expired = revision_at(store, wall_ms - retention_ms);
+        input.expired = expired > 1 ? expired : 0; /* revision 1 is the empty store */
+    }
     int64_t revision = sr_compactor_tick(compactor, now_ms, is_leader, input);
     if (revision == 0) {
         return;
@@ -44,13 +52,4 @@ static void compact_history(struct sr_compactor *compactor,
         sr_log(SR_LOG_WARN, "controller", "automatic compaction failed; will retry",
                "reason=\"%s\"", sr_api_error_text(error));
     }
-}
-
-void sr_history_tick(struct sr_compactor *compactor, const struct sr_controller_options *options,
-                     uint64_t now_ms, bool is_leader)
-{
-    if (sr_compactor_sample_is_due(compactor, now_ms) && is_leader) {
-        sample_revision(options);
-    }
-    compact_history(compactor, options, now_ms, is_leader);
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Enforces history retention: the leader adds samples to the revision-to-time index, and compacts
- * expired revisions (decision 0089).
+ * Enforces history retention: the leader compacts expired revisions (decision 0089).
  */
 #ifndef SR_NODE_CLUSTER_HISTORY_H
 #define SR_NODE_CLUSTER_HISTORY_H

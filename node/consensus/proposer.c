@@ -186,19 +186,6 @@ enum sr_api_error sr_proposer_compact(struct sr_proposer *proposer, int64_t revi
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
-enum sr_api_error sr_proposer_revision_time(struct sr_proposer *proposer, int64_t revision,
-                                            uint64_t time_ms, const char *actor,
-                                            unsigned timeout_ms)
-{
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    Strongroom__RevisionTime sample = STRONGROOM__REVISION_TIME__INIT;
-    sample.revision = revision;
-    sample.time_ms = time_ms;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_REVISION_TIME;
-    command.revision_time = &sample;
-    return propose_command(proposer, &command, actor, timeout_ms);
-}
-
 enum sr_api_error sr_proposer_audit_change(struct sr_proposer *proposer,
                                            const Strongroom__V1__AuditChange *change,
                                            const char *actor, unsigned timeout_ms)

@@ -42,10 +42,6 @@ enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
 enum sr_api_error sr_proposer_erasure(struct sr_proposer *proposer,
                                       const Strongroom__ErasureChange *change, const char *actor,
                                       unsigned timeout_ms);
-/* The same for a sample of the revision-to-time index. */
-enum sr_api_error sr_proposer_revision_time(struct sr_proposer *proposer, int64_t revision,
-                                            uint64_t time_ms, const char *actor,
-                                            unsigned timeout_ms);
 /* The same for a compaction to @revision, as a client would request it. */
 enum sr_api_error sr_proposer_compact(struct sr_proposer *proposer, int64_t revision,
                                       const char *actor, unsigned timeout_ms);

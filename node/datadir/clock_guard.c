@@ -131,7 +131,9 @@ struct sr_clock_guard *sr_clock_guard_start(const struct sr_datadir *dir,
     (void)snprintf(guard->path, sizeof(guard->path), "%s/clock", dir->path);
     sr_clock_guard_configure(guard, config);
     guard->saved_ms = load(guard->path);
-    guard->reference_ms = guard->saved_ms != 0 ? guard->saved_ms : sr_clock_wall_ms();
+    uint64_t wall_ms = sr_clock_wall_ms();
+    guard->reference_ms = guard->saved_ms != 0 ? guard->saved_ms : wall_ms;
+    sr_commit_clock_set_downtime(wall_ms > guard->reference_ms ? wall_ms - guard->reference_ms : 0);
     guard->ticked_ms = sr_clock_monotonic_ns() / NS_PER_MS;
     tick(guard);
     sr_check(pthread_mutex_init(&guard->mutex, NULL) == 0);

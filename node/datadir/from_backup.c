@@ -58,7 +58,6 @@ static int make_state(struct sr_restore *restore, const struct sr_create *create
                    .configuration = {create->configuration.data, create->configuration.size},
                    .membership = {create->membership.data, create->membership.size},
                    .revision_bump = restore->bump,
-                   .mark_compacted = restore->bump > 0,
                    .origin = create->origin},
         .stopping = restore->fetch->stopping,
         .progress = restore->staged,

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "proto/history.pb-c.h"
 #include "proto/limits.h"
 
 static const struct sr_bytes single_key = {0};
@@ -90,6 +91,9 @@ bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request)
         add_write(keys, SR_AUDIT_PUT, put->prev_kv, bytes_of(put->key), single_key);
     } else if (request->descriptor == &etcdserverpb__range_request__descriptor) {
         const Etcdserverpb__RangeRequest *range = (const void *)request;
+        sr_audit_keys_add(keys, SR_AUDIT_READ, bytes_of(range->key), bytes_of(range->range_end));
+    } else if (request->descriptor == &strongroom__v1__history_request__descriptor) {
+        const Strongroom__V1__HistoryRequest *range = (const void *)request;
         sr_audit_keys_add(keys, SR_AUDIT_READ, bytes_of(range->key), bytes_of(range->range_end));
     } else if (request->descriptor == &etcdserverpb__delete_range_request__descriptor) {
         const Etcdserverpb__DeleteRangeRequest *range = (const void *)request;

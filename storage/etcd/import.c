@@ -134,6 +134,7 @@ struct importer {
     struct sr_staged *staged;
     int64_t revision; /* the last one */
     int64_t compact_revision;
+    uint64_t time_ms;      /* of the import: etcd has no commit times */
     struct sr_buf leases;  /* struct sr_lease of each */
     struct sr_buf users;   /* the packed auth state; empty: there is none */
     struct sr_arena arena; /* one pair, unpacked */
@@ -320,6 +321,7 @@ static int stage_header(struct importer *importer, struct sr_err *err)
                                                   .term = TERM,
                                                   .revision = importer->revision,
                                                   .compact_revision = -1,
+                                                  .timeline.commit_ms = importer->time_ms,
                                                   .leases_granted = leases}};
     header.system_records[SR_SYSTEM_USERS].packed =
         (struct sr_bytes){importer->users.data, importer->users.size};
@@ -362,7 +364,7 @@ static int add_version(struct importer *importer, const struct sr_snapshot_versi
 static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct importer *importer = arg;
-    struct sr_snapshot_version version = {0};
+    struct sr_snapshot_version version = {.version.time_ms = importer->time_ms};
     struct sr_version *meta = &version.version;
     sr_arena_reset(&importer->arena);
     int status = parse_revision(key, &meta->mod_revision, &meta->sub, &meta->tombstone, err);
@@ -438,6 +440,7 @@ static int import_file(struct importer *importer, struct sr_staged_result *ret, 
     }
     options->subject_keys =
         (struct sr_bytes){importer->subjects.keys.data, importer->subjects.keys.size};
+    importer->time_ms = options->origin.time_ms;
     options->from_cluster_id = CLUSTER_ID;
     options->compact_revision = importer->compact_revision;
     status = sr_staged_open(options, &importer->staged, err);

@@ -6,7 +6,7 @@
  *    applied index u64, revision u64, compact revision u64, hash 32,
  *    compaction: target u64, cursor revision u64, cursor sub u32; indexed revision u64,
  *    term u64, configuration: index u64, size u16, bytes, zeros up to SR_CONFIGURATION_BYTES_MAX,
- *    table digests (table_digest.h): key 16, a sum u64 for each table
+ *    timeline (timeline.h), table digests (table_digest.h): key 16, a sum u64 for each table
  */
 #include <string.h>
 
@@ -14,8 +14,8 @@
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/store_internal.h"
 
-_Static_assert(SR_STATE_BYTES ==
-                   8 + 8 + 8 + 32 + 8 + 8 + 4 + 8 + 8 + 8 + 2 + SR_CONFIGURATION_BYTES_MAX,
+_Static_assert(SR_STATE_BYTES == 8 + 8 + 8 + 32 + 8 + 8 + 4 + 8 + 8 + 8 + 2 +
+                                     SR_CONFIGURATION_BYTES_MAX + SR_TIMELINE_BYTES,
                "layout");
 
 void sr_state_init(struct sr_state *state, struct sr_compaction *compaction)
@@ -43,6 +43,7 @@ void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
     sr_put_u16(out + 100, state->configuration_size);
     memset(out + 102, 0, SR_CONFIGURATION_BYTES_MAX);
     memcpy(out + 102, state->configuration, state->configuration_size);
+    sr_timeline_pack(&state->timeline, out + 102 + SR_CONFIGURATION_BYTES_MAX);
 }
 
 static int unpack_state(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_state,
@@ -69,7 +70,9 @@ static int unpack_state(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_s
         state.compact_revision > state.revision || compaction.target < -1 ||
         compaction.target > state.compact_revision || compaction.cursor_rev < 0 || indexed < 1 ||
         indexed > state.revision || state.configuration_size > SR_CONFIGURATION_BYTES_MAX ||
-        state.configuration_index > state.applied_index) {
+        state.configuration_index > state.applied_index ||
+        !sr_timeline_unpack(in + 102 + SR_CONFIGURATION_BYTES_MAX, state.revision,
+                            &state.timeline)) {
         return sr_err_set(err, SR_CORRUPT, "meta: invalid state");
     }
     memcpy(state.configuration, in + 102, state.configuration_size);

@@ -26,6 +26,7 @@ struct sr_version {
     uint32_t plain_size; /* before compression (compression.h); 0: the value is not compressed */
     bool tombstone;      /* then create_revision and version are 0 */
     bool encrypted;      /* the value is encrypted with its subject's key (subject_value.h) */
+    uint64_t time_ms;    /* the commit time of its revision, since 1970 (decision 0089) */
 };
 
 /* The size of the value in a response, plus the overhead of its subject's encryption at most.
@@ -81,6 +82,8 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
  * end. */
 int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_version *ret_version,
                  struct sr_err *err);
+/* Makes @scan return deleted keys too, each with its tombstone, as far as they are still stored. */
+void sr_scan_include_deleted(struct sr_scan *scan);
 /* As sr_scan_next, but returns SR_AGAIN when no work is left. To continue later, open another scan
  * after sr_scan_position. */
 int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *ret_key,

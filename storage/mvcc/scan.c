@@ -245,6 +245,7 @@ struct sr_scan {
     struct lmdb_scan lmdb;
     struct sr_bytes key; /* the key returned last, which the next call passes; in key_bytes */
     bool started;
+    bool includes_deleted;
     struct sr_buf key_bytes;
 };
 
@@ -385,13 +386,19 @@ int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *re
             sr_work_spend_key(work, key);
         }
         work->on_deleted += version.tombstone ? before - work->left : 0;
-        if (!version.tombstone && sr_view_hides(scan->view, key) == NULL) {
+        if ((!version.tombstone || scan->includes_deleted) &&
+            sr_view_hides(scan->view, key) == NULL) {
             break;
         }
     }
     *ret_key = scan->key;
     *ret_version = version;
     return SR_OK;
+}
+
+void sr_scan_include_deleted(struct sr_scan *scan)
+{
+    scan->includes_deleted = true;
 }
 
 struct sr_bytes sr_scan_position(const struct sr_scan *scan)

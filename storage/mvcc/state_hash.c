@@ -59,7 +59,7 @@ void sr_statehash_begin(struct sr_statehash *hash, const uint8_t previous[SR_STA
 void sr_statehash_event(struct sr_statehash *hash, struct sr_bytes key, struct sr_bytes value,
                         const struct sr_version *version)
 {
-    uint8_t head[1 + 4 + 4 + 4 + 4 * 8];
+    uint8_t head[1 + 4 + 4 + 4 + 5 * 8];
     if (version->plain_size > 0) {
         head[0] = EVENT_PLAIN_SIZE;
         sr_put_u32(head + 1, version->plain_size);
@@ -75,6 +75,7 @@ void sr_statehash_event(struct sr_statehash *hash, struct sr_bytes key, struct s
     sr_put_u64(head + 21, (uint64_t)version->mod_revision);
     sr_put_u64(head + 29, (uint64_t)version->version);
     sr_put_u64(head + 37, (uint64_t)version->lease);
+    sr_put_u64(head + 45, version->time_ms);
     update(hash, head, sizeof(head));
     update(hash, key.data, key.size);
     update(hash, value.data, value.size);

@@ -66,6 +66,7 @@ struct sr_store {
     struct sr_count_index *counts;                              /* likewise */
     struct sr_view *writer;
     uint64_t frozen_index;     /* applied index of the last freeze */
+    uint64_t entry_time_ms;    /* of the entry that is being applied; 0: none */
     int64_t notified_revision; /* at the last notification */
 
     /* Flush thread. */
@@ -144,7 +145,7 @@ void sr_apply_context_free(struct sr_apply_context *apply_context); /* at close;
 /* ---- inside the core ---- */
 
 /* meta.c: sr_state and sr_compaction as value "state" of `meta`. */
-#define SR_STATE_BYTES (102 + SR_CONFIGURATION_BYTES_MAX)
+#define SR_STATE_BYTES (102 + SR_CONFIGURATION_BYTES_MAX + SR_TIMELINE_BYTES)
 void sr_state_init(struct sr_state *state, struct sr_compaction *compaction);
 void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
                    const struct sr_compaction *compaction, int64_t indexed);

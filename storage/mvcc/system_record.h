@@ -32,13 +32,12 @@ struct sr_statehash;
 struct sr_store;
 
 enum sr_system_record_id {
-    SR_SYSTEM_MEMBERSHIP,     /* storage/state/cluster/membership.c */
-    SR_SYSTEM_CATALOG,        /* storage/state/backup/catalog.c */
-    SR_SYSTEM_USERS,          /* storage/state/auth/users_state.c */
-    SR_SYSTEM_SESSIONS,       /* storage/state/auth/sessions_command.c */
-    SR_SYSTEM_AUDIT,          /* storage/state/audit/audit_state.c */
-    SR_SYSTEM_ERASURE,        /* storage/state/erasure/erasure_state.c */
-    SR_SYSTEM_REVISION_TIMES, /* storage/state/kv/revision_times.c */
+    SR_SYSTEM_MEMBERSHIP, /* storage/state/cluster/membership.c */
+    SR_SYSTEM_CATALOG,    /* storage/state/backup/catalog.c */
+    SR_SYSTEM_USERS,      /* storage/state/auth/users_state.c */
+    SR_SYSTEM_SESSIONS,   /* storage/state/auth/sessions_command.c */
+    SR_SYSTEM_AUDIT,      /* storage/state/audit/audit_state.c */
+    SR_SYSTEM_ERASURE,    /* storage/state/erasure/erasure_state.c */
     SR_SYSTEM_RECORDS
 };
 

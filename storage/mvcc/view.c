@@ -248,6 +248,18 @@ int64_t sr_view_compact_revision(const struct sr_view *view)
     return view->state.compact_revision;
 }
 
+bool sr_view_lacks_revision(const struct sr_view *view, int64_t revision)
+{
+    return revision < view->state.compact_revision ||
+           sr_timeline_skips(&view->state.timeline, revision);
+}
+
+int64_t sr_view_watch_revision(const struct sr_view *view)
+{
+    int64_t restored = sr_timeline_restored_at(&view->state.timeline);
+    return restored > view->state.compact_revision ? restored : view->state.compact_revision;
+}
+
 int sr_view_search(struct sr_view *view, struct sr_idx_key *name, int64_t revision,
                    struct sr_version *ret_version)
 {

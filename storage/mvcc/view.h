@@ -18,6 +18,11 @@ int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *er
 void sr_view_close(struct sr_view *view); /* accepts NULL */
 int64_t sr_view_revision(const struct sr_view *view);
 int64_t sr_view_compact_revision(const struct sr_view *view);
+/* Whether @revision, which is not a future one, was compacted or was skipped by a restore. */
+bool sr_view_lacks_revision(const struct sr_view *view, int64_t revision);
+/* The oldest revision at which a watch may start: the compact revision, or the first one since the
+ * last restore. A client with an earlier one may have seen changes that the restore lost. */
+int64_t sr_view_watch_revision(const struct sr_view *view);
 
 /* A Range request that is executed in batches. Each batch has its own view, but all read at one
  * revision. Candidates, count, filters, sort, and limit work as in etcd (docs/api.md). */

@@ -107,6 +107,7 @@ void sr_snapshot_header_pack(const struct sr_snapshot_header *header, struct sr_
     sr_buf_append(out, state->configuration, state->configuration_size);
     pack_system_records(header, out);
     sr_request_clock_pack(&state->requests, sr_buf_extend(out, SR_REQUEST_CLOCK_BYTES));
+    sr_timeline_pack(&state->timeline, sr_buf_extend(out, SR_TIMELINE_BYTES));
     if (state->leases_granted > 0) {
         sr_buf_append_u64(out, state->leases_granted);
         sr_buf_append_u64(out, header->lease_count);
@@ -162,6 +163,7 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
     struct sr_snapshot_header header = {0};
     struct sr_state *state = &header.state;
     uint8_t clock[SR_REQUEST_CLOCK_BYTES] = {0};
+    uint8_t timeline[SR_TIMELINE_BYTES];
     uint32_t features = 0;
     int status = check_start(&reader, &features, err);
 
@@ -186,6 +188,8 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
     read_system_records(&reader, features, &header);
     sr_read_copy(&reader, clock, sizeof(clock));
     status = sr_request_clock_unpack(clock, &state->requests, err);
+    sr_read_copy(&reader, timeline, sizeof(timeline));
+    reader.failed |= !sr_timeline_unpack(timeline, state->revision, &state->timeline);
     if ((features & SR_SNAPSHOT_FLAG_LEASES) != 0) {
         state->leases_granted = sr_read_u64(&reader);
         header.lease_count = sr_read_u64(&reader);

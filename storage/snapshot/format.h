@@ -11,6 +11,7 @@
  *                 the membership, and each other system record whose incompatible flag is set:
  *                 size u32 and packed record (empty: none), then its secret, if it has one;
  *                 the deduplication clock (storage/mvcc/dedup/request_clock.h);
+ *                 the timeline (storage/mvcc/timeline.h);
  *                 with incompatible flag 4: leases ever granted u64, current leases u64;
  *                 with incompatible flag 64: base and head of the audit log, each number u64 and
  *                 hash 32;

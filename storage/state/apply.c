@@ -142,6 +142,7 @@ static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
     if (status == SR_OK) {
         status = enter_term(store, batch.term, err);
     }
+    store->entry_time_ms = status == SR_OK ? batch.time_ms : 0;
     struct sr_bytes packed;
     while (status == SR_OK && sr_batch_next(&batch, &packed)) {
         status = apply_packed(store, packed, batch.term, sink, err);

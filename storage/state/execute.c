@@ -18,7 +18,6 @@
 #include "storage/state/erasure/subject_result.h"
 #include "storage/state/kv/command_values.h"
 #include "storage/state/kv/revision.h"
-#include "storage/state/kv/revision_times.h"
 #include "storage/state/kv/txn.h"
 #include "storage/state/lease/lease.h"
 #include "storage/state/lease/lease_access.h"
@@ -93,10 +92,6 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:
         status = apply_compaction(store, store->apply_context->hash, command->compaction,
                                   &outcome->error, err);
-        break;
-    case STRONGROOM__COMMAND__OPERATION_REVISION_TIME:
-        status =
-            sr_revision_times_apply(store, store->apply_context->hash, command->revision_time, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
         status = sr_cluster_apply(store, store->apply_context->hash, command->cluster, reply,

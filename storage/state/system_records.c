@@ -10,7 +10,6 @@
 #include "storage/state/backup/catalog.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/erasure/erasure_state.h"
-#include "storage/state/kv/revision_times.h"
 
 const struct sr_system_record_type sr_system_record_types[SR_SYSTEM_RECORDS] = {
     [SR_SYSTEM_MEMBERSHIP] = {.name = "cluster",
@@ -43,9 +42,4 @@ const struct sr_system_record_type sr_system_record_types[SR_SYSTEM_RECORDS] = {
                            .event = 11,
                            .check = sr_erasure_state_check,
                            .published = sr_erasure_state_published},
-    [SR_SYSTEM_REVISION_TIMES] = {.name = "revision-times",
-                                  .snapshot_flag = 512,
-                                  .is_cluster_local = true,
-                                  .event = 13,
-                                  .check = sr_revision_times_check},
 };

@@ -140,8 +140,8 @@ def test_the_runbook(disaster, record_property):
     record_property("figures", f"{len(journal.acknowledged)} writes promised, the last {len(lost)} lost, "
                                f"the first of these {age:.1f} s before the end")
 
-    # Revisions from before the restore cannot be mistaken for new ones.
-    for revision in (1, restored, restored + 1, max(restored + 1, disaster.last_revision)):
+    # Revisions that the restore lost cannot be mistaken for new ones.
+    for revision in (restored + 1, max(restored + 1, disaster.last_revision)):
         assert "has been compacted" in read_as_of(first, revision)
     cluster.put("after", "1")
     assert records_of(first)[0] > restored + BUMP

@@ -105,7 +105,7 @@ static void apply(struct sr_store *store, uint64_t index)
     static const struct sr_outcome_sink sink = {.wanted = unwanted, .deliver = undeliverable};
     struct sr_buf batch = {0};
     struct sr_err err;
-    sr_batch_begin(&batch, 1);
+    sr_batch_begin(&batch, 1, 0);
     for (uint64_t turn = 0; turn < COMMANDS; turn++) {
         add_command(&batch, index, turn);
     }

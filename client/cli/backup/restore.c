@@ -222,7 +222,7 @@ static void print_created(const struct restore *restore, const struct sr_restore
                       staged->erased, staged->keyless);
     }
     output_result(NULL, "  continues    at revision %" PRId64 "%s\n", staged->final_revision,
-                  restore->bump > 0 ? ", with all earlier ones compacted" : "");
+                  restore->bump > 0 ? ", with the history that the backup has" : "");
     output_result(NULL,
                   "start strongroomd with %s%s%s, check the records, and then add the other "
                   "members:\ndocs/operations/disaster.md\n",

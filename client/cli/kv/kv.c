@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "base/rfc3339.h"
 #include "client/cli/core/command.h"
 #include "client/cli/kv/records.h"
 #include "client/cli/util/input.h"
@@ -13,6 +14,31 @@
 #define PAGE_RECORDS_MAX        100 /* above this --limit, the library chooses the page size */
 
 #define UNCONFIRMED_DELETES_MAX 100 /* in a script */
+
+/* Sets options.revision from --at, if it is given. Returns an exit code. */
+static int resolve_time(struct command_context *ctx)
+{
+    const char *text = option_text(ctx, "--at", NULL);
+    uint64_t time_ms = 0;
+    if (text == NULL) {
+        return EXIT_DONE;
+    }
+    if (ctx->options.revision > 0 || (ctx->options.flags & STRONGROOM_STALE)) {
+        return command_usage(ctx, "--at cannot be combined with --revision or --stale");
+    }
+    if (!sr_rfc3339_parse(text, &time_ms)) {
+        return command_usage(ctx, "--at: must be a time with a zone, such as 2026-11-23T14:00:00Z");
+    }
+    struct strongroom *client = command_client(ctx);
+    if (strongroom_revision_at(client, time_ms, NULL, command_result(ctx)) == STRONGROOM_OK) {
+        ctx->options.revision = ctx->result->revision;
+        return EXIT_DONE;
+    }
+    return ctx->result->code == STRONGROOM_COMPACTED
+               ? output_failed_call(ctx->command, ctx->result,
+                                    "storage.history_retention sets how long history is retained")
+               : command_fail(ctx);
+}
 
 /* ---- get ---- */
 
@@ -25,6 +51,10 @@ static int get_record(struct command_context *ctx)
     }
     if (ctx->options.limit > 0 || (ctx->options.flags & STRONGROOM_KEYS_ONLY)) {
         return command_usage(ctx, "--keys-only and --limit require --prefix");
+    }
+    int exit_code = resolve_time(ctx);
+    if (exit_code != EXIT_DONE) {
+        return exit_code;
     }
     struct strongroom *client = command_client(ctx);
     enum strongroom_code code =
@@ -156,6 +186,10 @@ static int count_records(struct command_context *ctx)
 static int list_records(struct command_context *ctx)
 {
     struct strongroom_options *options = &ctx->options;
+    int exit_code = resolve_time(ctx);
+    if (exit_code != EXIT_DONE) {
+        return exit_code;
+    }
     if (options->end.size == 0 && !(options->flags & STRONGROOM_FROM_KEY)) {
         options->flags |= STRONGROOM_PREFIX;
     }
@@ -183,6 +217,7 @@ static const struct command_option read_options[] = {
     OPTION("--limit N", "list at most N records", .min = 1, .max = INT64_MAX),
     OPTION("--keys-only", "omit the values"),
     OPTION("--revision N", "read at this revision", .min = 1, .max = INT64_MAX),
+    OPTION("--at TIME", "read as of this time, such as 2026-11-23T14:00:00+01:00"),
     OPTION("--stale", "read from one node, even without a quorum"),
     {0}};
 

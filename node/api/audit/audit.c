@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "node/api/auth/auth.h"
+#include "proto/history.pb-c.h"
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
 
@@ -166,6 +167,7 @@ static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message)
     struct sr_buf *keys = &api_audit(api)->description.keys;
     sr_buf_clear(keys);
     if (message->descriptor == &etcdserverpb__range_request__descriptor ||
+        message->descriptor == &strongroom__v1__history_request__descriptor ||
         (message->descriptor == &etcdserverpb__txn_request__descriptor &&
          is_evaluated_locally((const Etcdserverpb__TxnRequest *)message))) {
         (void)sr_audit_keys_of(keys, message);

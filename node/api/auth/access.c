@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "node/api/auth/auth.h"
 #include "node/cluster/join_token.h"
+#include "proto/history.pb-c.h"
 
 _Static_assert(SR_TOKEN_HASH_BYTES == SR_SESSION_TOKEN_BYTES, "both are SHA-256");
 
@@ -112,6 +113,7 @@ enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, en
 static bool accesses_keys(const ProtobufCMessage *message)
 {
     return message->descriptor == &etcdserverpb__range_request__descriptor ||
+           message->descriptor == &strongroom__v1__history_request__descriptor ||
            message->descriptor == &etcdserverpb__put_request__descriptor ||
            message->descriptor == &etcdserverpb__delete_range_request__descriptor ||
            message->descriptor == &etcdserverpb__txn_request__descriptor ||
@@ -131,6 +133,11 @@ static bool permits_keys(struct sr_access *access, const char *user,
 {
     if (message->descriptor == &etcdserverpb__range_request__descriptor) {
         return sr_access_permits_range(access, user, (const Etcdserverpb__RangeRequest *)message);
+    }
+    if (message->descriptor == &strongroom__v1__history_request__descriptor) {
+        const Strongroom__V1__HistoryRequest *history = (const void *)message;
+        Etcdserverpb__RangeRequest range = {.key = history->key, .range_end = history->range_end};
+        return sr_access_permits_range(access, user, &range);
     }
     if (message->descriptor == &etcdserverpb__put_request__descriptor) {
         return sr_access_permits_put(access, user, (const Etcdserverpb__PutRequest *)message);
@@ -226,6 +233,12 @@ static enum sr_api_error authorize_admin(struct sr_api *api, const struct sr_cal
         return api_permits(api, call, SR_RIGHT_READ, zero, zero); /* all keys */
     }
     return SR_API_NONE;
+}
+
+bool api_may_read_audit(struct sr_api *api, const struct sr_call *call)
+{
+    return api->env->administrator_count > 0 ? api_is_listed_admin(api, call)
+                                             : api_permits_root(api, call) == SR_API_NONE;
 }
 
 /* Compact is for administrators, and for users with the role SR_ROLE_COMPACT. */

@@ -59,6 +59,8 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
 enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *call);
 /* Exporting the state unencrypted requires the role `export`, which root does not imply. */
 enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *call);
+/* Whether the caller may read the audit log. */
+bool api_may_read_audit(struct sr_api *api, const struct sr_call *call);
 /* Authorizes a running ADMIN_ONLY call again. */
 enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call);
 /* Whether the client's certificate identity is in cluster.administrators. */

@@ -78,7 +78,7 @@ static bool is_before(struct sr_event_position a, struct sr_event_position b)
 static bool can_join(const struct watcher *watcher, struct sr_view *view)
 {
     return !watcher->reads_alone && !watch_is_blocked(watcher->stream, watcher) &&
-           watcher->position.revision >= sr_view_compact_revision(view);
+           watcher->position.revision >= sr_view_watch_revision(view);
 }
 
 static struct sr_event_position choose_start(struct api_watches *watches, struct sr_view *view)

@@ -182,8 +182,8 @@ void watch_history_read(struct api_watches *watches, struct sr_view *view)
     struct watcher *watcher = sr_container(watches->unsynced.next, struct watcher, link);
     if (watch_is_blocked(watcher->stream, watcher)) {
         watcher_set_unsynced(watches, watcher);
-    } else if (watcher->position.revision < sr_view_compact_revision(view)) {
-        watcher_abort(watches, watcher, sr_view_compact_revision(view), "");
+    } else if (watcher->position.revision < sr_view_watch_revision(view)) {
+        watcher_abort(watches, watcher, sr_view_watch_revision(view), "");
     } else {
         sr_count(&watches->api->env->watch_metrics->history_batches, 1);
         if (watcher->reads_alone) {

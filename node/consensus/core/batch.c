@@ -138,7 +138,8 @@ static void propose_one(struct sr_core *core)
     size_t bytes = group_commit->waiting_bytes + group_commit->waiting * COMMAND_HEADER_BYTES;
     sr_buf_reserve(&entry,
                    bytes < SR_BATCH_FILL_BYTES ? bytes : 0); /* avoids copying as it grows */
-    sr_batch_begin(&entry, raft_current_term(&core->raft));
+    uint64_t wall_ms = core->options.store != NULL ? core->env.wall_ms(core->env.arg) : 0;
+    sr_batch_begin(&entry, raft_current_term(&core->raft), sr_commit_clock(wall_ms));
     if (batches->own_first) {
         add_own(core, batch, &entry);
     }

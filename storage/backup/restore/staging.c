@@ -313,6 +313,10 @@ static void build_final_header(const struct sr_staged *staged, struct sr_snapsho
     }
     if (staged->options.mark_compacted) {
         ret->state.compact_revision = ret->state.revision;
+    } else if (staged->options.revision_bump > 0) {
+        sr_timeline_add_gap(&ret->state.timeline,
+                            (struct sr_gap){staged->state.revision, ret->state.revision},
+                            &ret->state.compact_revision);
     }
     sr_snapshot_new_cluster_header(&staged->new_cluster, staged->options.writer.cluster_id, ret);
 }

@@ -83,6 +83,7 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
     ensure_lease(staged->writer->store, header);
     sr_writer_add(staged->writer->store, version->key, version->value, header);
     sr_statehash_event(staged->hash, version->key, version->value, header);
+    (void)sr_timeline_commit(&staged->state.timeline, header->time_ms);
     staged->next_sub = header->sub + 1;
     staged->versions++;
     staged->has_encrypted |= header->encrypted;

@@ -204,6 +204,7 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
 {
     struct sr_store *store = staged->writer->store;
     struct sweep sweep = {.staged = staged, .store = store};
+    store->entry_time_ms = staged->options.origin.time_ms;
     int status = import_keys(&sweep, staged->options.subject_keys, err);
     if (status != SR_OK ||
         (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted)) {

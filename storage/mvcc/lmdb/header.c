@@ -48,13 +48,14 @@ void sr_header_pack(uint8_t *out, const struct sr_version *version)
     sr_put_u32(out + 28, version->value_size | (version->tombstone ? TOMBSTONE_BIT : 0) |
                              (version->encrypted ? ENCRYPTED_BIT : 0) |
                              (version->plain_size > 0 ? COMPRESSED_BIT : 0));
-    (void)pack_plain_size(out + 32, version);
+    sr_put_u64(out + 32, version->time_ms);
+    (void)pack_plain_size(out + 40, version);
 }
 
 int sr_header_read(struct sr_reader *reader, int64_t revision, struct sr_version *ret_version,
                    struct sr_err *err)
 {
-    const uint8_t *in = sr_read_bytes(reader, 32).data;
+    const uint8_t *in = sr_read_bytes(reader, 40).data;
     if (in == NULL) {
         return invalid_header(revision, err);
     }
@@ -65,6 +66,7 @@ int sr_header_read(struct sr_reader *reader, int64_t revision, struct sr_version
         .version = (int64_t)sr_get_u64(in + 8),
         .lease = (int64_t)sr_get_u64(in + 16),
         .sub = sr_get_u32(in + 24),
+        .time_ms = sr_get_u64(in + 32),
         .value_size = size & ~FLAG_BITS,
         .encrypted = (size & ENCRYPTED_BIT) != 0,
         .tombstone = (size & TOMBSTONE_BIT) != 0,
@@ -86,7 +88,8 @@ static uint8_t *pack_short(uint8_t *out, const struct sr_version *version)
     out = sr_put_varint(out, (uint64_t)(version->mod_revision - version->create_revision));
     out = sr_put_varint(out, (uint64_t)version->version << 1 |
                                  (version->tombstone || version->encrypted));
-    return sr_put_varint(out, (uint64_t)version->lease);
+    out = sr_put_varint(out, (uint64_t)version->lease);
+    return sr_put_varint(out, version->time_ms);
 }
 
 static void unpack_short(struct sr_reader *reader, struct sr_version *version)
@@ -100,6 +103,7 @@ static void unpack_short(struct sr_reader *reader, struct sr_version *version)
     version->tombstone = number == 1;
     version->encrypted = number > 1 && (number & 1) != 0;
     version->lease = (int64_t)sr_read_varint(reader);
+    version->time_ms = sr_read_varint(reader);
 }
 
 static int unpack_end(struct sr_reader *reader, bool is_compressed, struct sr_version *version,

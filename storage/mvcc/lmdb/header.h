@@ -3,10 +3,10 @@
  * Encodes the plaintext header of a version: every field except its name, revision, and value.
  *
  *    long   create revision u64, version u64, lease u64, sub u32, value size u32 with the
- *           tombstone in the highest bit; big-endian
- *    short  varints: revision minus create revision, twice the version plus the tombstone, lease.
- *           In the index, sub and value size (u32) follow. A record implies both, so there the
- *           header comes last and is followed by one byte with its size.
+ *           tombstone in the highest bit, time u64; big-endian
+ *    short  varints: revision minus create revision, twice the version plus the tombstone, lease,
+ *           time. In the index, sub and value size (u32) follow. A record implies both, so there
+ * the header comes last and is followed by one byte with its size.
  *
  * Both forms end with the plain size (u32) if the value is compressed. The third highest bit of the
  * value size flags that; in a record, the header's size does.
@@ -16,12 +16,12 @@
 
 #include "storage/mvcc/mvcc.h"
 
-#define SR_ANY_HEADER_BYTES 44 /* fits either form */
+#define SR_ANY_HEADER_BYTES 56 /* fits either form */
 
 /* The long form, which snapshots and backups use. LMDB stores the short form. */
 static inline size_t sr_header_bytes(const struct sr_version *version)
 {
-    return version->plain_size > 0 ? 36 : 32;
+    return version->plain_size > 0 ? 44 : 40;
 }
 /* Writes sr_header_bytes to @out. */
 void sr_header_pack(uint8_t *out, const struct sr_version *version);

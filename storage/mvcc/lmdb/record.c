@@ -333,8 +333,8 @@ static int join_chunks(struct sr_decryptor *decryptor, MDB_cursor *cursor,
 static bool headers_agree(const struct sr_version *a, const struct sr_version *b)
 {
     return a->create_revision == b->create_revision && a->version == b->version &&
-           a->lease == b->lease && a->value_size == b->value_size && a->tombstone == b->tombstone &&
-           a->plain_size == b->plain_size;
+           a->lease == b->lease && a->time_ms == b->time_ms && a->value_size == b->value_size &&
+           a->tombstone == b->tombstone && a->plain_size == b->plain_size;
 }
 
 int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,

@@ -20,6 +20,7 @@
 #include "storage/mvcc/memtable/memtable_leases.h"
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/system_record.h"
+#include "storage/mvcc/timeline.h"
 
 /* The state at one applied index, except the keys. */
 struct sr_state {
@@ -27,6 +28,7 @@ struct sr_state {
     uint64_t term; /* of the entry at the applied index; 0: none yet */
     int64_t revision;
     int64_t compact_revision; /* -1: never compacted */
+    struct sr_timeline timeline;
     uint8_t hash[32];
     uint64_t configuration_index; /* of the last configuration entry; 0: none yet */
     uint16_t configuration_size;

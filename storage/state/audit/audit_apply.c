@@ -110,8 +110,6 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
         return command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE && !has_keys;
     case STRONGROOM__COMMAND__OPERATION_AUTH:
         return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES;
-    case STRONGROOM__COMMAND__OPERATION_REVISION_TIME:
-        return true;
     default:
         return false;
     }

@@ -157,7 +157,7 @@ static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error
     if (range->revision > range->header_revision) {
         return reject_range(SR_API_FUTURE_REVISION, ret_error, err);
     }
-    if (range->revision < sr_view_compact_revision(view)) {
+    if (sr_view_lacks_revision(view, range->revision)) {
         return reject_range(SR_API_COMPACTED, ret_error, err);
     }
     return SR_OK;

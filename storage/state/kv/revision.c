@@ -62,6 +62,8 @@ static void add_event(struct sr_change *change, struct sr_bytes key, struct sr_b
     version.mod_revision = change->base_revision + 1;
     version.sub = change->events;
     version.value_size = (uint32_t)value.size;
+    version.time_ms =
+        sr_timeline_commit(&change->store->apply.timeline, change->store->entry_time_ms);
     if (change->events == 0) {
         sr_statehash_begin(change->hash, change->store->apply.hash, version.mod_revision);
     }

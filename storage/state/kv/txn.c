@@ -77,7 +77,7 @@ static void check_range(const struct run *run, const Etcdserverpb__RangeRequest 
 {
     if (range->revision > run->change->base_revision) {
         *ret_error = SR_API_FUTURE_REVISION;
-    } else if (range->revision != 0 && range->revision < run->change->compact_revision) {
+    } else if (range->revision != 0 && sr_view_lacks_revision(run->change->view, range->revision)) {
         *ret_error = SR_API_COMPACTED;
     }
 }

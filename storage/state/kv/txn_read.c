@@ -104,7 +104,7 @@ static int decide(struct sr_txn_read *read, struct sr_view *view, struct sr_work
         if (revision > read->revision) {
             return reject_read(SR_API_FUTURE_REVISION, ret_error, err);
         }
-        if (revision != 0 && revision < sr_view_compact_revision(view)) {
+        if (revision != 0 && sr_view_lacks_revision(view, revision)) {
             return reject_read(SR_API_COMPACTED, ret_error, err);
         }
         if (revision > 0 && revision < read->oldest) {

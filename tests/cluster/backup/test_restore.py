@@ -67,7 +67,7 @@ def test_a_cluster_is_restored_from_its_backups(backed_up):
     assert f"created {node.data_dir}: member" in result.stdout
     assert f"revision {revision}, written at" in result.stdout
     assert "matches the manifest" in result.stdout
-    assert f"at revision {revision + BUMP}, with all earlier ones compacted" in result.stdout
+    assert f"at revision {revision + BUMP}, with the history that the backup has" in result.stdout
     assert not node.data_dir.with_name(node.data_dir.name + ".restoring").exists()
     assert listing(backed_up.target) == stored
 
@@ -77,7 +77,7 @@ def test_a_cluster_is_restored_from_its_backups(backed_up):
     backed_up.start()
     after = everything(node)
     assert after == (revision + BUMP, before[1])
-    assert "has been compacted" in read_at(node, revision)
+    assert "has been compacted" not in read_at(node, revision)
     assert "has been compacted" in read_at(node, revision + 1)
     cluster.put("after", "1")
     assert everything(node)[0] == revision + BUMP + 1

@@ -67,7 +67,7 @@ class Investigator:
                 self.entries.append(chunk)
             while chunk[:1] == b"V" and at < size:
                 name_size, word = struct.unpack_from(">8xH28xI", chunk, at)
-                name, value = at + 42, at + 42 + name_size
+                name, value = at + 50, at + 50 + name_size
                 at = value + word % ENCRYPTED
                 if word & ENCRYPTED:
                     self.encrypted.add((chunk[name:value], chunk[value:at]))

@@ -41,7 +41,7 @@ static void add_configuration(const struct sim *sim, struct sr_buf *payload)
 static void add_batch(uint64_t term, struct sr_buf *payload)
 {
     struct sr_buf batch = {0};
-    sr_batch_begin(&batch, term);
+    sr_batch_begin(&batch, term, 0);
     sr_buf_append(payload, batch.data, batch.size);
     sr_buf_close(&batch);
 }

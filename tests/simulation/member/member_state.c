@@ -124,7 +124,7 @@ static void apply_without_ids(struct member *member, const struct member_entry *
     struct sr_err err;
     (void)member;
     sr_check(sr_batch_open(&batch, entry->data.data, entry->data.size, &err) == SR_OK);
-    sr_batch_begin(ret, batch.term);
+    sr_batch_begin(ret, batch.term, batch.time_ms);
     while (sr_batch_next(&batch, &packed)) {
         Strongroom__Command *command = strongroom__command__unpack(NULL, packed.size, packed.data);
         sr_check(command != NULL);

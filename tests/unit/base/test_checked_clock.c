@@ -71,9 +71,27 @@ static void test_a_confirmation_covers_only_its_own_time(void **state)
     expect(run(later_ms, SECOND, later_ms + DAY), START + 2 * SECOND + HOUR, later_ms + SECOND);
 }
 
+static void the_commit_clock_follows_a_downtime_but_not_a_jump(void **state)
+{
+    const uint64_t day = 24 * SR_CLOCK_TOLERANCE_MS;
+    const uint64_t then = 20000 * day;
+    (void)state;
+    sr_checked_clock_set(then);
+    assert_int_equal(sr_commit_clock(then + 5), then + 5);
+    assert_int_equal(sr_commit_clock(then + 3650 * day), then + SR_CLOCK_TOLERANCE_MS);
+    assert_int_equal(sr_commit_clock(then - 3650 * day), then - SR_CLOCK_TOLERANCE_MS);
+    sr_commit_clock_set_downtime(3 * day);
+    assert_int_equal(sr_commit_clock(then + 3 * day + 5), then + 3 * day + 5);
+    sr_commit_clock_set_downtime(3650 * day);
+    assert_int_equal(sr_commit_clock(then + 3650 * day), then + 31 * day + SR_CLOCK_TOLERANCE_MS);
+    sr_commit_clock_set_downtime(0);
+    sr_checked_clock_set(0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_commit_clock_follows_a_downtime_but_not_a_jump),
         cmocka_unit_test(test_a_steady_clock_and_small_steps_are_trusted),
         cmocka_unit_test(test_a_jump_gains_only_its_duration_and_the_tolerance),
         cmocka_unit_test(test_a_jump_back_does_not_move_the_reference),

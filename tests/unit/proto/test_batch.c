@@ -13,7 +13,7 @@
 static struct sr_buf three_commands(void)
 {
     struct sr_buf buf = {0};
-    sr_batch_begin(&buf, TERM);
+    sr_batch_begin(&buf, TERM, 0);
     sr_batch_add(&buf, (const uint8_t *)"one", 3);
     sr_batch_add(&buf, (const uint8_t *)"", 0);
     sr_batch_add(&buf, (const uint8_t *)"three", 5);
@@ -53,7 +53,7 @@ static void an_empty_batch_is_valid(void **state)
     struct sr_buf buf = {0};
     struct sr_batch_reader batch;
     struct sr_bytes command;
-    sr_batch_begin(&buf, 1);
+    sr_batch_begin(&buf, 1, 0);
     assert_int_equal(buf.size, SR_BATCH_HEADER_BYTES);
     assert_int_equal(sr_batch_open(&batch, buf.data, buf.size, NULL), SR_OK);
     assert_false(sr_batch_next(&batch, &command));
@@ -63,10 +63,11 @@ static void an_empty_batch_is_valid(void **state)
 static void the_layout_is_fixed(void **state)
 {
     (void)state;
-    static const uint8_t expected[] = {0xb1, 1,    0,    0,    0,    0, 0, 1, 0x11, 0x22, 0x33,
-                                       0x44, 0x55, 0x66, 0x77, 0x88, 0, 0, 0, 2,    'h',  'i'};
+    static const uint8_t expected[] = {0xb1, 1,    0,    0,    0,    0,    0, 1, 0x11, 0x22,
+                                       0x33, 0x44, 0x55, 0x66, 0x77, 0x88, 0, 0, 0,    0,
+                                       0,    0,    1,    7,    0,    0,    0, 2, 'h',  'i'};
     struct sr_buf buf = {0};
-    sr_batch_begin(&buf, TERM);
+    sr_batch_begin(&buf, TERM, 0x107);
     sr_batch_add(&buf, (const uint8_t *)"hi", 2);
     assert_int_equal(buf.size, sizeof(expected));
     assert_memory_equal(buf.data, expected, sizeof(expected));

@@ -308,7 +308,7 @@ static inline void batch_add(struct sr_buf *batch, const Strongroom__Command *co
     uint8_t *packed = sr_alloc(size);
     strongroom__command__pack(command, packed);
     if (batch->size == 0) {
-        sr_batch_begin(batch, COMMANDS_TERM);
+        sr_batch_begin(batch, COMMANDS_TERM, command->wall_ms);
     }
     sr_batch_add(batch, packed, size);
     sr_free(packed);

@@ -498,7 +498,7 @@ static void deliver(void *arg, struct sr_outcome *outcome)
 void commit(struct world *world)
 {
     struct sr_buf batch = {0};
-    sr_batch_begin(&batch, TERM);
+    sr_batch_begin(&batch, TERM, 0);
     struct sr_msg *list = take_all(&consensus.proposals);
     while (list != NULL) {
         struct sr_proposal *proposal = sr_container(list, struct sr_proposal, msg);
@@ -525,7 +525,7 @@ void apply_change(struct world *world, Strongroom__ClusterChange *change)
     command.cluster = change;
     size_t size = strongroom__command__get_packed_size(&command);
     strongroom__command__pack(&command, sr_buf_extend(&packed, size));
-    sr_batch_begin(&batch, TERM);
+    sr_batch_begin(&batch, TERM, 0);
     sr_batch_add(&batch, packed.data, packed.size);
     assert_int_equal(
         sr_store_apply(world->store, ++world->index, batch.data, batch.size, NULL, &err), SR_OK);

@@ -79,7 +79,7 @@ static void retention_by_revision_count(void **state)
     assert_true(run.revision - run.compacted >= 1000 && run.revision - run.compacted <= 1301);
 }
 
-static void only_the_leader_compacts_and_a_new_leader_has_the_samples(void **state)
+static void only_the_leader_compacts(void **state)
 {
     struct run run = {
         .compactor = {.retention_ms = 10 * MINUTE_MS}, .revision = 1, .compacted = -1};
@@ -103,20 +103,6 @@ static void nothing_new_needs_no_compaction(void **state)
     assert_int_equal(compactions, 1);
 }
 
-static void samples_are_due_each_minute_or_each_tenth_of_the_retention(void **state)
-{
-    static const uint64_t cases[][2] = {{0, 10}, {MINUTE_MS, 100}, {1000 * MINUTE_MS, 10}};
-    (void)state;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct sr_compactor compactor = {.retention_ms = cases[i][0]};
-        unsigned samples = 0;
-        for (uint64_t now_ms = 1; now_ms <= 10 * MINUTE_MS + 1; now_ms += 1000) {
-            samples += sr_compactor_sample_is_due(&compactor, now_ms);
-        }
-        assert_int_equal(samples, cases[i][1]);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -124,9 +110,8 @@ int main(void)
         cmocka_unit_test(history_older_than_the_retention_is_compacted),
         cmocka_unit_test(a_long_retention_is_compacted_hourly),
         cmocka_unit_test(retention_by_revision_count),
-        cmocka_unit_test(only_the_leader_compacts_and_a_new_leader_has_the_samples),
+        cmocka_unit_test(only_the_leader_compacts),
         cmocka_unit_test(nothing_new_needs_no_compaction),
-        cmocka_unit_test(samples_are_due_each_minute_or_each_tenth_of_the_retention),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -108,13 +108,6 @@ static enum sr_api_error compact_history(void *arg, int64_t revision)
     return SR_API_NONE;
 }
 
-static enum sr_api_error sample_revision(void *arg, int64_t revision, uint64_t time_ms)
-{
-    (void)arg;
-    assert_true(world.leads && revision > 0 && time_ms > 0);
-    return SR_API_NONE;
-}
-
 static void report(void *arg, const struct sr_store_check *check)
 {
     (void)arg;
@@ -163,7 +156,6 @@ static void new_controller(unsigned feature_level)
                 .change = change_membership,
                 .backup = change_backup,
                 .compact = compact_history,
-                .sample = sample_revision,
                 .report = report,
                 .reports = reports,
                 .move_leader = move_leader,

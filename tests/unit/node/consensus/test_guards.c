@@ -345,7 +345,7 @@ static void test_one_buffer(void **state)
     struct raft_buffer buffers[2];
     for (size_t i = 0; i < 2; i++) {
         struct sr_buf batch = {0};
-        sr_batch_begin(&batch, raft_current_term(raft));
+        sr_batch_begin(&batch, raft_current_term(raft), 0);
         buffers[i] = (struct raft_buffer){.base = batch.data, .len = batch.size};
     }
     assert_int_equal(raft_apply(raft, &request, buffers, 2, NULL), 0);

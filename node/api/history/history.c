@@ -1,0 +1,159 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Serves the History service. Both methods are linearizable reads, and run in batches like a Range.
+ */
+#include "node/api/history/history.h"
+
+#include <stdio.h>
+
+#include "base/rfc3339.h"
+#include "node/api/auth/auth.h"
+#include "storage/state/history/time_search.h"
+#include "storage/state/history/versions.h"
+
+static void start_read(struct sr_api *api, struct api_pending *pending)
+{
+    if (pending->call->is_recorded) { /* its audit event is as good as a read index */
+        api_schedule_read(api, pending);
+    } else {
+        (void)api_read_index(api, pending);
+    }
+}
+
+/* ---- RevisionAt ---- */
+
+struct time_read {
+    struct sr_time_search search;
+    bool is_compacted;
+    int64_t header_revision;
+};
+
+static struct time_read *time_read_of(struct api_pending *pending)
+{
+    return API_PENDING_STATE(pending, struct time_read);
+}
+
+static int read_time(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                     struct api_batch *batch)
+{
+    (void)api;
+    struct time_read *read = time_read_of(pending);
+    int status = sr_time_search_step(&read->search, view, SR_READ_BATCH_KEYS, &batch->err);
+
+    read->header_revision = sr_view_revision(view);
+    read->is_compacted = status == SR_NOT_FOUND;
+    return read->is_compacted ? SR_OK : status;
+}
+
+static void finish_time(struct sr_api *api, struct api_pending *pending, uint64_t term)
+{
+    (void)term;
+    struct time_read read = *time_read_of(pending);
+    struct sr_call *call = api_pending_drop(api, pending);
+    Strongroom__V1__RevisionAtResponse response = STRONGROOM__V1__REVISION_AT_RESPONSE__INIT;
+    char oldest[SR_RFC3339_CHARS];
+    char text[256];
+
+    if (read.is_compacted) {
+        (void)snprintf(text, sizeof(text),
+                       "%s: the oldest available time is %s; for an earlier one, restore a backup "
+                       "with `strongroom backup restore --at TIME`",
+                       sr_api_error_text(SR_API_TIME_COMPACTED),
+                       sr_rfc3339_text(read.search.oldest_ms, oldest));
+        sr_call_fail(call, SR_GRPC_OUT_OF_RANGE, text);
+        return;
+    }
+    response.revision = read.search.revision;
+    api_reply(api, call, read.header_revision, &response.base);
+}
+
+static void reset_time(struct api_pending *pending)
+{
+    (void)pending; /* the search holds no memory, so it keeps its progress */
+}
+
+static void handle_revision_at(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_pending_ops ops = {
+        .source = API_FROM_CLUSTER, .read = read_time, .finish = finish_time, .reset = reset_time};
+    struct api_pending *pending = api_suspend(api, call, &ops);
+
+    if (pending != NULL) {
+        *time_read_of(pending) = (struct time_read){
+            .search = {.time_ms = ((Strongroom__V1__RevisionAtRequest *)message)->time_ms}};
+        start_read(api, pending);
+    }
+}
+
+/* ---- List ---- */
+
+struct list_read {
+    struct sr_buf body;
+    int64_t header_revision;
+};
+
+static struct list_read *list_read_of(struct api_pending *pending)
+{
+    return API_PENDING_STATE(pending, struct list_read);
+}
+
+static int read_list(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                     struct api_batch *batch)
+{
+    struct list_read *read = list_read_of(pending);
+    const ProtobufCMessage *request = api_unpack_request(api, pending->call);
+    int status = SR_INVALID;
+
+    api_access_refresh(api);
+    batch->error = request == NULL ? SR_API_TOO_MANY_REQUESTS
+                                   : api_permits_request(api, pending->call, request);
+    if (batch->error == SR_API_NONE) {
+        status = sr_versions_list((const Strongroom__V1__HistoryRequest *)request, view,
+                                  api_may_read_audit(api, pending->call), &read->body,
+                                  &batch->error, &batch->err);
+    }
+    sr_arena_reset(&api->arena);
+    read->header_revision = sr_view_revision(view);
+    batch->held_bytes = read->body.size;
+    return status;
+}
+
+static void finish_list(struct sr_api *api, struct api_pending *pending, uint64_t term)
+{
+    struct list_read read = *list_read_of(pending);
+
+    list_read_of(pending)->body = (struct sr_buf){0};
+    api_reply_with(api, api_pending_drop(api, pending), read.header_revision, term, &read.body);
+    sr_buf_close(&read.body);
+}
+
+static void reset_list(struct api_pending *pending)
+{
+    sr_buf_close(&list_read_of(pending)->body);
+}
+
+static void handle_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_pending_ops ops = {
+        .source = API_FROM_CLUSTER, .read = read_list, .finish = finish_list, .reset = reset_list};
+
+    if (((Strongroom__V1__HistoryRequest *)message)->key.len == 0) {
+        sr_call_fail_api(call, SR_API_KEY_NOT_PROVIDED);
+        return;
+    }
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending != NULL) {
+        *list_read_of(pending) = (struct list_read){0};
+        start_read(api, pending);
+    }
+}
+
+static const struct api_method methods[] = {
+    {"/strongroom.v1.History/RevisionAt", &strongroom__v1__revision_at_request__descriptor,
+     handle_revision_at, .flags = 0},
+    {"/strongroom.v1.History/List", &strongroom__v1__history_request__descriptor, handle_list,
+     .flags = 0},
+    {0},
+};
+
+const struct api_service api_history_service = {.methods = methods};

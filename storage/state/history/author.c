@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Bisects the audit log, whose entries have the store's revision after their operation. The first
+ * entry with a revision is that of the write which created it, unless auditing was off then, or the
+ * entry has been pruned. So it counts only if it is a successful write.
+ */
+#include "storage/state/history/author.h"
+
+#include "storage/audit/key_list.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/store_internal.h"
+#include "storage/state/kv/response.h"
+
+enum { VERSION_AUTHOR = 5, VERSION_ON_BEHALF_OF, VERSION_PURPOSE };
+
+/* The first entry of a block that has reached a revision. */
+struct match {
+    uint64_t revision;
+    bool is_found;
+    struct sr_audit_entry entry;
+};
+
+static void visit(void *arg, const struct sr_audit_entry *entry)
+{
+    struct match *match = arg;
+
+    if (!match->is_found && entry->revision >= match->revision) {
+        match->is_found = true;
+        match->entry = *entry;
+    }
+}
+
+/* Reads the block with the entry after @after. */
+static int read_block(struct sr_audit_cursor *cursor, uint64_t after, struct match *match,
+                      struct sr_audit_block *ret, struct sr_err *err)
+{
+    int status = sr_audit_seek(cursor, after, err);
+
+    match->is_found = false;
+    status = status == SR_OK ? sr_audit_next(cursor, ret, err) : status;
+    return status == SR_OK ? sr_audit_block_each(ret, visit, match, err) : status;
+}
+
+/* Afterward, match->entry is valid until the cursor moves. */
+static int bisect(struct sr_audit_cursor *cursor, struct match *match, struct sr_work *work,
+                  struct sr_err *err)
+{
+    uint64_t low = cursor->span.base.number;  /* entries up to here have lower revisions */
+    uint64_t high = cursor->span.head.number; /* those after this do not */
+    struct sr_audit_block block;
+
+    while (low < high) {
+        int status = read_block(cursor, low + (high - low) / 2, match, &block, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        sr_work_spend(work, 1 + block.bytes.size / 1024);
+        if (match->is_found) {
+            high = block.first - 1;
+        } else {
+            low = block.end.number;
+        }
+    }
+    return low < cursor->span.head.number ? read_block(cursor, low, match, &block, err) : SR_OK;
+}
+
+static bool is_write(const struct sr_audit_entry *entry)
+{
+    struct sr_reader keys =
+        sr_reader_of(entry->fields[SR_AUDIT_KEYS].data, entry->fields[SR_AUDIT_KEYS].size);
+    struct sr_audit_key key;
+    bool writes = false;
+
+    while (!writes && sr_audit_keys_next(&keys, &key)) {
+        writes = key.use == SR_AUDIT_PUT || key.use == SR_AUDIT_DELETE;
+    }
+    return writes && sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("ok"));
+}
+
+static void pack_text(struct sr_buf *body, uint8_t tag, struct sr_bytes text)
+{
+    if (text.size > 0) {
+        size_t content = sr_response_begin(body, tag);
+        sr_buf_append(body, text.data, text.size);
+        sr_response_end(body, content);
+    }
+}
+
+int sr_author_pack(struct sr_view *view, int64_t revision, struct sr_work *work,
+                   struct sr_buf *body, struct sr_err *err)
+{
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
+    struct match match = {.revision = (uint64_t)revision};
+    const struct sr_bytes *fields = match.entry.fields;
+    struct sr_err local = {0};
+    int status = bisect(&cursor, &match, work, &local);
+
+    if (status == SR_OK && match.is_found && match.entry.revision == match.revision &&
+        is_write(&match.entry)) {
+        pack_text(body, SR_RESPONSE_BYTES(VERSION_AUTHOR),
+                  fields[fields[SR_AUDIT_USER].size > 0 ? SR_AUDIT_USER : SR_AUDIT_ACTOR]);
+    }
+    sr_audit_cursor_close(&cursor);
+    if (status == SR_OK || status == SR_REJECTED || status == SR_LIMIT) {
+        return SR_OK; /* the other two: the entries are being pruned */
+    }
+    *err = local;
+    return sr_audit_fail_if_corrupt(view->store, status, err);
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Bisects the events from the compact revision on. Their times never decrease, and compaction has
+ * removed none of them. A restore leaves revisions without events, so a probe reads the first event
+ * at or after its revision.
+ */
+#include "storage/state/history/time_search.h"
+
+#include "storage/mvcc/events.h"
+#include "storage/mvcc/store_internal.h"
+
+/* Reads the first event at or after @revision. SR_NOT_FOUND: there is none. */
+static int probe(struct sr_view *view, int64_t revision, struct sr_work *work,
+                 struct sr_version *ret, struct sr_err *err)
+{
+    struct sr_work spent = {.left = SIZE_MAX};
+    struct sr_events events;
+
+    sr_events_open(&events, view, revision, 0, NULL);
+    int status = sr_events_next(&events, &spent, err);
+    *ret = events.version;
+    sr_events_close(&events);
+    sr_work_spend(work, SIZE_MAX - spent.left);
+    return status;
+}
+
+/* Starts at the oldest event that can be read. */
+static int start(struct sr_time_search *search, struct sr_view *view, struct sr_work *work,
+                 struct sr_err *err)
+{
+    const struct sr_state *state = &view->state;
+    struct sr_version first;
+    int status =
+        probe(view, state->compact_revision > 1 ? state->compact_revision : 1, work, &first, err);
+
+    if (status != SR_OK && status != SR_NOT_FOUND) {
+        return status;
+    }
+    search->oldest_ms = status == SR_OK ? first.time_ms : state->timeline.commit_ms;
+    if (search->oldest_ms <= search->time_ms) {
+        search->revision = first.mod_revision;
+        search->later = state->revision + 1;
+        return SR_OK;
+    }
+    search->revision = 1; /* the empty store */
+    search->later = 2;
+    return state->compact_revision <= 1 ? SR_OK : SR_NOT_FOUND;
+}
+
+int sr_time_search_step(struct sr_time_search *search, struct sr_view *view, size_t work_max,
+                        struct sr_err *err)
+{
+    struct sr_work work = {.left = work_max};
+    int status = SR_OK;
+
+    if (search->time_ms >= view->state.timeline.commit_ms) {
+        search->revision = view->state.revision;
+        return SR_OK;
+    }
+    if (search->revision == 0 || search->revision < view->state.compact_revision) {
+        status = start(search, view, &work, err);
+    }
+    while (status == SR_OK && search->later - search->revision > 1) {
+        int64_t middle = search->revision + (search->later - search->revision) / 2;
+        struct sr_version found;
+        status = probe(view, middle, &work, &found, err);
+        if (status == SR_OK && found.time_ms <= search->time_ms) {
+            search->revision = found.mod_revision;
+        } else {
+            search->later = middle;
+        }
+        status = status == SR_NOT_FOUND ? SR_OK : status;
+        status = status == SR_OK && work.left == 0 ? SR_AGAIN : status;
+    }
+    return status;
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Finds the revision that was current at a given time (decision 0089).
+ */
+#ifndef SR_STORAGE_STATE_HISTORY_TIME_SEARCH_H
+#define SR_STORAGE_STATE_HISTORY_TIME_SEARCH_H
+
+#include "storage/mvcc/view.h"
+
+/* Set @time_ms, and zero the rest. It owns no memory. */
+struct sr_time_search {
+    uint64_t time_ms;   /* since 1970 */
+    int64_t revision;   /* the latest one known to be committed by then; 0: none yet */
+    int64_t later;      /* this revision and all after it were committed later */
+    uint64_t oldest_ms; /* after SR_NOT_FOUND: the earliest time whose revision can be read */
+};
+
+/* Continues the search in @view, with a budget as for sr_range_step. SR_OK: search->revision is the
+ * result. SR_AGAIN: call again with a new view. SR_NOT_FOUND, without @err: the revision is
+ * compacted. Any other error means that the store has failed. */
+int sr_time_search_step(struct sr_time_search *search, struct sr_view *view, size_t work_max,
+                        struct sr_err *err);
+
+#endif

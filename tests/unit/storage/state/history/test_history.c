@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests commit times, the search by time, and the list of a key's versions.
+ */
+#include "storage/state/history/time_search.h"
+#include "storage/state/history/versions.h"
+#include "tests/unit/storage/state/erasure/subject_commands.h"
+
+static int64_t applied_at(struct fixture *fixture, Strongroom__Command *command, uint64_t time_ms)
+{
+    command->wall_ms = time_ms; /* the test's entries take their time from it */
+    return applied(fixture, encrypted(fixture, command));
+}
+
+/* Returns the revision at @time_ms, or the negated oldest time. */
+static int64_t revision_at(struct fixture *fixture, uint64_t time_ms)
+{
+    struct sr_time_search search = {.time_ms = time_ms};
+    int status = SR_AGAIN;
+    for (int batch = 0; status == SR_AGAIN; batch++) {
+        struct sr_view *view = NULL;
+        struct sr_err err = {0};
+        assert_true(batch < 64);
+        fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
+        status = sr_time_search_step(&search, view, 1, &err);
+        sr_view_close(view);
+    }
+    assert_true(status == SR_OK || status == SR_NOT_FOUND);
+    return status == SR_OK ? search.revision : -(int64_t)search.oldest_ms;
+}
+
+static enum sr_api_error read_page(struct fixture *fixture,
+                                   const Strongroom__V1__HistoryRequest *request,
+                                   Strongroom__V1__HistoryResponse **ret)
+{
+    enum sr_api_error error = SR_API_NONE;
+    struct sr_view *view = NULL;
+    struct sr_buf body = {0};
+    struct sr_err err = {0};
+    fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
+    int status = sr_versions_list(request, view, false, &body, &error, &err);
+    sr_view_close(view);
+    fixture_ok(status == SR_INVALID ? SR_OK : status, &err);
+    struct sr_buf kept = {.data = commands_alloc(body.size + 1), .size = body.size};
+    if (body.size > 0) {
+        memcpy(kept.data, body.data, body.size);
+    }
+    *ret = unpack_response(&kept, &strongroom__v1__history_response__descriptor);
+    sr_buf_close(&body);
+    return error;
+}
+
+/* Returns all pages, as "key=value@time" for a put and "-key@time" for a delete. */
+static const char *history(struct fixture *fixture, const char *key, const char *end, int64_t limit)
+{
+    static char text[512];
+    Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
+    size_t size = 0;
+    request.key = data_of(key);
+    request.range_end = data_of(end);
+    request.limit = limit;
+    request.with_values = true;
+    text[0] = 0;
+    do {
+        Strongroom__V1__HistoryResponse *page = NULL;
+        assert_int_equal(read_page(fixture, &request, &page), SR_API_NONE);
+        assert_true(page->n_versions <= (size_t)limit);
+        for (size_t i = 0; i < page->n_versions; i++) {
+            const Strongroom__V1__Version *one = page->versions[i];
+            assert_int_equal(one->size, one->kv->value.len);
+            size += (size_t)snprintf(
+                text + size, sizeof(text) - size, "%s%.*s%s%.*s@%d ", one->deleted ? "-" : "",
+                (int)one->kv->key.len, one->kv->key.data, one->deleted ? "" : "=", (int)one->size,
+                one->deleted ? "" : (char *)one->kv->value.data, (int)one->time_ms);
+        }
+        request.page_token = page->next_page_token;
+    } while (request.page_token.len > 0);
+    return text;
+}
+
+static void test_a_time_maps_to_the_last_revision_committed_by_then(void **state)
+{
+    struct fixture *fixture = *state;
+    assert_int_equal(revision_at(fixture, 5), 1);
+    for (uint64_t i = 0; i < 300; i++) { /* revisions 2k+2 and 2k+3 at time 1000+10k */
+        applied_at(fixture, put_text(i % 3 ? "a" : "b", "v"), i % 2 ? 7 : 1000 + 5 * i);
+        if (i == 100 || i == 200) {
+            fixture_flush(fixture);
+        }
+    }
+    for (int round = 0; round < 2; round++) {
+        assert_int_equal(revision_at(fixture, 999), 1);
+        for (uint64_t time_ms = 1000; time_ms < 2500; time_ms += 3) {
+            assert_int_equal(revision_at(fixture, time_ms), (time_ms - 1000) / 10 * 2 + 3);
+        }
+        fixture_flush(fixture);
+        fixture_reopen(fixture);
+    }
+    applied_at(fixture, put_text("a", "after a restart with a slow clock"), 3);
+    assert_int_equal(revision_at(fixture, 2489), 299);
+    assert_int_equal(revision_at(fixture, UINT64_MAX), 302);
+    applied(fixture, compact(102));
+    for (int round = 0; round < 2; round++) {
+        assert_int_equal(revision_at(fixture, 1499), -1500);
+        assert_int_equal(revision_at(fixture, 1500), 103);
+        fixture_finish_compaction(fixture);
+    }
+}
+
+static void test_versions_are_listed_newest_first_until_they_are_compacted(void **state)
+{
+    struct fixture *fixture = *state;
+    applied_at(fixture, put_text("a", "1"), 10);
+    applied_at(fixture, put_text("b", "1"), 11);
+    applied_at(fixture, put_text("a", "22"), 12);
+    fixture_flush(fixture);
+    int64_t deleted = applied_at(fixture, del(delete_request("b", "")), 13);
+    applied_at(fixture, del(delete_request("a", "")), 14);
+    applied_at(fixture, put_text("a", "3"), 15);
+    for (int64_t limit = 1; limit < 8; limit++) {
+        assert_string_equal(history(fixture, "a", "", limit), "a=3@15 -a@14 a=22@12 a=1@10 ");
+        assert_string_equal(history(fixture, "a", "c", limit),
+                            "a=3@15 -a@14 a=22@12 a=1@10 -b@13 b=1@11 ");
+    }
+    assert_string_equal(history(fixture, "c", "", 5), "");
+    applied(fixture, compact(deleted));
+    for (int round = 0; round < 2; round++) {
+        assert_string_equal(history(fixture, "a", "c", 2), "a=3@15 -a@14 a=22@12 ");
+        fixture_finish_compaction(fixture);
+    }
+}
+
+static void test_a_page_token_is_bound_to_its_range_and_revision(void **state)
+{
+    struct fixture *fixture = *state;
+    Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
+    Strongroom__V1__HistoryResponse *page = NULL;
+    applied(fixture, put_text("a", "1"));
+    applied(fixture, put_text("a", "2"));
+    request.key = data_of("a");
+    request.range_end = data_of("c");
+    request.limit = 1;
+    assert_int_equal(read_page(fixture, &request, &page), SR_API_NONE);
+    request.page_token = page->next_page_token; /* the next page reuses its memory */
+    request.page_token.data =
+        memcpy(commands_alloc(64), request.page_token.data, request.page_token.len);
+    int64_t later = applied(fixture, put_text("b", "later"));
+    assert_int_equal(read_page(fixture, &request, &page), SR_API_NONE);
+    assert_true(page->n_versions == 1 && page->next_page_token.len == 0);
+    request.key = data_of("b");
+    assert_int_equal(read_page(fixture, &request, &page), SR_API_PAGE_TOKEN);
+    request.key = data_of("a");
+    applied(fixture, compact(later));
+    assert_int_equal(read_page(fixture, &request, &page), SR_API_COMPACTED);
+    request.page_token.len = 9;
+    assert_int_equal(read_page(fixture, &request, &page), SR_API_PAGE_TOKEN);
+}
+
+static void test_a_range_of_many_hidden_keys_is_listed_in_batches(void **state)
+{
+    struct fixture *fixture = *state;
+    char key[32];
+    for (int i = 0; i < 2500; i++) {
+        (void)snprintf(key, sizeof(key), "p/1/%d", i);
+        applied_at(fixture, put_text(key, "v"), 1);
+        commands_reset();
+    }
+    applied_at(fixture, put_text("p/2/", "v"), 2);
+    applied(fixture, hide("p/1/"));
+    assert_string_equal(history(fixture, "p", "q", 100), "p/2/=v@2 ");
+    applied(fixture, destroy("p/1/", 100));
+    assert_string_equal(history(fixture, "p", "q", 100), "p/2/=v@2 ");
+}
+
+static void test_nothing_of_a_hidden_or_erased_subject_is_listed(void **state)
+{
+    struct fixture *fixture = *state;
+    applied_at(fixture, put_text("p/1/a", "old"), 10);
+    applied_at(fixture, put_text("p/1/b", "old"), 11);
+    applied_at(fixture, del(delete_request("p/1/b", "")), 12);
+    assert_string_equal(history(fixture, "p/", "p0", 9), "p/1/a=old@10 -p/1/b@12 p/1/b=old@11 ");
+    applied(fixture, hide("p/1/"));
+    assert_string_equal(history(fixture, "p/1/a", "", 9), "");
+    assert_string_equal(history(fixture, "p/", "p0", 9), "");
+    applied(fixture, destroy("p/1/", 100));
+    assert_string_equal(history(fixture, "p/", "p0", 9), "");
+    applied_at(fixture, put_text("p/1/a", "new"), 20);
+    assert_string_equal(history(fixture, "p/", "p0", 9), "p/1/a=new@20 ");
+}
+
+static void test_a_fifth_restore_compacts_up_to_the_first(void **state)
+{
+    struct sr_timeline timeline = {0};
+    struct sr_timeline copy;
+    uint8_t packed[SR_TIMELINE_BYTES];
+    int64_t compacted = -1;
+    (void)state;
+    for (int64_t i = 1; i <= SR_GAPS_MAX + 1; i++) {
+        assert_int_equal(compacted, -1);
+        sr_timeline_add_gap(&timeline, (struct sr_gap){100 * i, 100 * i + 50}, &compacted);
+    }
+    assert_int_equal(compacted, 150);
+    sr_timeline_pack(&timeline, packed);
+    assert_false(sr_timeline_unpack(packed, 549, &copy));
+    assert_true(sr_timeline_unpack(packed, 550, &copy));
+    assert_int_equal(sr_timeline_restored_at(&copy), 550);
+    for (int64_t revision = 150; revision <= 550; revision++) {
+        assert_int_equal(sr_timeline_skips(&copy, revision),
+                         revision % 100 > 0 && revision % 100 < 50);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        subjects_test(test_a_time_maps_to_the_last_revision_committed_by_then),
+        subjects_test(test_versions_are_listed_newest_first_until_they_are_compacted),
+        subjects_test(test_a_page_token_is_bound_to_its_range_and_revision),
+        subjects_test(test_a_range_of_many_hidden_keys_is_listed_in_batches),
+        subjects_test(test_nothing_of_a_hidden_or_erased_subject_is_listed),
+        cmocka_unit_test(test_a_fifth_restore_compacts_up_to_the_first),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
