@@ -223,6 +223,7 @@ static uint8_t *enqueue(struct call *call, const struct method *method, unsigned
     call->is_repeat = false;
     sr_buf_clear(&call->request);
     if (size > REQUEST_BYTES_MAX) {
+        call->result.hint = RESULT_HINT_TOO_LARGE;
         call_fail(call, STRONGROOM_INVALID, "the request is too large: it has %zu bytes", size);
         return NULL;
     }

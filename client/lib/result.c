@@ -34,6 +34,7 @@ static const struct {
     CODE(CANCELLED, "open it again if you still need it"),
     CODE(PROTOCOL, "check that the endpoint is the client port of a node"),
     CODE(REPLACED, "discard what you have read, then open a new client or set config.on_replaced"),
+    CODE(CORRUPT, "a client has modified the chunks: read an earlier revision, or upload it again"),
 };
 
 #define CONSTANT(name, what, next)                                                                 \
@@ -42,7 +43,7 @@ static const struct {
     }
 
 static const struct strongroom_result constants[] = {
-    CONSTANT(INVALID, "the client, stream or cache is NULL",
+    CONSTANT(INVALID, "the client, stream, cache, or blob is NULL",
              "check the result of the call that opened it"),
     CONSTANT(LIMIT, "too many calls in flight", "wait for some of them, or raise calls_max"),
     CONSTANT(NO_MEMORY, "out of memory", "free some memory, and try again"),

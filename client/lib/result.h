@@ -7,6 +7,9 @@
 
 #include "client/lib/call.h"
 
+#define RESULT_HINT_TOO_LARGE                                                                      \
+    "store a large value as a blob: `strongroom blob put`, or strongroom_blob_create"
+
 /* Sets the message, endpoint, and hint of a finished call. */
 void result_explain(struct call *call);
 /* Sets a constant result for INVALID, LIMIT, NO_MEMORY or CANCELLED, and returns @code. It needs no

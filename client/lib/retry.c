@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "client/lib/request_id.h"
+#include "client/lib/result.h"
 #include "client/lib/routing.h"
 #include "proto/api_error.h"
 
@@ -179,6 +180,11 @@ void retry_rejected(struct call *call)
         try_again(call);
     } else {
         call->result.grpc_code = call->attempt.grpc_code;
+        /* Far above the limit, gRPC rejects the message before the API sees it. */
+        if (error == SR_API_REQUEST_TOO_LARGE ||
+            strstr(call->message, "received message larger than max") != NULL) {
+            call->result.hint = RESULT_HINT_TOO_LARGE;
+        }
         call_fail(call, code_of(call->attempt.grpc_code, error), "%s", call->message);
     }
 }

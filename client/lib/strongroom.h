@@ -101,7 +101,7 @@ void strongroom_dispatch(struct strongroom *client);
 enum strongroom_code strongroom_get(struct strongroom *client, struct strongroom_bytes key,
                                     const struct strongroom_options *options,
                                     const struct strongroom_result **ret);
-/* Writes @value, which by default must be smaller than 1.5 MiB.
+/* Writes @value, which by default must be smaller than 1.5 MiB. For more, see "Blobs".
  * - Options: lease, fence, repeat, PREVIOUS.
  * - Result: revision; records with PREVIOUS.
  * - Errors: NOT_FOUND if the lease does not exist. */
@@ -332,6 +332,89 @@ enum strongroom_code strongroom_cache_get(struct strongroom_cache *cache,
                                           const struct strongroom_result **ret);
 /* Fails waiting calls with CANCELLED and frees @cache (may be NULL). */
 void strongroom_cache_close(struct strongroom_cache *cache);
+
+/* ---- Blobs: values of up to 32 GiB, in chunks of 1 MiB under "@key/.sr-blob/"
+ * (docs/formats/blob.md). *ret_blob is set like *ret_stream. A blob buffers about 6 MiB at most.
+ * Only one call may use it at a time. ---- */
+
+/* Starts an upload to @key, which changes only at the commit. If this client disappears, the
+ * cluster removes the upload after @ttl_seconds (0: 60). Options: NO_RENEWAL. Result: lease. */
+enum strongroom_code strongroom_blob_create(struct strongroom *client, struct strongroom_bytes key,
+                                            int64_t ttl_seconds, struct strongroom_blob **ret_blob,
+                                            const struct strongroom_options *options,
+                                            const struct strongroom_result **ret);
+/* Appends @data, of any size. It waits only while four chunks are in flight, so a later call may
+ * report its failure. After any error, the upload has failed: close it.
+ * - Errors: EXPIRED if the upload has expired, or another client has committed or deleted a blob at
+ *   the key since it started. */
+enum strongroom_code strongroom_blob_write(struct strongroom_blob *blob,
+                                           struct strongroom_bytes data,
+                                           const struct strongroom_options *options,
+                                           const struct strongroom_result **ret);
+/* Waits for all chunks, and then replaces the key's value with the blob atomically.
+ * - Options: fence, repeat (on the same @blob).
+ * - Result: blob, revision.
+ * - Errors: as for strongroom_blob_write. */
+enum strongroom_code strongroom_blob_commit(struct strongroom_blob *blob,
+                                            const struct strongroom_options *options,
+                                            const struct strongroom_result **ret);
+/* Opens the blob at @key for reading. Later changes to the key do not affect the reader.
+ * - Options: revision, STALE.
+ * - Result: blob, revision.
+ * - Errors: NOT_FOUND, COMPACTED; INVALID if the record is not a blob. */
+enum strongroom_code strongroom_blob_open(struct strongroom *client, struct strongroom_bytes key,
+                                          struct strongroom_blob **ret_blob,
+                                          const struct strongroom_options *options,
+                                          const struct strongroom_result **ret);
+/* Reads up to @size verified bytes at @offset. Like pread, it may return fewer: it stops at the end
+ * of a chunk. After an error, you may call it again.
+ * - Options: STALE.
+ * - Result: data, which is empty only if @size is 0 or @offset is at or beyond the end.
+ * - Errors: CORRUPT; NOT_FOUND if its subject has been erased; COMPACTED if the blob has been
+ *   replaced or deleted, and the history compacted. */
+enum strongroom_code strongroom_blob_read(struct strongroom_blob *blob, int64_t offset, size_t size,
+                                          const struct strongroom_options *options,
+                                          const struct strongroom_result **ret);
+/* Frees @blob (may be NULL), and aborts an upload that is not committed. Does not block. A call
+ * that waits for its chunks fails with CANCELLED. It may be called after strongroom_close. */
+void strongroom_blob_close(struct strongroom_blob *blob);
+/* Deletes the blob at @key, and aborts uploads to it.
+ * - Options: fence, repeat.
+ * - Result: count (0 or 1), revision. */
+enum strongroom_code strongroom_blob_delete(struct strongroom *client, struct strongroom_bytes key,
+                                            const struct strongroom_options *options,
+                                            const struct strongroom_result **ret);
+
+/* ---- Indexes find records by a second field. They store only keyed hashes of its values, and are
+ * erased with the record's subject. See docs/formats/index.md for what they still reveal. ---- */
+
+/* Writes a record, and makes @terms the only values by which indexes find it, in one transaction.
+ * A plain put or update keeps a record's terms.
+ * - Options: lease, fence, repeat (as in "Records").
+ * - Result: revision. */
+enum strongroom_code strongroom_indexed_put(struct strongroom *client, struct strongroom_bytes key,
+                                            struct strongroom_bytes value,
+                                            const struct strongroom_term *terms, size_t term_count,
+                                            const struct strongroom_options *options,
+                                            const struct strongroom_result **ret);
+/* Deletes a record and its terms.
+ * - Options: fence, repeat (as in "Records").
+ * - Result: count (0 or 1), revision. */
+enum strongroom_code strongroom_indexed_delete(struct strongroom *client,
+                                               struct strongroom_bytes key,
+                                               const struct strongroom_options *options,
+                                               const struct strongroom_result **ret);
+/* Reads the records that have @term, in key order, starting after the key @after (empty: at the
+ * first). The caller needs read permission for the index and for all of these records.
+ * - Options: revision, STALE, limit (at most 64, the default).
+ * - Result: records (may be none), revision, more. With more, call it again after the last key.
+ * - Errors: COMPACTED. */
+enum strongroom_code strongroom_lookup(struct strongroom *client, struct strongroom_term term,
+                                       struct strongroom_bytes after,
+                                       const struct strongroom_options *options,
+                                       const struct strongroom_result **ret);
+/* Returns whether @key belongs to a blob's chunks or to an index. Skip such keys in a listing. */
+bool strongroom_key_is_reserved(struct strongroom_bytes key);
 
 /* ---- The cluster ---- */
 

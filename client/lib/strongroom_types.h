@@ -20,6 +20,7 @@ struct strongroom;        /* a client of one cluster */
 struct strongroom_txn;    /* a transaction that is being built */
 struct strongroom_stream; /* the pages of a range, or the events of a watch */
 struct strongroom_cache;  /* a local copy of records, kept current by a watch */
+struct strongroom_blob;   /* a blob that is being read or uploaded */
 
 /* The outcome of a call. A write that returns any code other than the first three had no effect,
  * and will have none. */
@@ -42,7 +43,8 @@ enum strongroom_code {
     STRONGROOM_NO_MEMORY = 14,      /* out of memory, descriptors, or threads */
     STRONGROOM_CANCELLED = 15,      /* the application closed the stream or client */
     STRONGROOM_PROTOCOL = 16,       /* the server's response is invalid */
-    STRONGROOM_REPLACED = 17        /* another cluster has replaced this one: see "Replacement" */
+    STRONGROOM_REPLACED = 17,       /* another cluster has replaced this one: see "Replacement" */
+    STRONGROOM_CORRUPT = 18         /* a blob's chunk does not match its digest */
 };
 
 /* A byte string. It is not NUL-terminated: print it with "%.*s". */
@@ -155,6 +157,25 @@ struct strongroom_status {
     bool exactly_once; /* false for etcd, which does not support request IDs */
 };
 
+struct strongroom_blob_info {
+    int64_t size;         /* in bytes */
+    int64_t mod_revision; /* of its commit */
+    uint8_t digest[32];   /* the SHA-256 of the SHA-256 hashes of its chunks */
+};
+
+struct strongroom_index {
+    struct strongroom_bytes name;   /* such as "index/nhs": its entries are under "@name/" */
+    struct strongroom_bytes secret; /* 32 or more random bytes; store them outside the cluster */
+};
+
+/* A value by which an index finds a record. */
+struct strongroom_term {
+    const struct strongroom_index *index;
+    struct strongroom_bytes value;
+};
+
+#define STRONGROOM_TERMS_MAX 16 /* of one record */
+
 /* The result of a call. Each function documents the fields that it sets; the others are zero. The
  * library owns the result and everything it points to. Later versions append fields. */
 struct strongroom_result {
@@ -192,6 +213,8 @@ struct strongroom_result {
     const struct strongroom_change *changes;
     size_t change_count;
     struct strongroom_bytes page_token;
+    const struct strongroom_blob_info *blob;
+    struct strongroom_bytes data; /* a part of a blob */
 };
 
 enum strongroom_flag {

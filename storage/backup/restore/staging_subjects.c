@@ -145,8 +145,9 @@ static int delete_pending(struct sweep *sweep, struct sr_err *err)
     while (status == SR_OK && sr_reader_left(&reader) > 0) {
         request.key.len = sr_read_u16(&reader);
         request.key.data = sweep->to_delete.data + reader.offset;
-        (void)sr_read_bytes(&reader, request.key.len);
+        struct sr_bytes key = sr_read_bytes(&reader, request.key.len);
         status = sr_change_delete_range(&change, &request, &ignored, err);
+        status = status == SR_OK ? sr_change_delete_index_entry(&change, key, err) : status;
     }
     change.view->shows_hidden = false;
     sr_buf_clear(&sweep->to_delete);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "proto/reserved_keys.h"
 #include "proto/subject.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/erasure/erasure_state.h"
@@ -181,12 +182,23 @@ static void remove_hidden(struct step *step)
 
 /* ---- Hiding ---- */
 
+/* Puts @key again, with its value and its lease. Chunks are too large to copy, and the event of
+ * their blob's manifest stands for them. */
+static int rewrite(struct sr_change *change, struct sr_bytes key, struct sr_err *err)
+{
+    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
+    struct sr_reply unwanted = {0};
+    request.key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
+    request.ignore_value = request.ignore_lease = true;
+    return sr_key_is_blob_chunk(key) ? SR_OK : sr_change_put(change, &request, &unwanted, err);
+}
+
 /* Give watchers an event for each record of @hidden: a delete if it is listed afterwards, and
  * otherwise a put (events.c). */
 static int emit_events(struct step *step, Strongroom__HiddenSubject *hidden, struct sr_err *err)
 {
     Strongroom__ErasureState *state = &step->builder->state;
-    int status = sr_change_rewrite(&step->change, &step->keys, err);
+    int status = sr_change_each(&step->change, &step->keys, rewrite, err);
     hidden->records = step->change.events;
     hidden->revision = sr_change_revision(&step->change);
     state->hidden_epoch = ++state->key_epoch;
@@ -213,7 +225,9 @@ static int check_limits(struct step *step, struct sr_err *err)
         struct sr_bytes key;
         struct sr_version version;
         status = sr_scan_next(scan, &key, &version, err);
-        bytes += status == SR_OK ? key.size + sr_version_plain_size(&version) : 0;
+        if (status == SR_OK && !sr_key_is_blob_chunk(key)) {
+            bytes += key.size + sr_version_plain_size(&version);
+        }
     }
     sr_scan_close(scan);
     step->error = status == SR_OK ? SR_API_SUBJECT_TOO_LARGE : SR_API_NONE;
@@ -254,8 +268,12 @@ static int delete_records(struct step *step, Strongroom__ErasureEntry *entry, st
     struct sr_reply unwanted = {0};
     request.key = entry->subject;
     request.range_end = (ProtobufCBinaryData){entry->subject.len, step->end};
-    int status = sr_change_delete_range(&step->change, &request, &unwanted, err);
-    entry->records = step->change.events;
+    int status = sr_change_each(&step->change, &step->keys, sr_change_delete_index_entry, err);
+    uint32_t index_entries = step->change.events;
+    if (status == SR_OK) {
+        status = sr_change_delete_range(&step->change, &request, &unwanted, err);
+    }
+    entry->records = step->change.events - index_entries;
     entry->revision = sr_change_revision(&step->change);
     return status == SR_OK ? sr_change_end(&step->change, err) : status;
 }

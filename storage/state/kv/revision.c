@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/limits.h"
+#include "proto/reserved_keys.h"
 #include "storage/audit/key_list.h"
 #include "storage/state/erasure/subject_command.h"
 #include "storage/state/kv/command_values.h"
@@ -230,20 +231,15 @@ static int delete_interval(struct sr_change *change, const struct sr_interval *i
     return status;
 }
 
-int sr_change_rewrite(struct sr_change *change, const struct sr_interval *interval,
-                      struct sr_err *err)
+int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
+                   sr_change_visitor *visit, struct sr_err *err)
 {
-    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    struct sr_reply unwanted = {0};
     struct batch *batch = sr_zalloc(sizeof(*batch));
     int status = SR_OK;
-    request.ignore_value = request.ignore_lease = true;
     do {
         status = batch_collect(batch, change, interval, err);
         for (size_t i = 0; status == SR_OK && i < batch->count; i++) {
-            request.key = (ProtobufCBinaryData){batch->items[i].size,
-                                                batch->keys.data + batch->items[i].offset};
-            status = sr_change_put(change, &request, &unwanted, err);
+            status = visit(change, batch_key(batch, i), err);
         }
     } while (status == SR_OK && batch->count == DELETE_BATCH_KEYS);
     sr_buf_close(&batch->keys);
@@ -282,5 +278,43 @@ int sr_change_delete_range(struct sr_change *change,
         sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(DELETE_RESPONSE_DELETED),
                            change->events - before);
     }
+    return status;
+}
+
+int sr_change_delete_chunks(struct sr_change *change, struct sr_bytes key, struct sr_err *err)
+{
+    if (!sr_key_is_upload_marker(key)) {
+        return SR_OK;
+    }
+    struct sr_reply unwanted = {0};
+    struct sr_buf end = {0};
+    sr_buf_append(&end, key.data, key.size - 1);
+    sr_buf_append(&end, "0", 1); /* follows the slash */
+    struct sr_interval chunks = {key, {end.data, end.size}};
+    change->view->shows_hidden = true; /* the marker expires in a grace period too */
+    int status = delete_interval(change, &chunks, false, &unwanted, err);
+    change->view->shows_hidden = false;
+    if (change->touched != NULL) {
+        sr_audit_keys_add(change->touched, SR_AUDIT_DELETE, chunks.begin, chunks.end);
+    }
+    sr_buf_close(&end);
+    return status;
+}
+
+int sr_change_delete_index_entry(struct sr_change *change, struct sr_bytes key, struct sr_err *err)
+{
+    struct sr_bytes head;
+    struct sr_bytes record;
+    if (!sr_key_is_index_link(key, &head, &record)) {
+        return SR_OK;
+    }
+    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    struct sr_reply unwanted = {0};
+    struct sr_buf entry = {0};
+    sr_buf_append(&entry, head.data, head.size);
+    sr_buf_append(&entry, record.data, record.size);
+    request.key = (ProtobufCBinaryData){entry.size, entry.data};
+    int status = sr_change_delete_range(change, &request, &unwanted, err);
+    sr_buf_close(&entry);
     return status;
 }

@@ -65,9 +65,15 @@ int sr_change_delete_range(struct sr_change *change,
                            const Etcdserverpb__DeleteRangeRequest *request, struct sr_reply *reply,
                            struct sr_err *err);
 
-/* Put each live key of @interval again, with its value and its lease. */
-int sr_change_rewrite(struct sr_change *change, const struct sr_interval *interval,
-                      struct sr_err *err);
+/* Calls @visit, which may change keys, for each live key of @interval. */
+typedef int sr_change_visitor(struct sr_change *change, struct sr_bytes key, struct sr_err *err);
+int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
+                   sr_change_visitor *visit, struct sr_err *err);
+
+/* If @key is a blob's upload marker, deletes the upload's chunks (decision 0111). */
+int sr_change_delete_chunks(struct sr_change *change, struct sr_bytes key, struct sr_err *err);
+/* If @key is an index link, deletes its index entry (decision 0112). */
+int sr_change_delete_index_entry(struct sr_change *change, struct sr_bytes key, struct sr_err *err);
 
 /* Between two changes: compact the history up to @revision, which is not compacted yet. SR_CRYPTO.
  */

@@ -61,6 +61,9 @@ static int revoke_lease(struct sr_change *change, const struct sr_lease *lease, 
         size_t count = 0;
         struct sr_bytes *keys = sr_lease_names_sort(&search.names, &count);
         sr_change_delete_keys(change, keys, count, lease->id);
+        for (size_t i = 0; status == SR_OK && i < count; i++) {
+            status = sr_change_delete_chunks(change, keys[i], err);
+        }
         sr_free(keys);
         sr_lease_remove(change->store, lease->id);
     }

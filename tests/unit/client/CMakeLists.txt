@@ -2,3 +2,6 @@
 strongroom_test(client_command test_strongroom.c sr_encryption strongroom_options PkgConfig::openssl)
 target_compile_definitions(test_client_command PRIVATE STRONGROOM="$<TARGET_FILE:strongroom>")
 add_dependencies(test_client_command strongroom)
+strongroom_test(formats test_formats.c sr_proto PkgConfig::openssl)
+target_sources(test_formats PRIVATE ${PROJECT_SOURCE_DIR}/client/lib/api/formats.c)
+target_compile_definitions(test_formats PRIVATE VECTORS="${PROJECT_SOURCE_DIR}/docs/formats/vectors.json")

@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests blobs: uploads, readers, their races, and their failures.
+ */
+#include "support.h"
+
+enum { MIB = 1 << 20, SIZE = 6 * MIB + 123 };
+
+static char content[SIZE];
+
+static struct strongroom_bytes part(size_t offset, size_t size)
+{
+    return (struct strongroom_bytes){content + offset, size};
+}
+
+static struct strongroom_blob *begin_upload(struct strongroom_bytes data)
+{
+    struct strongroom_blob *blob = NULL;
+    EXPECT(OK, blob_create, db, T("b"), 0, &blob, NULL);
+    EXPECT(OK, blob_write, blob, data, NULL);
+    return blob;
+}
+
+static int64_t upload(struct strongroom_bytes data)
+{
+    struct strongroom_blob *blob = begin_upload(data);
+    EXPECT(OK, blob_commit, blob, NULL);
+    strongroom_blob_close(blob);
+    return last->revision;
+}
+
+static struct strongroom_blob *open_at(int64_t revision)
+{
+    struct strongroom_blob *blob = NULL;
+    EXPECT(OK, blob_open, db, T("b"), &blob, WITH(.revision = revision));
+    return blob;
+}
+
+/* Reads all of @blob in pieces of @step bytes, and closes it. */
+static void assert_content(struct strongroom_blob *blob, struct strongroom_bytes data, size_t step)
+{
+    size_t at = 0;
+    do {
+        EXPECT(OK, blob_read, blob, (int64_t)at, step, NULL);
+        assert_true(last->data.size <= step && at + last->data.size <= data.size);
+        assert_int_equal(memcmp(last->data.data, data.data + at, last->data.size), 0);
+        at += last->data.size;
+    } while (last->data.size > 0);
+    assert_int_equal(at, data.size);
+    strongroom_blob_close(blob);
+}
+
+static void compact(void)
+{
+    char request[12] = {8}; /* field 1, a varint */
+    size_t size = 1;
+    EXPECT(OK, put, db, T("other"), T(""), NULL);
+    for (int64_t left = last->revision; left > 0; left >>= 7) {
+        request[size++] = (char)((left & 127) | (left > 127 ? 128 : 0));
+    }
+    EXPECT(OK, call, db, "/etcdserverpb.KV/Compact", ((struct strongroom_bytes){request, size}),
+           NULL);
+}
+
+TEST(a_blob_appears_at_its_commit)
+{
+    struct strongroom_blob *reader = NULL;
+    struct strongroom_blob *blob = begin_upload(part(0, 7));
+    EXPECT(OK, blob_write, blob, part(7, SIZE - 7), NULL);
+    EXPECT(NOT_FOUND, blob_open, db, T("b"), &reader, NULL);
+    EXPECT(INVALID, blob_read, reader, 0, 1, NULL);
+    strongroom_blob_close(reader);
+    EXPECT(OK, blob_commit, blob, NULL);
+    struct strongroom_blob_info info = *last->blob;
+    assert_int_equal(info.size, SIZE);
+    EXPECT(INVALID, blob_write, blob, part(0, 1), NULL);
+    strongroom_blob_close(blob);
+    reader = open_at(0);
+    assert_memory_equal(last->blob, &info, sizeof(info));
+    EXPECT(OK, blob_read, reader, 2 * MIB - 3, 100, NULL);
+    assert_int_equal(last->data.size, 3);
+    assert_memory_equal(last->data.data, content + (size_t)2 * MIB - 3, 3);
+    assert_content(reader, part(0, SIZE), 300000);
+    assert_int_equal(count_below("b"), 8);
+
+    for (size_t size = 0; size <= MIB; size += MIB) {
+        upload(part(1, size));
+        assert_content(open_at(0), part(1, size), SIZE);
+        assert_int_equal(count_below("b"), 1 + size / MIB);
+    }
+    EXPECT(OK, blob_delete, db, T("b"), NULL);
+    assert_int_equal(last->count, 1);
+    assert_int_equal(count_below("b"), 0);
+}
+
+TEST(a_reader_keeps_its_version_until_it_is_compacted)
+{
+    int64_t first = upload(part(0, 10));
+    struct strongroom_blob *old = open_at(0);
+    struct strongroom_blob *late = open_at(0);
+    upload(part(5, 20));
+    struct strongroom_blob *current = open_at(0);
+    assert_content(old, part(0, 10), SIZE);
+    assert_content(open_at(first), part(0, 10), SIZE);
+    compact();
+    EXPECT(COMPACTED, blob_read, late, 0, 1, NULL);
+    strongroom_blob_close(late);
+    assert_content(current, part(5, 20), SIZE);
+}
+
+TEST(the_first_of_two_uploads_to_commit_succeeds)
+{
+    struct strongroom_blob *loser = begin_upload(part(0, MIB));
+    upload(part(9, 9));
+    EXPECT(EXPIRED, blob_commit, loser, NULL);
+    strongroom_blob_close(loser);
+    assert_content(open_at(0), part(9, 9), SIZE);
+    assert_int_equal(count_below("b"), 2);
+}
+
+TEST(the_cluster_removes_aborted_and_expired_uploads)
+{
+    int64_t left = getenv("SERVER_IS_ETCD") != NULL; /* it leaves the chunk */
+    upload(part(0, 10));
+    struct strongroom_blob *blob = begin_upload(part(0, MIB));
+    WAIT_UNTIL(count_below("b") == 4);
+    strongroom_blob_close(blob);
+    WAIT_UNTIL(count_below("b") == 2 + left);
+
+    EXPECT(OK, blob_create, db, T("b"), 2, &blob, WITH(.flags = STRONGROOM_NO_RENEWAL));
+    int64_t lease = last->lease;
+    EXPECT(OK, blob_write, blob, part(0, MIB), NULL);
+    WAIT_UNTIL(strongroom_lease_info(db, lease, NULL, NULL) == STRONGROOM_NOT_FOUND);
+    WAIT_UNTIL(count_below("b") <= 2 + 2 * left);
+    EXPECT(EXPIRED, blob_commit, blob, NULL);
+    strongroom_blob_close(blob);
+    assert_content(open_at(0), part(0, 10), SIZE);
+    upload(part(0, 10));
+    assert_int_equal(count_below("b"), 2);
+}
+
+TEST(a_modified_chunk_is_detected)
+{
+    char key[100];
+    upload(part(0, MIB + 5));
+    EXPECT(OK, get, db, T("b/"), WITH(.flags = STRONGROOM_PREFIX | STRONGROOM_KEYS_ONLY));
+    assert_true(strongroom_key_is_reserved(last->records[1].key));
+    snprintf(key, sizeof(key), "%.*s", (int)last->records[1].key.size, last->records[1].key.data);
+    EXPECT(OK, put, db, T(key), T("wrong"), NULL);
+    struct strongroom_blob *blob = open_at(0);
+    EXPECT(CORRUPT, blob_read, blob, MIB + 1, 1, NULL);
+    EXPECT(OK, blob_read, blob, 1, 1, NULL);
+    strongroom_blob_close(blob);
+    EXPECT(OK, delete, db, T(key), NULL);
+    blob = open_at(0);
+    EXPECT(NOT_FOUND, blob_read, blob, MIB, 1, NULL);
+    strongroom_blob_close(blob);
+    EXPECT(OK, put, db, T("b"), T("plain"), NULL);
+    EXPECT(INVALID, blob_open, db, T("b"), &blob, NULL);
+    strongroom_blob_close(blob);
+    EXPECT(INVALID, blob_create, db, T(key), 0, &blob, NULL);
+    assert_null(blob);
+}
+
+TEST(calls_complete_asynchronously)
+{
+    struct outcome outcome = {0};
+    struct strongroom_blob *blob = NULL;
+    char *copy = memcpy(malloc(SIZE), content, SIZE);
+    EXPECT(OK, blob_create, db, T("b"), 0, &blob, INTO(outcome));
+    WAIT_UNTIL(outcome.count == 1);
+    EXPECT(OK, blob_write, blob, ((struct strongroom_bytes){copy, SIZE}), INTO(outcome));
+    free(memset(copy, 0, SIZE));
+    WAIT_UNTIL(outcome.count == 2);
+    EXPECT(OK, blob_commit, blob, INTO(outcome));
+    WAIT_UNTIL(outcome.count == 3);
+    assert_int_equal(outcome.code, STRONGROOM_OK);
+    strongroom_blob_close(blob);
+    assert_content(open_at(0), part(0, SIZE), SIZE);
+}
+
+TEST(a_failed_write_prevents_the_commit)
+{
+    struct outcome outcome = {0};
+    struct strongroom_blob *blob = NULL;
+    struct strongroom *client = open_with((struct strongroom_config){.own_loop = true});
+    EXPECT(OK, blob_create, client, T("b"), 0, &blob, NULL);
+    EXPECT(OK, blob_write, blob, part(0, SIZE), INTO(outcome));
+    EXPECT(INVALID, blob_write, blob, part(0, 1), NULL); /* the first is still waiting */
+    WAIT_UNTIL((strongroom_dispatch(client), outcome.count == 1));
+    EXPECT(INVALID, blob_commit, blob, NULL);
+    strongroom_blob_close(blob);
+
+    EXPECT(OK, blob_create, client, T("b"), 0, &blob, NULL);
+    EXPECT(OK, blob_write, blob, part(0, SIZE), INTO(outcome));
+    strongroom_blob_close(blob);
+    strongroom_close(client);
+    assert_int_equal(outcome.count, 2);
+    assert_int_equal(outcome.code, STRONGROOM_CANCELLED);
+    EXPECT(NOT_FOUND, get, db, T("b"), NULL);
+}
+
+TEST(the_error_for_a_large_value_points_to_blobs)
+{
+    for (size_t size = (size_t)7 * MIB / 4; size < SIZE; size *= 3) {
+        const struct strongroom_result *result = NULL;
+        (void)strongroom_put(db, T("b"), part(0, size), NULL, &result);
+        assert_non_null(strstr(result->hint, "blob"));
+        strongroom_result_free(result);
+    }
+}
+
+int main(void)
+{
+    for (uint32_t i = 0, random = 1; i < SIZE; i++) {
+        random = random * 1664525 + 1013904223;
+        content[i] = (char)(random >> 24);
+    }
+    const struct CMUnitTest tests[] = {
+        RUN(a_blob_appears_at_its_commit),
+        RUN(a_reader_keeps_its_version_until_it_is_compacted),
+        RUN(the_first_of_two_uploads_to_commit_succeeds),
+        RUN(the_cluster_removes_aborted_and_expired_uploads),
+        RUN(a_modified_chunk_is_detected),
+        RUN(calls_complete_asynchronously),
+        RUN(a_failed_write_prevents_the_commit),
+        RUN(the_error_for_a_large_value_points_to_blobs),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
