@@ -500,7 +500,7 @@ static void test_too_large_command_is_rejected(void **state)
     sim.command_bytes = SR_BATCH_BYTES_MAX;
     size_t write = sim_propose(&sim, 0);
     assert_int_equal(sim.commands[write].error, SR_API_REQUEST_TOO_LARGE);
-    sim.command_bytes = SR_BATCH_BYTES_MAX - 16 - 4;
+    sim.command_bytes = SR_BATCH_BYTES_MAX - SR_BATCH_HEADER_BYTES - 4;
     expect_acked(sim_propose(&sim, 0));
     sim.command_bytes = 16;
     finish();
