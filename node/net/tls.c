@@ -7,7 +7,7 @@
 #include "node/net/tls.h"
 
 #include <openssl/err.h>
-#include <openssl/x509.h>
+#include <openssl/x509v3.h>
 #include <pthread.h>
 #include <string.h>
 
@@ -18,8 +18,7 @@
 /* Maximum number of intermediate certificates between the peer's leaf and the CA. */
 #define VERIFY_DEPTH_MAX 3
 /* All supported machines have hardware AES. AES-128 is preferred because it is faster. */
-#define CIPHER_SUITES "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384"
-/* Resumption does not recheck the certificate's dates, so sessions must be short-lived. */
+#define CIPHER_SUITES      "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384"
 #define SESSION_LIFETIME_S 600
 
 /* Whether the protocols include "http/1.1", which needs no ALPN. */
@@ -29,16 +28,24 @@ static bool has_http1(const struct sr_tls *tls)
     return memmem(tls->alpn, tls->alpn_size, name, sizeof(name) - 1) != NULL;
 }
 
-/* Rejects a client without ALPN, for which OpenSSL would not call select_alpn. */
-static int require_alpn(SSL *ssl, int *alert, void *arg)
+static bool has_extension(SSL *ssl, unsigned type)
 {
     const unsigned char *extension = NULL;
     size_t size = 0;
+    return SSL_client_hello_get0_ext(ssl, type, &extension, &size) == 1;
+}
+
+/* Rejects a client without ALPN, for which OpenSSL would not call select_alpn. */
+static int check_client_hello(SSL *ssl, int *alert, void *arg)
+{
     const struct sr_tls *tls = SSL_get_app_data(ssl);
     (void)arg;
+    /* Such a client cannot resume (RFC 8446, section 4.2.9), and a ticket is expensive. */
+    if (!has_extension(ssl, TLSEXT_TYPE_psk_kex_modes)) {
+        sr_check(SSL_set_num_tickets(ssl, 0) == 1);
+    }
     if (tls->alpn_size == 0 || has_http1(tls) ||
-        SSL_client_hello_get0_ext(ssl, TLSEXT_TYPE_application_layer_protocol_negotiation,
-                                  &extension, &size) == 1) {
+        has_extension(ssl, TLSEXT_TYPE_application_layer_protocol_negotiation)) {
         return SSL_CLIENT_HELLO_SUCCESS;
     }
     *alert = SSL_AD_NO_APPLICATION_PROTOCOL;
@@ -98,6 +105,31 @@ static int verify_peer(X509_STORE_CTX *check, void *arg)
     return result == X509_V_OK;
 }
 
+/* Verifies the certificate in a ticket again, because it or its CA may have expired. Each
+ * resumption yields a new ticket, so a session could otherwise last forever. If the ticket is
+ * ignored, a full handshake follows, in which the client can present a renewed certificate. */
+static SSL_TICKET_RETURN check_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *key_name,
+                                      size_t key_name_size, SSL_TICKET_STATUS status, void *arg)
+{
+    (void)arg;
+    (void)key_name;
+    (void)key_name_size;
+    if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW) {
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    }
+    int result = X509_V_OK;
+    if (SSL_SESSION_get0_peer(session) != NULL) {
+        const struct sr_tls *tls = SSL_get_app_data(ssl);
+        struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
+        STACK_OF(X509) *chain = sk_X509_new_null();
+        sr_check(chain != NULL && sk_X509_push(chain, SSL_SESSION_get0_peer(session)) > 0);
+        result = sr_tls_verify(bundle, chain, X509_PURPOSE_SSL_CLIENT, NULL);
+        sk_X509_free(chain);
+        sr_tls_bundle_free(bundle);
+    }
+    return result == X509_V_OK ? SSL_TICKET_RETURN_USE_RENEW : SSL_TICKET_RETURN_IGNORE_RENEW;
+}
+
 void sr_tls_set_rules(SSL_CTX *ctx)
 {
     sr_check(SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) == 1);
@@ -113,10 +145,11 @@ void sr_tls_set_rules(SSL_CTX *ctx)
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_cert_verify_callback(ctx, verify_peer, NULL);
     SSL_CTX_set_alpn_select_cb(ctx, select_alpn, NULL);
-    SSL_CTX_set_client_hello_cb(ctx, require_alpn, NULL);
+    SSL_CTX_set_client_hello_cb(ctx, check_client_hello, NULL);
     /* Without this id OpenSSL would not resume sessions of verified clients. */
     static const unsigned char id[] = "strongroom";
     sr_check(SSL_CTX_set_session_id_context(ctx, id, sizeof(id) - 1) == 1);
+    sr_check(SSL_CTX_set_session_ticket_cb(ctx, NULL, check_ticket, NULL) == 1);
     SSL_CTX_set_timeout(ctx, SESSION_LIFETIME_S);
 }
 

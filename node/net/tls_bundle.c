@@ -25,6 +25,18 @@ static void stamp_files(char *const paths[TLS_FILE_COUNT], struct tls_stamp out[
     }
 }
 
+/* OpenSSL completes a lone certificate from the CAs in every handshake, which verifies a signature,
+ * and includes the root, which the peer must then parse. This does it once, without the root. */
+static void complete_chain(SSL_CTX *ctx, const STACK_OF(X509) * intermediates)
+{
+    SSL_CTX_set_mode(ctx, SSL_MODE_NO_AUTO_CHAIN);
+    if (sk_X509_num(intermediates) <= 0) {
+        (void)SSL_CTX_build_cert_chain(ctx, SSL_BUILD_CHAIN_FLAG_NO_ROOT |
+                                                SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
+        ERR_clear_error();
+    }
+}
+
 static int read_bundle(struct sr_tls_bundle *bundle, struct sr_err *err)
 {
     ERR_clear_error();
@@ -47,6 +59,7 @@ static int read_bundle(struct sr_tls_bundle *bundle, struct sr_err *err)
     sr_check(bundle->chain != NULL && bundle->cas != NULL);
     sr_check(sk_X509_push(bundle->chain, SSL_CTX_get0_certificate(bundle->ctx)) > 0);
     sr_check(X509_add_certs(bundle->chain, rest, X509_ADD_FLAG_DEFAULT) == 1);
+    complete_chain(bundle->ctx, rest);
     return sr_tls_load_crls(bundle, err);
 }
 

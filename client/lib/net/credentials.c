@@ -93,6 +93,19 @@ static bool use_pem(SSL_CTX *context, size_t which, BIO *pem)
     }
 }
 
+/* Adds the intermediates among the CAs to a lone certificate. OpenSSL would do that in every
+ * handshake, and include the root, which the node must then parse. */
+static void complete_chain(SSL_CTX *context)
+{
+    STACK_OF(X509) *intermediates = NULL;
+    SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
+    if (SSL_CTX_get0_certificate(context) != NULL &&
+        SSL_CTX_get0_chain_certs(context, &intermediates) == 1 && sk_X509_num(intermediates) <= 0) {
+        (void)SSL_CTX_build_cert_chain(context, SSL_BUILD_CHAIN_FLAG_NO_ROOT |
+                                                    SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
+    }
+}
+
 static int fill_context(const struct credentials *credentials, SSL_CTX *context,
                         const struct pem_files *files, struct sr_err *err)
 {
@@ -125,6 +138,7 @@ static int fill_context(const struct credentials *credentials, SSL_CTX *context,
                 i == PEM_KEY ? "the certificate's key" : "a certificate", tls_reason("empty"));
         }
     }
+    complete_chain(context);
     ERR_clear_error();
     return SR_OK;
 }

@@ -3,6 +3,7 @@
 
 import socket
 import ssl
+import subprocess
 from contextlib import closing
 
 import pytest
@@ -13,7 +14,8 @@ from harness.admin import metric
 from harness.auth.tls import connect, is_served
 from harness.backup.local import backup_settings
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
-from harness.encryption.authority import CLIENT, SERVER, Authority, install
+from harness.encryption.authority import CLIENT, SERVER, Authority, Certificate, install
+from harness.faults import inject as faults
 from harness.settings import configure, reload
 
 ROOT = Authority("root")
@@ -97,6 +99,39 @@ def test_an_intermediate_is_an_anchor_for_a_backup_target(node):
         node.start()
         with context.wrap_socket(server.accept()[0], server_side=True) as tls:
             assert b"/bucket" in tls.recv(4096)
+
+
+def test_a_lone_certificate_is_sent_with_its_intermediate_but_without_the_root(node):
+    cluster = node.cluster
+    (cluster.pki.dir / "ca.crt").write_bytes(ROOT.pem + OURS.pem)
+    for name in "n1", "app":
+        path = cluster.pki.dir / f"{name}.crt"
+        path.write_bytes(path.read_bytes().replace(OURS.pem, b""))
+    (node.dir / "root.crt").write_bytes(ROOT.pem)
+    cluster.start()
+    shown = subprocess.run(["openssl", "s_client", "-showcerts", "-connect", f"127.0.0.1:{node.client_port}"],
+                           input=b"", capture_output=True, timeout=WAIT_TIMEOUT_S, check=False).stdout
+    assert OURS.pem in shown and ROOT.pem not in shown
+    (cluster.pki.dir / "n1.crt").write_bytes(cluster.pki.read("n1.crt") + OURS.pem)
+    reload(node, {"client.tls.ca": node.dir / "root.crt"})
+    cluster.strongroom("put", "k", "v")  # the library must supply the intermediate
+
+
+@pytest.mark.parametrize("expiring", ["certificate", "CA"])
+def test_a_session_is_not_resumed_after_an_expiry(node, expiring):
+    cluster = node.cluster
+    ca = Authority("clients", days=10 if expiring == "CA" else 90)
+    (cluster.pki.dir / "ca.crt").write_bytes(OURS.pem + ca.pem)
+    leaf = Certificate(["app"], ca, [x509.ExtendedKeyUsage([CLIENT])], days=90 if expiring == "CA" else 10)
+    faults.give_clocks(cluster)
+    configure(node, {})
+    cluster.start()
+    context = context_of(cluster, leaf)
+    faults.set_clock(node, 10 * 86400 - 200)
+    resumed = connect(context, node.client_port, connect(context, node.client_port).session)
+    assert resumed.session_reused
+    faults.set_clock(node, 10 * 86400 + 1)  # the session ticket is still valid
+    assert not connect(context, node.client_port, resumed.session)
 
 
 # ---- Revocation lists ----
