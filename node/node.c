@@ -378,6 +378,9 @@ void sr_node_stop(struct sr_node *node)
     sr_proposer_free(node->proposer);
     sr_backups_free(node->backups);
     sr_snapshots_free(node->snapshots);
+    for (unsigned i = 0; i < node->loop_count; i++) {
+        sr_api_stop(node->services[i]);
+    }
     sr_rpc_free(node->rpc); /* before the services: it delivers their last results */
     for (unsigned i = 0; i < node->loop_count; i++) {
         sr_api_free(node->services[i]);

@@ -162,6 +162,7 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
         .seal = seal,
         .sealing = sr_seal_flag(),
         .certificates = node->certificates,
+        .prefetches = true,
         .watch_metrics = &node->watch_metrics,
         .watch_progress_interval_ms = config->client.watch_progress_interval_ms,
         .arg = node,

@@ -55,7 +55,6 @@ static struct sr_install_options options_of(const struct sr_config *config,
         .member_id = dir->member_id,
         .must_exist = dir->started,
         .check_bytes_max = check_bytes_max,
-        .memory_bytes = sr_budgets_memory(),
         .map_bytes = config->storage.max_db_bytes,
         .memtable_entries_max = config->storage.memtable_entries,
         .index_buffer_entries_max =

@@ -26,6 +26,9 @@ struct sr_api;
 /* Results for @origin (node/consensus/result.h) arrive in @mailbox, the client loop's mailbox. */
 struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin,
                           struct sr_mailbox *mailbox);
+/* Waits for the threads of @api. Call it between sr_rpc_stop and sr_rpc_free, because they wake the
+ * loop's mailbox. Accepts NULL. */
+void sr_api_stop(struct sr_api *api);
 /* Frees @api. Call it after sr_rpc_free, which delivers the remaining messages. Accepts NULL. */
 void sr_api_free(struct sr_api *api);
 /* The callbacks for sr_rpc_set_handler. */

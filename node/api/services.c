@@ -67,6 +67,13 @@ struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin, struct 
     return api_open(env, origin, mailbox, services, &hooks);
 }
 
+void sr_api_stop(struct sr_api *api)
+{
+    if (api != NULL) {
+        api_join_threads(api);
+    }
+}
+
 void sr_api_free(struct sr_api *api)
 {
     if (api != NULL) {

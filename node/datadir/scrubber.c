@@ -2,13 +2,18 @@
  *
  * Runs the scrub thread. After each step it sleeps long enough to stay at the configured rate.
  *
- *   idle ──due──► batches of the store ──► segments of the log, newest first ──► idle
+ *   warm-up ──► idle ──due──► batches of the store ──► segments of the log, newest first ──► idle
  */
 #include "node/datadir/scrubber.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
@@ -16,13 +21,15 @@
 #include "base/log.h"
 #include "node/datadir/needs_check.h"
 #include "node/datadir/scrub_file.h"
+#include "proto/budgets.h"
 
-#define NICE             10
-#define NS_PER_MS        UINT64_C(1000000)
-#define NS_PER_S         (1000 * NS_PER_MS)
-#define BATCH_BYTES_MAX  (UINT64_C(1) << 20)
-#define SAVE_INTERVAL_NS (10 * NS_PER_S)
-#define RETRY_NS         (100 * NS_PER_MS)
+#define NICE                     10
+#define NS_PER_MS                UINT64_C(1000000)
+#define NS_PER_S                 (1000 * NS_PER_MS)
+#define BATCH_BYTES_MAX          (UINT64_C(1) << 20)
+#define SAVE_INTERVAL_NS         (10 * NS_PER_S)
+#define RETRY_NS                 (100 * NS_PER_MS)
+#define WARM_UP_BYTES_PER_SECOND (UINT64_C(64) << 20)
 /* How often to check whether a pass is due. This also lets a restarted node catch up first. */
 #define POLL_INTERVAL_MS UINT64_C(60000)
 
@@ -46,6 +53,34 @@ static bool sleep_until(struct sr_scrubber *scrubber, uint64_t until_ns)
     bool keep_running = !scrubber->stopping;
     pthread_mutex_unlock(&scrubber->mutex);
     return keep_running;
+}
+
+/* Reads the database into the page cache, unless it would evict pages in use (decision 0102).
+ * Errors are left to the readers that need the data. */
+static void warm_up(struct sr_scrubber *scrubber)
+{
+    char path[PATH_MAX];
+    struct stat file;
+    (void)snprintf(path, sizeof(path), "%s/data.mdb", scrubber->options.state_dir);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return;
+    }
+    if (fstat(fd, &file) == 0 && (uint64_t)file.st_size < sr_budgets_memory() / 4) {
+        void *piece = sr_alloc(BATCH_BYTES_MAX);
+        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM); /* the kernel must not read faster */
+        uint64_t next_ns = 0;
+        for (off_t at = 0; at < file.st_size && sleep_until(scrubber, next_ns);
+             at += (off_t)BATCH_BYTES_MAX) {
+            next_ns =
+                sr_clock_monotonic_ns() + BATCH_BYTES_MAX * NS_PER_S / WARM_UP_BYTES_PER_SECOND;
+            if (pread(fd, piece, BATCH_BYTES_MAX, at) <= 0) {
+                break;
+            }
+        }
+        sr_free(piece);
+    }
+    close(fd);
 }
 
 static void report(struct sr_scrubber *scrubber, uint64_t bytes)
@@ -131,6 +166,7 @@ static void *run(void *arg)
     /* Not sr_background_thread: in the idle I/O class a read can wait for seconds, and the database
      * grows while a batch is open. */
     (void)setpriority(PRIO_PROCESS, 0, NICE);
+    warm_up(scrubber);
     while (status == SR_OK && wait_until_due(scrubber)) {
         status = run_pass(scrubber, &err);
         if (status == SR_OK) {

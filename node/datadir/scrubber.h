@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A thread that periodically checks the data that startup does not read: the database, and then the
- * closed segments of the Raft log (decision 0050). The store's metrics show its progress.
+ * closed segments of the Raft log (decision 0050). The store's metrics show its progress. Before
+ * that, it loads a small database into the page cache.
  */
 #ifndef SR_NODE_DATADIR_SCRUBBER_H
 #define SR_NODE_DATADIR_SCRUBBER_H

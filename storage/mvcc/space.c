@@ -32,7 +32,6 @@ static void refresh_sizes(struct sr_store *store)
     MDB_txn *txn;
     MDB_envinfo info;
     MDB_stat stat;
-    MDB_val format;
 
     if (mdb_txn_begin(lmdb->env, NULL, MDB_RDONLY, &txn) != 0) {
         return;
@@ -56,14 +55,11 @@ static void refresh_sizes(struct sr_store *store)
         in_use += table_bytes(&stat);
         sr_gauge_set(&store->metrics.audit_bytes, (int64_t)table_bytes(&stat));
     }
-    if (mdb_env_info(lmdb->env, &info) == 0 &&
-        sr_meta_get(lmdb, txn, "format", &format, NULL) == SR_OK) {
+    if (mdb_env_info(lmdb->env, &info) == 0) {
         uint64_t bytes = (info.me_last_pgno + 1) * lmdb->page_bytes;
         in_use += OVERHEAD_PAGES * lmdb->page_bytes;
         sr_gauge_set(&store->metrics.in_use_bytes, (int64_t)(in_use < bytes ? in_use : bytes));
         sr_gauge_set(&store->metrics.database_bytes, (int64_t)bytes);
-        sr_read_around(format.mv_data, lmdb->page_bytes, info.me_mapsize, bytes,
-                       store->options.memory_bytes);
     }
     mdb_txn_abort(txn);
 }

@@ -47,7 +47,6 @@ struct sr_store_options {
     size_t index_buffer_entries_max; /* 0: SR_INDEX_BUFFER_ENTRIES_MAX */
     size_t timed_requests_max;       /* 0: SR_DEDUP_TIMED_ENTRIES_MAX; the same on all nodes */
     unsigned feature_level;          /* apply fails above this level; 0: SR_FEATURE_LEVEL */
-    uint64_t memory_bytes;           /* available to cache the file (read_ahead.h); 0: unknown */
     uint64_t disk_reserve_bytes;     /* with less free space, sr_store_has_space is false */
     uint64_t quota_bytes;            /* likewise with more bytes in use; 0: no quota */
     /* For a larger file, opening checks only what it needs, and the caller must scrub (scrub.h). 0:

@@ -143,6 +143,8 @@ struct api_pending_ops {
                 struct api_batch *batch);
     void (*finish)(struct sr_api *api, struct api_pending *pending, uint64_t term);
     void (*reset)(struct api_pending *pending); /* discards what was read; keeps the request */
+    /* Optional: returns the request, so that its pages can be prefetched. */
+    const Etcdserverpb__RangeRequest *(*range_request)(struct api_pending *pending);
 };
 
 /* A suspended call. The low bits of its sequence number are its slot, and the others count the uses
@@ -277,6 +279,7 @@ struct sr_api {
     size_t running_count;
     struct sr_list stalled; /* long reads that wait for one of those to finish, or for memory */
     bool responses_full;    /* memory for responses has run out since the last tick */
+    struct api_prefetcher *prefetcher; /* may be NULL */
 
     struct sr_list streams;
     struct sr_list pollers;
@@ -302,6 +305,7 @@ static inline void *api_state(const struct sr_api *api, const struct api_service
  * closed in reverse order. */
 struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr_mailbox *mailbox,
                         const struct api_service *const *services, const struct api_hooks *hooks);
+void api_join_threads(struct sr_api *api);
 void api_close(struct sr_api *api);
 struct sr_rpc_handler api_rpc_handler(struct sr_api *api);
 /* Returns NULL if no service has @path. */

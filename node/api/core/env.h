@@ -50,6 +50,7 @@ struct sr_api_env {
     struct sr_defragment_queue *defragment;
     /* As sr_peers_version. Optional. */
     void (*version)(void *arg, uint64_t member, char *ret);
+    bool prefetches; /* gets may wait for the disk on other threads (prefetch.h) */
     struct sr_watch_metrics *watch_metrics;
     unsigned watch_progress_interval_ms;
     const struct sr_certificates *certificates; /* optional: for expiry warnings */

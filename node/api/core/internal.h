@@ -24,6 +24,8 @@ void api_pending_expire(struct sr_api *api, uint64_t now_ns);
 void api_pending_fail_all(struct sr_api *api, enum sr_api_error error);
 /* Reads for one iteration, and schedules another if work remains. */
 void api_reads_poll(struct sr_api *api);
+/* Schedules the reads whose pages have been prefetched. */
+void api_reads_resume_prefetched(struct sr_api *api);
 
 /* Streams with ignores_node_state fail only for SR_API_STOPPED. */
 void api_streams_fail_all(struct sr_api *api, enum sr_api_error error);

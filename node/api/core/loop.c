@@ -4,6 +4,7 @@
  * subrequests, reads, and services run.
  */
 #include "node/api/core/internal.h"
+#include "node/api/core/prefetch.h"
 #include "storage/encryption/aead.h"
 
 static void handle_result(struct sr_api *api, struct sr_result *result)
@@ -108,6 +109,7 @@ static void on_tick(void *arg, uint64_t now_ns)
 static void on_wake(void *arg)
 {
     struct sr_api *api = arg;
+    api_reads_resume_prefetched(api);
     api_streams_poll(api);
     for (const struct api_service *const *at = api->services; *at != NULL; at++) {
         if ((*at)->wake != NULL) {
@@ -192,6 +194,7 @@ struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr
     }
     sr_arena_init(&api->arena, (size_t)SR_UNPACK_BYTES_MAX);
     sr_random_bytes(&api->async_origin, sizeof(api->async_origin));
+    api->prefetcher = env->prefetches ? api_prefetcher_new(env->store, mailbox) : NULL;
     refresh_role(api);
     api_header_init(api);
     size_t methods = 0;
@@ -207,10 +210,17 @@ struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr
     return api;
 }
 
+void api_join_threads(struct sr_api *api)
+{
+    api_workers_reap(api, true);
+    api_prefetcher_free(api->prefetcher);
+    api->prefetcher = NULL;
+}
+
 void api_close(struct sr_api *api)
 {
     api_subrequests_close(api);
-    api_workers_reap(api, true);
+    api_join_threads(api);
     api_pending_close(api);
     for (size_t i = API_SERVICES_MAX; i-- > 0;) {
         if (api->states[i] != NULL) {

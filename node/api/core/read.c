@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/api/core/internal.h"
+#include "node/api/core/prefetch.h"
 #include "proto/budgets.h"
 #include "storage/mvcc/lease/leases.h"
 
@@ -66,9 +67,31 @@ void api_schedule_read(struct sr_api *api, struct api_pending *pending)
         api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
         return;
     }
+    if (api->prefetcher != NULL && pending->ops->range_request != NULL &&
+        api_prefetcher_start(api->prefetcher, pending->ops->range_request(pending),
+                             pending->sequence)) {
+        return;
+    }
     sr_list_append(&api->ready, &pending->link);
     if (!has_result) {
         api_schedule_poll(api);
+    }
+}
+
+static void on_prefetched(void *arg, uint64_t sequence)
+{
+    struct sr_api *api = arg;
+    struct api_pending *pending = api_pending_find(api, sequence);
+    if (pending != NULL) { /* otherwise the call was canceled */
+        sr_list_append(&api->ready, &pending->link);
+        api_schedule_poll(api);
+    }
+}
+
+void api_reads_resume_prefetched(struct sr_api *api)
+{
+    if (api->prefetcher != NULL) {
+        api_prefetcher_poll(api->prefetcher, on_prefetched, api);
     }
 }
 
@@ -178,6 +201,9 @@ void api_reads_poll(struct sr_api *api)
     }
     read_with(api, view);
     sr_view_close(view);
+    if (api->prefetcher != NULL) {
+        api_prefetcher_check_faults(api->prefetcher);
+    }
     restart_stalled(api);
     if (has_ready(api)) {
         api_schedule_poll(api);

@@ -142,6 +142,11 @@ static void reset_range(struct api_pending *pending)
     range_of(pending)->range = NULL;
 }
 
+static const Etcdserverpb__RangeRequest *range_request(struct api_pending *pending)
+{
+    return &range_of(pending)->request;
+}
+
 static void destroy_range(struct api_pending *pending)
 {
     if (range_of(pending)->keys != range_of(pending)->keys_inline) {
@@ -165,6 +170,7 @@ static void handle_range(struct sr_api *api, struct sr_call *call, ProtobufCMess
                                                .read = read_range,
                                                .finish = finish_range,
                                                .reset = reset_range,
+                                               .range_request = range_request,
                                                .destroy = destroy_range};
     const Etcdserverpb__RangeRequest *request = (Etcdserverpb__RangeRequest *)message;
     enum sr_api_error error = sr_validate_range(request);

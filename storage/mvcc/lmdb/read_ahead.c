@@ -68,17 +68,3 @@ void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes)
         request(begin + (ahead->requested - page) * page_bytes, CHUNK_PAGES * page_bytes);
     }
 }
-
-void sr_read_around(void *inside, size_t page_bytes, size_t map_bytes, uint64_t file_bytes,
-                    uint64_t memory_bytes)
-{
-    uint8_t *page = (uint8_t *)inside - (uintptr_t)inside % page_bytes;
-    uint64_t number;
-
-    /* LMDB does not expose the start of its map, but each page starts with its number. */
-    __builtin_memcpy(&number, page, sizeof(number));
-    if (number < file_bytes / page_bytes) {
-        (void)madvise(page - number * page_bytes, map_bytes,
-                      file_bytes < memory_bytes / 4 ? MADV_NORMAL : MADV_RANDOM);
-    }
-}

@@ -28,10 +28,4 @@ void sr_read_ahead(struct sr_read_ahead *ahead, void *at, size_t page_bytes);
 /* Whether access is currently sequential. */
 bool sr_read_ahead_is_sequential(const struct sr_read_ahead *ahead);
 
-/* Sets the access advice for the mapping of @map_bytes that contains @inside. While @file_bytes is
- * small relative to @memory_bytes, a page fault also reads neighboring pages, which warms a cold
- * cache in seconds. In a larger file they would evict pages in use. */
-void sr_read_around(void *inside, size_t page_bytes, size_t map_bytes, uint64_t file_bytes,
-                    uint64_t memory_bytes);
-
 #endif

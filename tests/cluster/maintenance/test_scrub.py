@@ -2,7 +2,9 @@
 """Tests that the scrub verifies the data that startup does not read (decision 0050)."""
 
 import json
+import os
 import signal
+import subprocess
 import time
 
 import pytest
@@ -44,6 +46,19 @@ def serve(node, **storage):
     ups = node.log().count('msg="up"')
     start(node, **storage)
     wait_for(lambda: node.log().count('msg="up"') > ups, "the node to be up")
+
+
+def test_a_small_database_is_loaded_into_the_page_cache(node):
+    path = node.data_dir / "state" / "data.mdb"
+
+    def cached_share():
+        return int(subprocess.check_output(["fincore", "-nbo", "RES", path])) / path.stat().st_size
+    with open(path, "rb") as file:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    if cached_share() > 0.5:
+        pytest.skip("this file system keeps its files in memory")
+    serve(node)
+    wait_for(lambda: cached_share() >= 1, "the database to be cached")
 
 
 def test_a_pass_is_rate_limited_and_resumes_after_a_restart(node):

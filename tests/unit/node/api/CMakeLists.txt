@@ -1,7 +1,7 @@
 # Tests the services over a real store; the harness fakes RPC and consensus.
 add_library(sr_api_harness STATIC harness.c)
 target_link_libraries(sr_api_harness PUBLIC sr_api sr_archive PkgConfig::cmocka)
-foreach(part kv/write kv/read kv/range_stream kv/long_requests maintenance/maintenance cluster/cluster cluster/admin
+foreach(part kv/write kv/read kv/range_stream kv/long_requests kv/prefetch maintenance/maintenance cluster/cluster cluster/admin
         lease/lease watch/watch lock/lock auth/auth core/pending)
     string(REPLACE "/" "/test_" source ${part}.c)
     cmake_path(GET part FILENAME name)
@@ -9,4 +9,5 @@ foreach(part kv/write kv/read kv/range_stream kv/long_requests maintenance/maint
 endforeach()
 target_sources(test_service_watch PRIVATE watch/view_race.c)
 target_link_options(test_service_watch PRIVATE -Wl,--wrap=sr_view_open)
+target_link_options(test_service_prefetch PRIVATE -Wl,--wrap=getrusage)
 strongroom_test(watch_index watch/test_watch_index.c sr_api sr_archive)

@@ -205,7 +205,7 @@ static void open_store(struct world *world, uint64_t disk_reserve_bytes)
     assert_int_equal(status, SR_OK);
 }
 
-static int open_world(void **state, uint64_t disk_reserve_bytes)
+static int open_world(void **state, uint64_t disk_reserve_bytes, bool prefetches)
 {
     struct world *world = sr_zalloc(sizeof(*world));
     const char *tmp = getenv("TMPDIR");
@@ -228,6 +228,7 @@ static int open_world(void **state, uint64_t disk_reserve_bytes)
                                      .store = world->store,
                                      .request_timeout_ms = TIMEOUT_MS,
                                      .zone_failure_tolerance = 1,
+                                     .prefetches = prefetches,
                                      .watch_metrics = &world->watch_metrics,
                                      .watch_progress_interval_ms = 10 * 60 * 1000,
                                      .progress = progress,
@@ -244,12 +245,17 @@ static int open_world(void **state, uint64_t disk_reserve_bytes)
 
 int world_open(void **state)
 {
-    return open_world(state, 0);
+    return open_world(state, 0, false);
+}
+
+int world_open_prefetching(void **state)
+{
+    return open_world(state, 0, true);
 }
 
 int world_open_without_space(void **state)
 {
-    return open_world(state, UINT64_MAX / 2);
+    return open_world(state, UINT64_MAX / 2, false);
 }
 
 /* Reverses the list to oldest first. Removing the oldest one by one would be slow. */
@@ -284,6 +290,7 @@ int world_close(void **state)
 {
     struct world *world = *state;
     sr_passwords_free(world->env.passwords);
+    sr_api_stop(world->api);
     iterate_until_idle(world); /* as in node/rpc, the remaining messages are delivered */
     sr_api_free(world->api);
     sr_mailbox_close(&world->mailbox);
