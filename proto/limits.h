@@ -63,7 +63,8 @@
 #define SR_ERASURES_LISTED_MAX 128
 /* The packed list of erasures in their grace period: about 6,000 with short names. */
 #define SR_HIDDEN_LIST_BYTES_MAX ((size_t)384 * 1024)
-/* The live records of a subject with a grace period, which are rewritten in one revision. */
+/* The live records of a subject with a grace period, which are rewritten in one revision. The
+ * chunks of blobs do not count. */
 #define SR_HIDDEN_SUBJECT_BYTES_MAX ((size_t)128 * 1024 * 1024)
 
 /* ---- Leases ---- */

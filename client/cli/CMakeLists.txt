@@ -12,7 +12,7 @@ add_executable(strongroom
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
     erasure/erase.c erasure/erase_print.c
     history/history.c
-    kv/export.c kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/txn.c
+    kv/blob.c kv/export.c kv/export_subject.c kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/txn.c
     lease/lease.c
     lock/child.c lock/lock.c lock/supervisor.c
     maintenance/check.c maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
@@ -20,7 +20,7 @@ add_executable(strongroom
     maintenance/unseal.c
     proxy/listener.c proxy/proxy.c proxy/server.c
     rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c
-    util/input.c util/newfile.c util/output.c util/progress.c util/settings.c util/text.c
+    util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c
     watch/watch.c)
 target_link_libraries(strongroom PRIVATE
     strongroom_static sr_proto sr_cluster

@@ -26,8 +26,8 @@ static const struct {
     const struct command *lists[16];
 } sections[] = {
     {"Records",
-     {kv_commands, history_commands, txn_commands, watch_commands, lease_commands, lock_commands,
-      export_commands, import_commands, erase_commands}},
+     {kv_commands, history_commands, txn_commands, blob_commands, watch_commands, lease_commands,
+      lock_commands, export_commands, import_commands, erase_commands}},
     {"Security",
      {user_commands, role_commands, auth_commands, audit_commands, report_commands, keygen_commands,
       rotation_commands, cert_commands}},

@@ -416,6 +416,25 @@ enum strongroom_code strongroom_lookup(struct strongroom *client, struct strongr
 /* Returns whether @key belongs to a blob's chunks or to an index. Skip such keys in a listing. */
 bool strongroom_key_is_reserved(struct strongroom_bytes key);
 
+/* ---- Erasure (docs/operations/erasure.md). A subject is a prefix such as "person/4711/" that
+ * matches a configured pattern. The audit log stores @reason, so it must not identify the person.
+ * etcd does not support these calls: they fail with REJECTED. ---- */
+
+/* Hides @subject at once. After the cluster's grace period, its records are deleted and its key is
+ * destroyed. A second request in that period changes nothing.
+ * - Options: repeat.
+ * - Result: erasure (HIDDEN, or DESTROYING if there is no grace period), revision. */
+enum strongroom_code strongroom_erase(struct strongroom *client, struct strongroom_bytes subject,
+                                      const char *reason, const struct strongroom_options *options,
+                                      const struct strongroom_result **ret);
+/* Makes a hidden subject visible again. It fails if the subject is not hidden.
+ * - Options: repeat.
+ * - Result: erasure (NONE), revision. */
+enum strongroom_code strongroom_erase_cancel(struct strongroom *client,
+                                             struct strongroom_bytes subject, const char *reason,
+                                             const struct strongroom_options *options,
+                                             const struct strongroom_result **ret);
+
 /* ---- The cluster ---- */
 
 /* Lists the members as one node sees them. Does not require quorum. Result: members. */

@@ -176,6 +176,21 @@ struct strongroom_term {
 
 #define STRONGROOM_TERMS_MAX 16 /* of one record */
 
+enum strongroom_erasure_state {
+    STRONGROOM_ERASURE_NONE = 0,       /* none was requested, or it was canceled */
+    STRONGROOM_ERASURE_HIDDEN = 1,     /* in its grace period: it can still be canceled */
+    STRONGROOM_ERASURE_DESTROYING = 2, /* deleted; a member or a target may still have the key */
+    STRONGROOM_ERASURE_COMPLETE = 3
+};
+
+/* Times are in milliseconds since 1970 UTC. A field is 0 if it is unknown or does not apply. */
+struct strongroom_erasure {
+    enum strongroom_erasure_state state;
+    uint64_t time_ms; /* when it was hidden or deleted */
+    uint64_t due_ms;  /* when its grace period ends */
+    uint64_t records; /* that were hidden or deleted */
+};
+
 /* The result of a call. Each function documents the fields that it sets; the others are zero. The
  * library owns the result and everything it points to. Later versions append fields. */
 struct strongroom_result {
@@ -215,6 +230,7 @@ struct strongroom_result {
     struct strongroom_bytes page_token;
     const struct strongroom_blob_info *blob;
     struct strongroom_bytes data; /* a part of a blob */
+    const struct strongroom_erasure *erasure;
 };
 
 enum strongroom_flag {

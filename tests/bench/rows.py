@@ -128,6 +128,23 @@ def failover(cluster, options, number):
     return {**result, "value": result["longest_gap_s"]}
 
 
+def blobs(cluster, options, verb):
+    """Transfers one blob with the command. The value is MiB per second, to compare with the puts of 1 MB."""
+    size, source = max(int(200 * options.scale), 8), cluster.dir / "blob"
+    command = [BUILD / "client" / "strongroom", "blob", "--endpoints", ",".join(map(cluster.address, VOTERS)),
+               *cluster.credentials]
+    if not source.exists():
+        source.write_bytes(os.urandom(size * MB))
+    if verb == "put" or "blob" not in cluster.filled:
+        result = cluster.filled["blob"] = timed(cluster, lambda: run(*command, "put", "blob", "--file", source))
+    copy = source.with_name("copy")
+    download = timed(cluster, lambda: run("sh", "-c", '"$@" > "$0"', copy, *command, "get", "blob"))
+    require(copy.read_bytes() == source.read_bytes(), "the blob differs from its source")
+    copy.unlink()
+    result = result if verb == "put" else download
+    return {"value": size / result["value"], "cpu_us": result["cpu_us"] / size}
+
+
 # ---- The large set ----
 
 def database_size(cluster, options):
@@ -331,6 +348,8 @@ ROWS = {
     "put-2k": row("small", "put of 2 KB, 64 clients", "/s", puts, size=RECORD, clients=64),
     "put-16k": row("small", "put of 16 KB, 64 clients", "/s", puts, size=16 * KB, clients=64),
     "put-1m": row("small", "put of 1 MB, 8 clients", "/s", puts, size=MB, clients=8),
+    "blob-put": row("small", "blob upload in chunks of 1 MB, 1 client", "/s", blobs, verb="put"),
+    "blob-get": row("small", "blob download in chunks of 1 MB, 1 client", "/s", blobs, verb="get"),
     "cloud-1": row("cloud", "put with cloud latency, 1 client", "/s", puts, size=RECORD, clients=1),
     "cloud": row("cloud", "put with cloud latency, 64 clients", "/s", puts, size=RECORD, clients=64),
     "size": row("large", "database size for 1.09 GB", "MB", database_size, once=True),

@@ -20,13 +20,13 @@ NOTE = {"carer": "Bo", "text": "Ate well.\nÇa va."}
 
 @pytest.fixture(scope="module")
 def env(tmp_path_factory):
-    with dev_node(tmp_path_factory.mktemp("dev"), limit_s=10 * WAIT_TIMEOUT_S) as (_, info):
+    with dev_node(tmp_path_factory.mktemp("dev"), 0, "--subjects=care/*/", limit_s=10 * WAIT_TIMEOUT_S) as (_, info):
         yield info["environment"]
 
 
 @contextlib.contextmanager
 def care_service(env):
-    with running(EXAMPLES / "care-service", "0", env=env) as process:
+    with running(EXAMPLES / "care-service", "0", env={**env, "CARE_INDEX_SECRET": 32 * "s"}) as process:
         yield process.stdout.readline().strip() + "/people"
         process.terminate()
         assert process.wait() == 0
@@ -39,7 +39,8 @@ def people(env):
 
 
 def http_request(url, method="GET", body=None):
-    request = urllib.request.Request(url, body and json.dumps(body).encode(), method=method)
+    data = body if isinstance(body, bytes) else body and json.dumps(body).encode()
+    request = urllib.request.Request(url, data, method=method)
     try:
         with urllib.request.urlopen(request) as response:
             return response.status, json.load(response)
@@ -79,17 +80,21 @@ def test_of_carers_who_edit_at_once_one_wins(people):
     assert http_request(f"{people}/bea/plan/4", "PUT", NOTE)[0] == 409
 
 
-def test_the_past_outlives_a_compaction(people, env):
+def test_the_past_is_readable_until_a_compaction(people, env):
     records = []
     for version in (1, 2):
         http_request(f"{people}/cy/notes", "POST", NOTE)
         http_request(f"{people}/cy/plan/{version}", "PUT", NOTE)
         records.append(http_request(f"{people}/cy")[1])
-        wait_for(lambda: time.time() * 1000 > records[-1]["plan"]["at"] + 1, "the next millisecond")
+        versions = http_request(f"{people}/cy/plan")[1]
+        wait_for(lambda: time.time() * 1000 > versions[0]["at"] + 100, "a later commit time")
     then, now = records
     assert (len(then["notes"]), len(now["notes"])) == (1, 2)
+    assert [version["number"] for version in versions] == [2, 1]
+    assert http_request(f"{people}/cy?at={versions[1]['at']}") == (200, then)
     run("etcdctl", "compact", str(now["revision"]), env=env)
-    assert http_request(f"{people}/cy?at={then['plan']['at']}") == (200, {**then, "revision": now["revision"]})
+    assert http_request(f"{people}/cy?at={versions[1]['at']}")[0] == 410
+    assert http_request(f"{people}/cy") == (200, now)
     with urllib.request.urlopen(f"{people}/cy/changes?after=1") as changes:
         assert next_event(changes)["event"] == "compacted"
 
@@ -106,6 +111,19 @@ def test_changes_are_pushed_and_go_on_at_another_instance(people, env):
     again = urllib.request.Request(f"{people}/{path}", headers={"Last-Event-ID": first["id"]})
     with urllib.request.urlopen(again) as changes:
         assert json.loads(next_event(changes)["data"]) == http_request(f"{people}/dee")[1]["plan"]
+
+
+def test_a_person_is_found_by_number_until_erased(people):
+    search, letter = people.replace("/people", "/search"), bytes(range(256)) * 16000
+    assert http_request(f"{people}/flo/letters/scan-1", "PUT", letter) == (201, {"size": len(letter)})
+    with urllib.request.urlopen(f"{people}/flo/letters/scan-1") as response:
+        assert response.read() == letter
+    for number in (b"111", b"943"):
+        assert http_request(f"{people}/flo/number", "PUT", number)[0] == 200
+    assert [http_request(search, "POST", number)[1]["people"] for number in (b"111", b"943")] == [[], ["flo"]]
+    assert http_request(f"{people}/flo", "DELETE")[0] == 202
+    assert http_request(search, "POST", b"943")[1]["people"] == []
+    assert http_request(f"{people}/flo/letters/scan-1")[0] == 404
 
 
 def test_bad_requests_change_nothing(people):

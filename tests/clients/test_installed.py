@@ -43,6 +43,17 @@ def test_the_tour(tmp_path):
         output = output.partition(line)[2]
 
 
+def test_modeling_records(shell, tmp_path):
+    guide = ROOT / "docs" / "modeling-records.md"
+    [start] = re.findall(r"^    (strongroom dev .*)", guide.read_text(), re.MULTILINE)
+    (tmp_path / "index.c").write_text(blocks_of(guide, "c")[0] + "\n")
+    (tmp_path / "guide").write_text("\n".join(blocks_of(guide, "sh")) + "\n")
+    output = shell(f"export PATH=$PREFIX/bin:$PATH LD_LIBRARY_PATH=$PREFIX/lib; {start} -eo pipefail guide")
+    for line in "\n".join(blocks_of(guide, "text")).splitlines():
+        assert line in output
+        output = output.partition(line)[2]
+
+
 def test_static_link(shell):
     shell("cc app.c $(pkg-config --cflags --libs --static strongroom | sed s/-lstrongroom/-l:libstrongroom.a/)")
     assert "libstrongroom" not in shell("readelf -d a.out")

@@ -33,8 +33,8 @@ def running(*command, env=None, limit_s=WAIT_TIMEOUT_S):
 
 
 @contextlib.contextmanager
-def dev_node(directory, port=0, **options):
+def dev_node(directory, port=0, *words, **options):
     """Yields the process and the JSON that it printed at startup."""
-    with running(STRONGROOM, "dev", "--port", str(port), "-o", "json", env={"TMPDIR": directory},
+    with running(STRONGROOM, "dev", "--port", str(port), "-o", "json", *words, env={"TMPDIR": directory},
                  **options) as process:
         yield process, json.loads(process.stdout.readline())

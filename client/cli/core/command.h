@@ -59,13 +59,13 @@ extern const struct command_option common_options[], connection_options[], clien
     key_range_options[], fence_options[], request_id_options[], config_options[];
 
 /* The commands of each source file, terminated by {0}. commands.c joins them into one table. */
-extern const struct command kv_commands[], history_commands[], txn_commands[], watch_commands[],
-    lease_commands[], lock_commands[], export_commands[], import_commands[], erase_commands[],
-    user_commands[], role_commands[], auth_commands[], audit_commands[], report_commands[],
-    keygen_commands[], rotation_commands[], cert_commands[], status_commands[], member_commands[],
-    wait_commands[], drain_commands[], init_commands[], reload_commands[], seal_commands[],
-    recover_commands[], import_etcd_commands[], check_commands[], rebuild_commands[],
-    unseal_commands[], debug_commands[], backup_commands[], verify_commands[],
+extern const struct command kv_commands[], blob_commands[], history_commands[], txn_commands[],
+    watch_commands[], lease_commands[], lock_commands[], export_commands[], import_commands[],
+    erase_commands[], user_commands[], role_commands[], auth_commands[], audit_commands[],
+    report_commands[], keygen_commands[], rotation_commands[], cert_commands[], status_commands[],
+    member_commands[], wait_commands[], drain_commands[], init_commands[], reload_commands[],
+    seal_commands[], recover_commands[], import_etcd_commands[], check_commands[],
+    rebuild_commands[], unseal_commands[], debug_commands[], backup_commands[], verify_commands[],
     restore_test_commands[], restore_commands[], profile_commands[], proxy_commands[],
     dev_commands[], completion_commands[], manual_commands[];
 

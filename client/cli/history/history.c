@@ -11,26 +11,6 @@
 #define PAGE_CHANGES_MAX 1000
 #define ROWS_MAX         1000 /* of one table, to bound its memory */
 
-static void set_text(json_t *object, const char *name, const char *text)
-{
-    if (*text != 0) {
-        text_to_json(object, name, strongroom_text(text));
-    }
-}
-
-static json_t *change_json(const struct strongroom_change *change, bool has_value)
-{
-    char time[SR_RFC3339_CHARS];
-    json_t *object = records_json(&change->record, has_value && !change->is_delete);
-    set_text(object, "time", sr_rfc3339_text(change->time_ms, time));
-    json_object_set_new(object, "deleted", json_boolean(change->is_delete));
-    json_object_set_new(object, "size", json_integer((json_int_t)change->size));
-    set_text(object, "author", change->author);
-    set_text(object, "on_behalf_of", change->on_behalf_of);
-    set_text(object, "purpose", change->purpose);
-    return object;
-}
-
 static void add_row(struct output_table *table, const struct strongroom_change *change,
                     bool has_key)
 {
@@ -74,7 +54,7 @@ static int64_t print_pages(struct command_context *ctx, bool has_values)
                                  command_result(ctx));
         for (size_t i = 0; i < ctx->result->change_count; i++, printed++) {
             if (output_is_json()) {
-                output_object(change_json(&ctx->result->changes[i], has_values));
+                output_object(records_change_json(&ctx->result->changes[i], has_values));
             } else {
                 add_row(&table, &ctx->result->changes[i], options.flags & STRONGROOM_PREFIX);
             }

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "base/rfc3339.h"
 #include "client/cli/core/command.h"
 #include "client/cli/kv/records.h"
 #include "client/cli/util/input.h"
@@ -14,31 +13,6 @@
 #define PAGE_RECORDS_MAX        100 /* above this --limit, the library chooses the page size */
 
 #define UNCONFIRMED_DELETES_MAX 100 /* in a script */
-
-/* Sets options.revision from --at, if it is given. Returns an exit code. */
-static int resolve_time(struct command_context *ctx)
-{
-    const char *text = option_text(ctx, "--at", NULL);
-    uint64_t time_ms = 0;
-    if (text == NULL) {
-        return EXIT_DONE;
-    }
-    if (ctx->options.revision > 0 || (ctx->options.flags & STRONGROOM_STALE)) {
-        return command_usage(ctx, "--at cannot be combined with --revision or --stale");
-    }
-    if (!sr_rfc3339_parse(text, &time_ms)) {
-        return command_usage(ctx, "--at: must be a time with a zone, such as 2026-11-23T14:00:00Z");
-    }
-    struct strongroom *client = command_client(ctx);
-    if (strongroom_revision_at(client, time_ms, NULL, command_result(ctx)) == STRONGROOM_OK) {
-        ctx->options.revision = ctx->result->revision;
-        return EXIT_DONE;
-    }
-    return ctx->result->code == STRONGROOM_COMPACTED
-               ? output_failed_call(ctx->command, ctx->result,
-                                    "storage.history_retention sets how long history is retained")
-               : command_fail(ctx);
-}
 
 /* ---- get ---- */
 
@@ -52,7 +26,7 @@ static int get_record(struct command_context *ctx)
     if (ctx->options.limit > 0 || (ctx->options.flags & STRONGROOM_KEYS_ONLY)) {
         return command_usage(ctx, "--keys-only and --limit require --prefix");
     }
-    int exit_code = resolve_time(ctx);
+    int exit_code = records_resolve_time(ctx);
     if (exit_code != EXIT_DONE) {
         return exit_code;
     }
@@ -101,9 +75,11 @@ static int put_record(struct command_context *ctx)
     }
     struct sr_buf value = {0};
     struct sr_err err = {0};
-    int code = input_read(ctx->file, (size_t)SR_REQUEST_BYTES_CEILING, &value, &err) == SR_OK
-                   ? put_value(ctx, text_of(&value))
-                   : command_usage(ctx, "%s", err.text);
+    int status = input_read(ctx->file, (size_t)SR_REQUEST_BYTES_CEILING, &value, &err);
+    int code = status == SR_OK ? put_value(ctx, text_of(&value))
+                               : output_failure(ctx->command, EXIT_USAGE,
+                                                status == SR_LIMIT ? REMOTE_HINT_TOO_LARGE : NULL,
+                                                "%s", err.text);
     sr_buf_wipe(&value);
     return code;
 }
@@ -186,7 +162,7 @@ static int count_records(struct command_context *ctx)
 static int list_records(struct command_context *ctx)
 {
     struct strongroom_options *options = &ctx->options;
-    int exit_code = resolve_time(ctx);
+    int exit_code = records_resolve_time(ctx);
     if (exit_code != EXIT_DONE) {
         return exit_code;
     }

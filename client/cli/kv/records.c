@@ -6,6 +6,8 @@
 
 #include <inttypes.h>
 
+#include "base/rfc3339.h"
+
 #define ROWS_MAX        1000
 #define SHOWN_BYTES_MAX 72 /* of a value in a table */
 
@@ -22,6 +24,59 @@ json_t *records_json(const struct strongroom_record *record, bool has_value)
         json_object_set_new(object, "lease", text_json_id((uint64_t)record->lease));
     }
     return object;
+}
+
+static void set_text(json_t *object, const char *name, const char *text)
+{
+    if (*text != 0) {
+        text_to_json(object, name, strongroom_text(text));
+    }
+}
+
+json_t *records_change_json(const struct strongroom_change *change, bool has_value)
+{
+    char time[SR_RFC3339_CHARS];
+    json_t *object = records_json(&change->record, has_value && !change->is_delete);
+    set_text(object, "time", sr_rfc3339_text(change->time_ms, time));
+    json_object_set_new(object, "deleted", json_boolean(change->is_delete));
+    json_object_set_new(object, "size", json_integer((json_int_t)change->size));
+    set_text(object, "author", change->author);
+    set_text(object, "on_behalf_of", change->on_behalf_of);
+    set_text(object, "purpose", change->purpose);
+    return object;
+}
+
+json_t *records_blob_json(const struct strongroom_blob_info *info)
+{
+    char digest[2 * sizeof(info->digest) + 1];
+    for (size_t i = 0; i < sizeof(info->digest); i++) {
+        snprintf(digest + 2 * i, 3, "%02x", info->digest[i]);
+    }
+    return json_pack("{sI ss}", "size", (json_int_t)info->size, "digest", digest);
+}
+
+int records_resolve_time(struct command_context *ctx)
+{
+    const char *text = option_text(ctx, "--at", NULL);
+    uint64_t time_ms = 0;
+    if (text == NULL) {
+        return EXIT_DONE;
+    }
+    if (ctx->options.revision > 0 || (ctx->options.flags & STRONGROOM_STALE)) {
+        return command_usage(ctx, "--at cannot be combined with --revision or --stale");
+    }
+    if (!sr_rfc3339_parse(text, &time_ms)) {
+        return command_usage(ctx, "--at: must be a time with a zone, such as 2026-11-23T14:00:00Z");
+    }
+    struct strongroom *client = command_client(ctx);
+    if (strongroom_revision_at(client, time_ms, NULL, command_result(ctx)) == STRONGROOM_OK) {
+        ctx->options.revision = ctx->result->revision;
+        return EXIT_DONE;
+    }
+    return ctx->result->code == STRONGROOM_COMPACTED
+               ? output_failed_call(ctx->command, ctx->result,
+                                    "storage.history_retention sets how long history is retained")
+               : command_fail(ctx);
 }
 
 static void add_value(struct output_table *table, size_t column, struct strongroom_bytes value)

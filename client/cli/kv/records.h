@@ -5,10 +5,15 @@
 #ifndef SR_CLIENT_CLI_KV_RECORDS_H
 #define SR_CLIENT_CLI_KV_RECORDS_H
 
-#include "client/cli/util/output.h"
+#include "client/cli/core/command.h"
 
 /* Returns a new object for @record, in the format that `strongroom import` reads. */
 json_t *records_json(const struct strongroom_record *record, bool has_value);
+/* The same for one version in the history, and for the size and digest of a blob. */
+json_t *records_change_json(const struct strongroom_change *change, bool has_value);
+json_t *records_blob_json(const struct strongroom_blob_info *info);
+/* Sets options.revision from --at, if it is given. Returns an exit code. */
+int records_resolve_time(struct command_context *ctx);
 /* Prints @count @records. @table starts as {0}, and buffers the last rows until it is closed. */
 void records_print(struct output_table *table, const struct strongroom_record *records,
                    size_t count, bool has_values);

@@ -245,7 +245,12 @@ const char *sr_remote_hint(const struct strongroom_result *result)
     if (is_error(result, SR_API_ROOT_ROLE_NOT_FOUND)) {
         return "run `strongroom user grant-role root root`";
     }
+    if (strstr(result->hint, "strongroom blob put") != NULL) {
+        return REMOTE_HINT_TOO_LARGE;
+    }
     switch (result->code) {
+    case STRONGROOM_CORRUPT:
+        return result->hint;
     case STRONGROOM_OUTCOME_UNKNOWN:
         return "check whether the change was applied before you repeat it";
     case STRONGROOM_RESPONSE_LOST:

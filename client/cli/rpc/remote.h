@@ -14,7 +14,8 @@
 #include "client/cli/util/settings.h"
 #include "proto/api_error.h"
 
-#define SR_ENDPOINTS_MAX 64
+#define SR_ENDPOINTS_MAX      64
+#define REMOTE_HINT_TOO_LARGE "store a large value with `strongroom blob put`"
 
 struct sr_remote {
     const char *command;     /* for messages: "strongroom status" */

@@ -2,17 +2,22 @@
  *
  * Declares a care-record HTTP service. It is stateless, so any number of instances can run.
  *
- *      POST /people/ID/notes    {"carer": "", "text": ""} appends a visit note
- *      PUT  /people/ID/plan/N   the same body creates version N of the care plan; 409: it exists
- *      GET  /people/ID          the plan and the notes; with ?at=MS as of that time (ms since 1970)
- *      GET  /people/ID/changes  server-sent events; with ?after=REVISION all since that read
- *      GET  /?ID                a page that shows the record as it changes
+ *      POST   /people/ID/notes        {"carer": "", "text": ""} appends a visit note
+ *      PUT    /people/ID/plan/N       the same body becomes version N of the plan; 409: it exists
+ *      GET    /people/ID              the plan and the notes; ?at=MS: as of then (ms since 1970)
+ *      GET    /people/ID/plan         the plan's newest versions, with their times
+ *      GET    /people/ID/changes      server-sent events; with ?after=REVISION all since that read
+ *      PUT    /people/ID/letters/NAME stores a document of any size, which GET returns
+ *      PUT    /people/ID/number       sets the patient number
+ *      POST   /search                 finds the people with the patient number in the body
+ *      DELETE /people/ID              erases the person, if "care/" has a subject pattern
+ *      GET    /?ID                    a page that shows the record as it changes
  *
  * It listens on the loopback address and does not authenticate callers. A real service must.
  *
- * The keys are "care/ID/notes/NUMBER" and "care/ID/plan/NUMBER". Each value is an entry: the body
- * plus "at", a timestamp from this service's clock. Nothing is overwritten, so history stays
- * readable as long as the record exists, whereas compaction removes old revisions of a key.
+ * The keys are under "care/ID/", as docs/modeling-records.md recommends: "record/notes/NUMBER",
+ * "record/plan", "letters/NAME", and "number". The plan is overwritten, and the cluster keeps its
+ * history and the times.
  *
  * Each connection has a thread, and all share one client. All functions block on the cluster.
  */
@@ -23,7 +28,9 @@
 #include <microhttpd.h>
 #include <strongroom.h>
 
-#define KEY_BYTES 128
+#define KEY_BYTES 160
+/* The secret of the index of patient numbers: at least 32 random characters. */
+#define SECRET_VARIABLE "CARE_INDEX_SECRET"
 
 struct person {
     struct strongroom *client;
@@ -41,10 +48,33 @@ struct reply {
 struct reply add_note(const struct person *person, const char *entry);
 /* Stores @entry as the plan's @version, if the previous version is still the newest. */
 struct reply revise_plan(const struct person *person, int64_t version, const char *entry);
-/* Reads the record as of @at_ms. */
+/* Reads the record as of @at_ms, or as it is if that is negative. */
 struct reply read_record(const struct person *person, int64_t at_ms);
+struct reply read_plan_history(const struct person *person);
 /* Returns the entry in @record with its "kind" and "number", or NULL. The caller owns it. */
 json_t *entry_of(const struct strongroom_record *record);
+
+/* ---- letters.c ---- */
+
+/* Initialize with zeros. After a failure, the functions do nothing, and upload_finish reports it.
+ */
+struct upload {
+    struct strongroom_blob *blob;
+    const struct strongroom_result *result; /* of the last call; NULL: it has not begun */
+};
+
+void upload_begin(struct upload *upload, const struct person *person, const char *name);
+void upload_add(struct upload *upload, struct strongroom_bytes data);
+struct reply upload_finish(struct upload *upload);
+void upload_close(struct upload *upload);
+/* Returns a streaming reply. */
+struct reply read_letter(const struct person *person, const char *name);
+
+/* ---- people.c ---- */
+
+struct reply set_number(const struct person *person, struct strongroom_bytes number);
+struct reply find_people(struct strongroom *client, struct strongroom_bytes number);
+struct reply erase_person(const struct person *person);
 
 /* ---- changes.c ---- */
 

@@ -97,8 +97,10 @@ struct reply follow_changes(const struct person *person, int64_t revision)
 
     const struct strongroom_options options = {.flags = STRONGROOM_PREFIX, .revision = revision};
     const struct strongroom_result *result;
-    if (strongroom_watch(person->client, strongroom_text(person->prefix), &event_stream->watch,
-                         &options, &result) != STRONGROOM_OK) {
+    char prefix[KEY_BYTES]; /* without the letters */
+    snprintf(prefix, sizeof(prefix), "%srecord/", person->prefix);
+    if (strongroom_watch(person->client, strongroom_text(prefix), &event_stream->watch, &options,
+                         &result) != STRONGROOM_OK) {
         MHD_destroy_response(reply.response);
         reply = reply_failure(result);
     }

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "care.h"
 
@@ -15,7 +14,8 @@
 #define IDLE_SECONDS_MAX 60
 
 struct body {
-    size_t size; /* bytes received, which may exceed the buffer */
+    struct upload upload; /* a letter is streamed instead of buffered */
+    size_t size;          /* bytes received, which may exceed the buffer */
     char data[65536];
 };
 
@@ -50,6 +50,12 @@ struct reply reply_error(unsigned status, const char *message)
 
 struct reply reply_failure(const struct strongroom_result *result)
 {
+    if (result->code == STRONGROOM_NOT_FOUND) {
+        return reply_error(MHD_HTTP_NOT_FOUND, "not found");
+    }
+    if (result->code == STRONGROOM_COMPACTED) {
+        return reply_error(MHD_HTTP_GONE, "that time is before the retained history");
+    }
     /* These messages contain no keys or values, so they are safe to log. */
     fprintf(stderr, "care-service: %s: %s; %s\n", result->endpoint, result->message, result->hint);
     if (result->code == STRONGROOM_OUTCOME_UNKNOWN || result->code == STRONGROOM_RESPONSE_LOST) {
@@ -70,30 +76,54 @@ static int64_t number_of(const char *text)
 /* Builds the entry for @body; the caller frees it. Returns NULL if @body is invalid. */
 static char *make_entry(const struct body *body)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    json_int_t now_ms = (json_int_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
     json_t *json = json_loadb(body->data, body->size, 0, NULL);
     char *entry = NULL;
-    if (json_unpack_ex(json, NULL, JSON_VALIDATE_ONLY, "{ssss!}", "carer", "text") == 0 &&
-        json_object_set_new(json, "at", json_integer(now_ms)) == 0) {
+    if (json_unpack_ex(json, NULL, JSON_VALIDATE_ONLY, "{ssss!}", "carer", "text") == 0) {
         entry = json_dumps(json, JSON_COMPACT);
     }
     json_decref(json);
     return entry;
 }
 
+static struct strongroom_bytes bytes_of(const struct body *body)
+{
+    return (struct strongroom_bytes){body->data, body->size};
+}
+
+/* Returns NAME if @path is "/letters/NAME", or else NULL. */
+static const char *letter_name(const char *path)
+{
+    int end = 0;
+    (void)sscanf(path, "/letters/%*64[a-z0-9-]%n", &end);
+    return end > 0 && path[end] == 0 ? path + strlen("/letters/") : NULL;
+}
+
+/* Sets the prefix of @person from @url. Returns the rest of @url, or NULL if it has no valid ID. */
+static const char *parse_person(const char *url, struct person *person)
+{
+    char id[65]; /* contains no slash, so prefixes cannot nest */
+    int end = 0;
+    if (sscanf(url, "/people/%64[a-z0-9-]%n", id, &end) != 1) {
+        return NULL;
+    }
+    snprintf(person->prefix, sizeof(person->prefix), "care/%s/", id);
+    return url + end;
+}
+
 static struct reply route_write(const struct person *person, const char *method, const char *path,
                                 const struct body *body)
 {
+    if (strcmp(method, "DELETE") == 0 && *path == 0) {
+        return erase_person(person);
+    }
+    if (strcmp(method, "PUT") == 0 && strcmp(path, "/number") == 0) {
+        return set_number(person, bytes_of(body));
+    }
     bool is_note = strcmp(method, "POST") == 0 && strcmp(path, "/notes") == 0;
     bool is_plan = strcmp(method, "PUT") == 0 && strncmp(path, "/plan/", 6) == 0;
     int64_t version = is_plan ? number_of(path + 6) : 0;
     if (!is_note && version < 1) {
         return reply_error(MHD_HTTP_NOT_FOUND, "no such path");
-    }
-    if (body->size > sizeof(body->data)) {
-        return reply_error(MHD_HTTP_CONTENT_TOO_LARGE, "body: send 64 KiB at most");
     }
     char *entry = make_entry(body);
     if (entry == NULL) {
@@ -109,10 +139,16 @@ static struct reply route_read(const struct person *person, struct MHD_Connectio
 {
     if (*path == 0) {
         const char *at = MHD_lookup_connection_value(connection, MHD_GET_ARGUMENT_KIND, "at");
-        int64_t at_ms = at != NULL ? number_of(at) : INT64_MAX;
-        return at_ms >= 0
+        int64_t at_ms = at != NULL ? number_of(at) : -1;
+        return at == NULL || at_ms >= 0
                    ? read_record(person, at_ms)
                    : reply_error(MHD_HTTP_BAD_REQUEST, "at: expected milliseconds since 1970");
+    }
+    if (strcmp(path, "/plan") == 0) {
+        return read_plan_history(person);
+    }
+    if (letter_name(path) != NULL) {
+        return read_letter(person, letter_name(path));
     }
     if (strcmp(path, "/changes") != 0) {
         return reply_error(MHD_HTTP_NOT_FOUND, "no such path");
@@ -134,16 +170,32 @@ static struct reply route(struct strongroom *client, struct MHD_Connection *conn
     if (is_get && strcmp(url, "/") == 0) {
         return reply_text(MHD_HTTP_OK, "text/html", page);
     }
-    char id[65]; /* contains no slash, so prefixes cannot nest */
-    int end = 0;
-    if (sscanf(url, "/people/%64[a-z0-9-]%n", id, &end) != 1) {
+    if (body->size > sizeof(body->data)) {
+        return reply_error(MHD_HTTP_CONTENT_TOO_LARGE, "body: send 64 KiB at most");
+    }
+    if (strcmp(method, "POST") == 0 && strcmp(url, "/search") == 0) {
+        return find_people(client, bytes_of(body)); /* a URL would be logged */
+    }
+    struct person person = {.client = client};
+    const char *path = parse_person(url, &person);
+    if (path == NULL) {
         return reply_error(MHD_HTTP_NOT_FOUND,
                            "a person ID is 1 to 64 characters of a-z, 0-9, and '-'");
     }
+    return is_get ? route_read(&person, connection, path)
+                  : route_write(&person, method, path, body);
+}
+
+/* Returns NULL if out of memory. */
+static struct body *begin_body(struct strongroom *client, const char *method, const char *url)
+{
+    struct body *body = calloc(1, sizeof(*body));
     struct person person = {.client = client};
-    snprintf(person.prefix, sizeof(person.prefix), "care/%s/", id);
-    return is_get ? route_read(&person, connection, url + end)
-                  : route_write(&person, method, url + end, body);
+    const char *path = parse_person(url, &person);
+    if (body != NULL && strcmp(method, "PUT") == 0 && path != NULL && letter_name(path) != NULL) {
+        upload_begin(&body->upload, &person, letter_name(path));
+    }
+    return body;
 }
 
 /* Called by libmicrohttpd for the headers, for each chunk of the body, and at its end. */
@@ -154,18 +206,21 @@ static enum MHD_Result on_request(void *client, struct MHD_Connection *connectio
     struct body *body = *state;
     (void)version;
     if (body == NULL) {
-        *state = calloc(1, sizeof(*body));
+        *state = begin_body(client, method, url);
         return *state != NULL ? MHD_YES : MHD_NO;
     }
     if (*chunk_size > 0) {
-        if (body->size + *chunk_size <= sizeof(body->data)) {
+        if (body->upload.result != NULL) {
+            upload_add(&body->upload, (struct strongroom_bytes){chunk, *chunk_size});
+        } else if (body->size + *chunk_size <= sizeof(body->data)) {
             memcpy(body->data + body->size, chunk, *chunk_size);
         }
         body->size += *chunk_size;
         *chunk_size = 0;
         return MHD_YES;
     }
-    struct reply reply = route(client, connection, method, url, body);
+    struct reply reply = body->upload.result != NULL ? upload_finish(&body->upload)
+                                                     : route(client, connection, method, url, body);
     if (reply.response == NULL) {
         return MHD_NO;
     }
@@ -179,7 +234,11 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **st
                          enum MHD_RequestTerminationCode reason)
 {
     (void)arg, (void)connection, (void)reason;
-    free(*state);
+    struct body *body = *state;
+    if (body != NULL) {
+        upload_close(&body->upload);
+    }
+    free(body);
 }
 
 /* ---- The process ---- */

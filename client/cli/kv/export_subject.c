@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Exports what the cluster stores about one subject, for a subject access request (GDPR articles 15
+ * and 20): every retained version, the contents of blobs, and the accesses in the audit log. The
+ * result is given to that person, so it must not name the keys of other subjects.
+ */
+#include "client/cli/kv/export_subject.h"
+
+#include "client/cli/audit/audit_log.h"
+#include "client/cli/kv/records.h"
+#include "client/cli/util/outfile.h"
+#include "proto/reserved_keys.h"
+#include "storage/audit/key_list.h"
+
+#define BLOB_MAGIC "SRBLOB1\n"
+
+struct subject_export {
+    struct command_context *ctx;
+    const char *subject;
+    FILE *out;
+    struct sr_buf last_key;
+    json_int_t revision, compacted;
+    json_int_t versions, accesses;
+    const char *audit; /* how much of the audit log is included */
+};
+
+static void write_line(const struct subject_export *export, const char *type, json_t *fields)
+{
+    json_t *line = json_pack("{ss}", "type", type);
+    json_object_update_new(line, fields);
+    output_object_to(export->out, line);
+}
+
+/* ---- Versions ---- */
+
+static int write_blob_data(struct subject_export *export, struct strongroom_blob *blob,
+                           const struct strongroom_record *record)
+{
+    struct command_context *ctx = export->ctx;
+    for (json_int_t offset = 0; !ferror(export->out);
+         offset += (json_int_t)ctx->result->data.size) {
+        if (strongroom_blob_read(blob, offset, SIZE_MAX, NULL, command_result(ctx)) !=
+            STRONGROOM_OK) {
+            return command_fail(ctx);
+        }
+        if (ctx->result->data.size == 0) {
+            break;
+        }
+        json_t *fields = text_to_json(json_object(), "key", record->key);
+        json_object_set_new(fields, "mod_revision", json_integer(record->mod_revision));
+        json_object_set_new(fields, "offset", json_integer(offset));
+        write_line(export, "blob_data", text_to_json(fields, "data", ctx->result->data));
+    }
+    return EXIT_DONE;
+}
+
+static int write_version(struct subject_export *export, const struct strongroom_change *change)
+{
+    struct command_context *ctx = export->ctx;
+    const struct strongroom_record *record = &change->record;
+    struct sr_bytes key = {(const uint8_t *)record->key.data, record->key.size};
+    struct strongroom_blob *blob = NULL;
+    enum strongroom_code opened = STRONGROOM_INVALID; /* it is not a blob */
+    if (record->value.size > strlen(BLOB_MAGIC) &&
+        memcmp(record->value.data, BLOB_MAGIC, strlen(BLOB_MAGIC)) == 0) {
+        const struct strongroom_options then = {.revision = record->mod_revision > export->compacted
+                                                                ? record->mod_revision
+                                                                : export->compacted};
+        opened = strongroom_blob_open(ctx->client, record->key, &blob, &then, command_result(ctx));
+    }
+    int code = EXIT_DONE;
+    if (opened != STRONGROOM_OK && opened != STRONGROOM_INVALID) {
+        code = command_fail(ctx);
+    } else {
+        /* The versions of each key come newest first. */
+        bool is_newest =
+            !sr_bytes_equal(key, (struct sr_bytes){export->last_key.data, export->last_key.size});
+        json_t *fields = records_change_json(change, opened != STRONGROOM_OK);
+        json_object_set_new(fields, "current", json_boolean(is_newest && !change->is_delete));
+        if (opened == STRONGROOM_OK) {
+            json_object_update_new(fields, records_blob_json(ctx->result->blob));
+        }
+        write_line(export, opened == STRONGROOM_OK ? "blob" : "record", fields);
+        export->versions++;
+        code = opened == STRONGROOM_OK ? write_blob_data(export, blob, record) : EXIT_DONE;
+    }
+    sr_buf_clear(&export->last_key);
+    sr_buf_append(&export->last_key, key.data, key.size);
+    strongroom_blob_close(blob);
+    return code;
+}
+
+static int write_history(struct subject_export *export)
+{
+    struct command_context *ctx = export->ctx;
+    const struct strongroom_options all = {.flags = STRONGROOM_PREFIX};
+    const struct strongroom_result *page = NULL;
+    int code = EXIT_DONE;
+    do {
+        if (strongroom_history(ctx->client, strongroom_text(export->subject),
+                               page != NULL ? page->page_token : strongroom_text(""), &all,
+                               command_result(ctx)) != STRONGROOM_OK) {
+            code = command_fail(ctx);
+            break;
+        }
+        export->revision = page == NULL ? ctx->result->revision : export->revision;
+        export->compacted = ctx->result->number;
+        strongroom_result_free(page);
+        page = ctx->result;
+        ctx->result = NULL;
+        for (size_t i = 0; code == EXIT_DONE && i < page->change_count; i++) {
+            if (!strongroom_key_is_reserved(page->changes[i].record.key)) {
+                code = write_version(export, &page->changes[i]);
+            }
+        }
+    } while (code == EXIT_DONE && page->more && !ferror(export->out));
+    strongroom_result_free(page);
+    return code;
+}
+
+/* ---- Accesses ---- */
+
+/* Reduces @item, the JSON form of @key, to what concerns the subject. False: nothing does. The
+ * access to a blob's manifest stands for those to its chunks. */
+static bool narrow_key(const struct subject_export *export, struct sr_bytes encoded,
+                       const struct sr_audit_key *key, json_t *item)
+{
+    struct sr_bytes subject = sr_bytes_of(export->subject);
+    if (!sr_audit_keys_match(encoded, subject, true)) {
+        return false;
+    }
+    if (key->end.size > 0) {
+        json_object_del(item, "range_end");
+        json_object_del(item, "range_end_base64");
+        json_object_set_new(item, "range", json_true());
+    }
+    if (key->begin.size < subject.size ||
+        memcmp(key->begin.data, subject.data, subject.size) != 0) {
+        json_object_del(item, "key");
+        json_object_del(item, "key_base64");
+        text_to_json(item, "key", strongroom_text(export->subject));
+        return true;
+    }
+    return !sr_key_is_blob_chunk(key->begin) && !sr_key_is_upload_marker(key->begin);
+}
+
+static void write_access(void *arg, const struct sr_audit_entry *entry)
+{
+    struct subject_export *export = arg;
+    struct sr_bytes keys = entry->fields[SR_AUDIT_KEYS];
+    struct sr_reader reader = sr_reader_of(keys.data, keys.size);
+    struct sr_audit_key key;
+    json_t *fields = audit_entry_json(entry);
+    json_t *kept = json_array();
+    for (size_t i = 0, at = 0; sr_audit_keys_next(&reader, &key); i++, at = reader.offset) {
+        json_t *item = json_array_get(json_object_get(fields, "keys"), i);
+        if (narrow_key(export, (struct sr_bytes){keys.data + at, reader.offset - at}, &key, item)) {
+            json_array_append(kept, item);
+        }
+    }
+    json_object_set_new(fields, "keys", kept);
+    if (json_array_size(kept) > 0) {
+        write_line(export, "access", json_incref(fields));
+        export->accesses++;
+    }
+    json_decref(fields);
+}
+
+static int write_accesses(struct subject_export *export)
+{
+    struct command_context *ctx = export->ctx;
+    const struct audit_query query = {.key = export->subject, .is_prefix = true};
+    struct audit_log log = {0};
+    int status = audit_log_add_node(&log, command_remote(ctx), &ctx->err);
+    if (status == SR_NOT_FOUND) {
+        export->audit = "disabled";
+        output_warning("the audit log is not enabled, so the export lists no accesses");
+        status = SR_OK;
+    } else if (status == SR_OK) {
+        bool omits_moved = sr_audit_checkpoint_omits_moved(&log.copies[0]->checkpoint);
+        export->audit = omits_moved ? "recent" : "complete";
+        if (omits_moved) {
+            output_warning("older audit entries were moved to the backup targets and are NOT "
+                           "included: find them with `strongroom audit search --prefix SUBJECT "
+                           "--from URL --recovery-key FILE`");
+        }
+        status = audit_log_search(&log, &query, write_access, export, &ctx->err);
+    }
+    audit_log_close(&log);
+    return status == SR_OK
+               ? EXIT_DONE
+               : output_failure(ctx->command, EXIT_FAILED,
+                                "use a user that may read the audit log, or add --no-audit",
+                                "read the audit log: %s", ctx->err.text);
+}
+
+static int write_export(void *arg, FILE *out)
+{
+    struct subject_export *export = arg;
+    export->out = out;
+    int code = write_history(export);
+    if (code == EXIT_DONE && !option_is_set(export->ctx, "--no-audit")) {
+        code = write_accesses(export);
+    }
+    if (code == EXIT_DONE) {
+        json_t *fields = json_pack(
+            "{sI sI sI sI ss}", "revision", export->revision, "compact_revision", export->compacted,
+            "versions", export->versions, "accesses", export->accesses, "audit", export->audit);
+        write_line(export, "summary",
+                   text_to_json(fields, "subject", strongroom_text(export->subject)));
+    }
+    return code;
+}
+
+int export_subject(struct command_context *ctx)
+{
+    struct subject_export export = {
+        .ctx = ctx, .subject = option_text(ctx, "--subject", ""), .audit = "omitted"};
+    if (ctx->arg_count > 0 || ctx->options.revision > 0 || option_is_set(ctx, "--stale")) {
+        return command_usage(ctx,
+                             "--subject cannot be combined with PREFIX, --revision, or --stale");
+    }
+    /* Otherwise person/1 would include person/10. */
+    if (*export.subject == 0 || export.subject[strlen(export.subject) - 1] != '/') {
+        return command_usage(ctx, "--subject: must end with a slash, as in person/4711/");
+    }
+    (void)command_client(ctx);
+    int code = outfile_write(ctx->command, ctx->file, write_export, &export);
+    if (code == EXIT_DONE && ctx->file != NULL) {
+        output_result(
+            json_pack("{sI sI}", "versions", export.versions, "accesses", export.accesses),
+            "exported %lld versions and %lld accesses\n", export.versions, export.accesses);
+    }
+    sr_buf_close(&export.last_key);
+    return code;
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements the calls that request, cancel, and query the erasure of a subject.
+ */
+#include "client/lib/api/kv.h"
+#include "proto/erasure.pb-c.h"
+
+/* Sets result.erasure from the messages that describe it, either of which may be NULL. */
+static struct strongroom_erasure *describe(struct call *call,
+                                           const Strongroom__HiddenSubject *hidden,
+                                           const Strongroom__ErasureEntry *entry)
+{
+    struct strongroom_erasure *erasure = call_alloc(call, &call->arena, sizeof(*erasure));
+    if (erasure != NULL && hidden != NULL) {
+        *erasure = (struct strongroom_erasure){STRONGROOM_ERASURE_HIDDEN, hidden->time_ms,
+                                               hidden->due_ms, hidden->records};
+    } else if (erasure != NULL && entry != NULL) {
+        *erasure = (struct strongroom_erasure){STRONGROOM_ERASURE_DESTROYING, entry->time_ms, 0,
+                                               entry->records};
+    }
+    call->result.erasure = erasure;
+    return erasure;
+}
+
+static void on_requested(struct call *call)
+{
+    const Strongroom__V1__EraseResponse *response = call->response;
+    if (call_is_ok(call)) {
+        call->result.revision = kv_revision(call, response->header);
+        (void)describe(call, response->hidden, response->erasure);
+    }
+}
+
+static void on_canceled(struct call *call)
+{
+    const Strongroom__V1__EraseResponse *response = call->response;
+    if (call_is_ok(call)) {
+        call->result.revision = kv_revision(call, response->header);
+        (void)describe(call, NULL, NULL);
+    }
+}
+
+static enum strongroom_code change(struct strongroom *client, const char *path, call_step *then,
+                                   struct strongroom_bytes subject, const char *reason,
+                                   const struct strongroom_options *options,
+                                   const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
+    request.subject = binary_of(subject);
+    request.reason = (char *)(uintptr_t)reason;
+    if (call != NULL && (reason == NULL || options->fence != NULL)) {
+        call_fail(call, STRONGROOM_INVALID, "an erasure needs a reason, and cannot be fenced");
+    } else if (call != NULL) {
+        call_send(call, &(struct method){path, &strongroom__v1__erase_response__descriptor},
+                  CALL_WRITE, &request.base, then);
+    }
+    return call_run(client, call, ret);
+}
+
+enum strongroom_code strongroom_erase(struct strongroom *client, struct strongroom_bytes subject,
+                                      const char *reason, const struct strongroom_options *options,
+                                      const struct strongroom_result **ret)
+{
+    return change(client, "/strongroom.v1.Erasure/Erase", on_requested, subject, reason, options,
+                  ret);
+}
+
+enum strongroom_code strongroom_erase_cancel(struct strongroom *client,
+                                             struct strongroom_bytes subject, const char *reason,
+                                             const struct strongroom_options *options,
+                                             const struct strongroom_result **ret)
+{
+    return change(client, "/strongroom.v1.Erasure/Cancel", on_canceled, subject, reason, options,
+                  ret);
+}
