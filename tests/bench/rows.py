@@ -7,12 +7,13 @@ result, and returns a dictionary with the figure as "value".
 
 import concurrent.futures
 import dataclasses
+import json
 import os
 import signal
 import time
 import typing
 
-from clusters import NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_cache, read_into_cache, require, run
+from clusters import BUILD, NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_cache, read_into_cache, require, run
 
 KB, MB = 1 << 10, 1 << 20
 RECORD = 2 * KB
@@ -129,20 +130,22 @@ def failover(cluster, options, number):
 
 
 def blobs(cluster, options, verb):
-    """Transfers one blob with the command. The value is MiB per second, to compare with the puts of 1 MB."""
-    size, source = max(int(200 * options.scale), 8), cluster.dir / "blob"
-    command = [BUILD / "client" / "strongroom", "blob", "--endpoints", ",".join(map(cluster.address, VOTERS)),
-               *cluster.credentials]
+    """Transfers one blob with the command. Its chunks are the values that the puts of 1 MB write, because
+    compression dominates both. The value is chunks per second."""
+    count, source = key_space(cluster, options, MB)["keys"], cluster.dir / "blob"
+    command = [BUILD / "client" / "strongroom", "--endpoints", ",".join(map(cluster.address, VOTERS)), *cluster.credentials]
     if not source.exists():
-        source.write_bytes(os.urandom(size * MB))
+        values = (json.loads(line).get("value", "") for line in run(*command, "export").splitlines())
+        source.write_text("".join([value for value in values if len(value) == MB][:count]))
+    require(source.stat().st_size == count * MB, "the values of 1 MB were not found")
     if verb == "put" or "blob" not in cluster.filled:
-        result = cluster.filled["blob"] = timed(cluster, lambda: run(*command, "put", "blob", "--file", source))
+        result = cluster.filled["blob"] = timed(cluster, lambda: run(*command, "blob", "put", "blob", "--file", source))
     copy = source.with_name("copy")
-    download = timed(cluster, lambda: run("sh", "-c", '"$@" > "$0"', copy, *command, "get", "blob"))
+    download = timed(cluster, lambda: run("sh", "-c", '"$@" > "$0"', copy, *command, "blob", "get", "blob"))
     require(copy.read_bytes() == source.read_bytes(), "the blob differs from its source")
     copy.unlink()
     result = result if verb == "put" else download
-    return {"value": size / result["value"], "cpu_us": result["cpu_us"] / size}
+    return {"value": count / result["value"], "cpu_us": result["cpu_us"] / count}
 
 
 # ---- The large set ----

@@ -152,6 +152,53 @@ static void use_leases(struct strongroom *client)
     RETRY(release, client, &lock);
 }
 
+static void use_indexes(struct strongroom *client)
+{
+    const struct strongroom_index index = {T("i"), {large.data, 32}};
+    const struct strongroom_term terms[] = {{&index, T("old")}, {&index, T("new")}};
+    RETRY(indexed_put, client, T("p"), large, &terms[0], 1);
+    RETRY(indexed_put, client, T("p"), large, &terms[1], 1);
+    RETRY(lookup, client, terms[1], T(""));
+    assert_int_equal(result->record_count, 1);
+    RETRY(indexed_delete, client, T("p"));
+    flags = STRONGROOM_PREFIX;
+    RETRY(get, client, T("i/"));
+    assert_int_equal(result->count, 0);
+}
+
+/* A failed upload cannot continue, so this returns false. */
+static bool try_upload(struct strongroom *client)
+{
+    struct strongroom_blob *blob = NULL;
+    (void)strongroom_blob_create(client, T("blob"), 0, &blob, NULL, NULL);
+    (void)strongroom_blob_write(blob, large, NULL, NULL);
+    enum strongroom_code code = strongroom_blob_commit(blob, NULL, &kept[kept_count++]);
+    if (code == STRONGROOM_OUTCOME_UNKNOWN) {
+        code =
+            strongroom_blob_commit(blob, WITH(.repeat = &kept[kept_count - 1]->request_id), NULL);
+        assert_int_equal(code, STRONGROOM_OK);
+    }
+    strongroom_blob_close(blob);
+    return code == STRONGROOM_OK;
+}
+
+static void use_blobs(struct strongroom *client)
+{
+    struct strongroom_blob *blob = NULL;
+    assert_true(try_upload(client) || (allocations >= failing && try_upload(client)));
+    if (strongroom_blob_open(client, T("blob"), &blob, NULL, NULL) == STRONGROOM_NO_MEMORY) {
+        strongroom_blob_close(blob);
+        RETRY(blob_open, client, T("blob"), &blob);
+    }
+    for (int64_t offset = 1; offset <= 2; offset++) {
+        RETRY(blob_read, blob, offset, SIZE_MAX);
+        assert_int_equal(result->data.size, large.size - (size_t)offset);
+    }
+    strongroom_blob_close(blob);
+    RETRY(blob_delete, client, T("blob"));
+    assert_int_equal(result->count, 1);
+}
+
 /* Returns whether an allocation failed. Without @use, the failure is in opening or connecting. */
 static bool run_with_failure(void (*use)(struct strongroom *), long number)
 {
@@ -181,8 +228,8 @@ static bool run_with_failure(void (*use)(struct strongroom *), long number)
 
 TEST(any_allocation_may_fail)
 {
-    void (*const uses[])(struct strongroom *) = {NULL,        use_cluster, use_keys,
-                                                 use_records, use_streams, use_leases};
+    void (*const uses[])(struct strongroom *) = {NULL,        use_cluster, use_keys,    use_records,
+                                                 use_streams, use_leases,  use_indexes, use_blobs};
     open_db(NULL);
     close_db(NULL);
     for (size_t i = 0; i < sizeof(uses) / sizeof(uses[0]); i++) {
