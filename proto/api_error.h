@@ -186,6 +186,8 @@ enum sr_grpc_code {
       "strongroom: an etcd snapshot is unencrypted and requires the role `export`, which even "    \
       "root must be granted")                                                                      \
     X(TIME_COMPACTED, OUT_OF_RANGE, "strongroom: the history of that time has been compacted")     \
+    X(ATTRIBUTION_REQUIRED, PERMISSION_DENIED,                                                     \
+      "strongroom: a role requires the metadata on-behalf-of and purpose for these keys")          \
     X(PAGE_TOKEN, INVALID_ARGUMENT, "strongroom: page_token: it is not from this request")         \
     X(COMPRESSION_INVALID, INTERNAL, "strongroom: invalid sizes of compressed values")
 

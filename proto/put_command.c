@@ -106,6 +106,7 @@ static bool unpack_caller(struct sr_bytes packed, struct sr_put_command *ret)
     caller->user = take_name(&reader, 1, ret->user);
     caller->password_revision = take_number(&reader, 2, UINT64_MAX);
     caller->administrator = take_number(&reader, 3, 1) != 0;
+    caller->is_attributed = take_number(&reader, 4, 1) != 0;
     return is_consumed(&reader);
 }
 
@@ -128,6 +129,7 @@ bool sr_put_command_unpack(struct sr_bytes packed, struct sr_put_command *ret)
     command->subjects_known = take_number(&reader, 22, 1) != 0;
     command->request_digest = take_fixed(&reader, 23);
     command->plain_sizes = take_bytes(&reader, 25);
+    command->attribution = take_bytes(&reader, 26);
     reader.failed |= command->request_id.len != 0 && command->request_id.len != SR_REQUEST_ID_BYTES;
     return is_consumed(&reader) && put.data != NULL && unpack_put(put, ret) &&
            (caller.data == NULL || unpack_caller(caller, ret));

@@ -304,6 +304,23 @@ bool call_advance(struct call *call)
 
 /* ---- Entry and exit of public calls ---- */
 
+static struct strongroom_bytes text_or_empty(const char *text)
+{
+    return strongroom_text(text != NULL ? text : "");
+}
+
+const struct strongroom_caller *call_copy_caller(struct call *call, struct sr_arena *arena,
+                                                 const struct strongroom_caller *caller)
+{
+    struct strongroom_caller *copy = caller == NULL ? NULL : call_alloc(call, arena, sizeof(*copy));
+    if (copy != NULL) {
+        copy->on_behalf_of = call_copy(call, arena, text_or_empty(caller->on_behalf_of));
+        copy->purpose = call_copy(call, arena, text_or_empty(caller->purpose));
+        copy->correlation_id = call_copy(call, arena, text_or_empty(caller->correlation_id));
+    }
+    return call_is_ok(call) ? copy : NULL;
+}
+
 static enum strongroom_code apply_options(struct call *call,
                                           const struct strongroom_options *options)
 {
@@ -323,6 +340,10 @@ static enum strongroom_code apply_options(struct call *call,
             call, &call->scratch,
             (struct strongroom_bytes){(const char *)options->fence, sizeof(*options->fence)});
     }
+    if (!client_caller_is_valid(options->caller)) {
+        return STRONGROOM_INVALID;
+    }
+    call->caller = call_copy_caller(call, &call->scratch, options->caller);
     return call_is_ok(call) ? STRONGROOM_OK : STRONGROOM_NO_MEMORY;
 }
 

@@ -86,6 +86,7 @@ struct call {
     void *arg;
     uint32_t flags; /* of the options */
     const struct strongroom_lock *fence;
+    const struct strongroom_caller *caller; /* NULL: the client's; must outlive each send */
     uint64_t deadline_ms;
     uint64_t wake_ms; /* delayed or parked until then */
 
@@ -158,6 +159,9 @@ void call_park(struct call *call, struct sr_list *list, uint64_t wake_ms, call_s
  * fail the call and return NULL. */
 void *call_alloc(struct call *call, struct sr_arena *arena, size_t size);
 char *call_copy(struct call *call, struct sr_arena *arena, struct strongroom_bytes bytes);
+/* The same for @caller, which may be NULL. */
+const struct strongroom_caller *call_copy_caller(struct call *call, struct sr_arena *arena,
+                                                 const struct strongroom_caller *caller);
 /* Unpack @packed into `response`. False: the call has failed. */
 bool call_unpack(struct call *call, const ProtobufCMessageDescriptor *descriptor,
                  struct sr_bytes packed);

@@ -47,6 +47,7 @@ struct strongroom {
     bool only_endpoints;
     bool is_plain; /* http:// */
     char zone[256];
+    char on_behalf_of[256], purpose[256], correlation_id[256]; /* of config->caller */
     struct credentials credentials;
     struct login login;
 
@@ -107,6 +108,8 @@ void client_read_clock(struct strongroom *client);
  * a random jitter of up to half. */
 uint64_t client_backoff_ms(struct strongroom *client, unsigned tries, unsigned initial_ms,
                            unsigned max_ms);
+/* Whether @caller, which may be NULL, can be sent as metadata. */
+bool client_caller_is_valid(const struct strongroom_caller *caller);
 /* Fill in a new @client from @config. SR_INVALID names the field. SR_LIMIT: no memory. */
 int client_configure(struct strongroom *client, const struct strongroom_config *config,
                      struct sr_err *err);

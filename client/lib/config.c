@@ -6,8 +6,22 @@
 #include <string.h>
 
 #include "client/lib/endpoint.h"
+#include "proto/attribution.h"
 
 #define CONFIGURED_ENDPOINTS_MAX 32
+
+bool client_caller_is_valid(const struct strongroom_caller *caller)
+{
+    for (size_t i = 0; caller != NULL && i < 3; i++) {
+        const char *text = i == 0   ? caller->on_behalf_of
+                           : i == 1 ? caller->purpose
+                                    : caller->correlation_id;
+        if (text != NULL && !sr_attribution_is_valid(sr_bytes_of(text))) {
+            return false;
+        }
+    }
+    return true;
+}
 
 static const char *setting(const struct strongroom_config *config, const char *value,
                            const char *variable)
@@ -51,6 +65,13 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
                         struct sr_err *err)
 {
     struct pem_paths *paths = &client->credentials.paths;
+    struct strongroom_caller caller =
+        config->caller != NULL ? *config->caller : (struct strongroom_caller){0};
+    if (!client_caller_is_valid(&caller)) {
+        return sr_err_set(err, SR_INVALID,
+                          "on-behalf-of, purpose, and correlation ID must each have "
+                          "at most 255 printable ASCII characters, without a space at either end");
+    }
 #define TEXT(field, variable, to)                                                                  \
     {                                                                                              \
 #field, setting(config, config->field, "STRONGROOM_" variable), to, sizeof(to)             \
@@ -67,6 +88,12 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
         TEXT(user, "USER", client->login.user),
         TEXT(password, "PASSWORD", client->login.password),
         TEXT(zone, "ZONE", client->zone),
+        {"caller", caller.on_behalf_of != NULL ? caller.on_behalf_of : "", client->on_behalf_of,
+         sizeof(client->on_behalf_of)},
+        {"caller", caller.purpose != NULL ? caller.purpose : "", client->purpose,
+         sizeof(client->purpose)},
+        {"caller", caller.correlation_id != NULL ? caller.correlation_id : "",
+         client->correlation_id, sizeof(client->correlation_id)},
     };
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         if (memccpy(texts[i].to, texts[i].value, 0, texts[i].capacity) == NULL) {

@@ -336,6 +336,24 @@ static nghttp2_nv hex_header(const char *name, const uint8_t *bytes, char text[H
     return header(name, text, NGHTTP2_NV_FLAG_NO_INDEX);
 }
 
+/* Writes up to three headers to @out, and returns their number. */
+static size_t add_caller(const struct call *call, nghttp2_nv *out)
+{
+    static const char *const names[] = {"on-behalf-of", "purpose", "correlation-id"};
+    const struct strongroom *client = call->client;
+    const struct strongroom_caller *caller = call->caller;
+    const char *texts[] = {caller != NULL ? caller->on_behalf_of : client->on_behalf_of,
+                           caller != NULL ? caller->purpose : client->purpose,
+                           caller != NULL ? caller->correlation_id : client->correlation_id};
+    size_t count = 0;
+    for (size_t i = 0; i < 3; i++) {
+        if (*texts[i] != 0) {
+            out[count++] = header(names[i], texts[i], NGHTTP2_NV_FLAG_NO_INDEX);
+        }
+    }
+    return count;
+}
+
 static int32_t submit_request(struct endpoint *endpoint, struct call *call)
 {
     const uint8_t constant = NGHTTP2_NV_FLAG_NO_COPY_VALUE;
@@ -343,7 +361,7 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
     char id[HEX_BYTES];
     char tag[HEX_BYTES];
     size_t count = 6;
-    nghttp2_nv headers[10] = {
+    nghttp2_nv headers[13] = {
         header(":method", "POST", constant),
         header(":scheme", endpoint->address.is_plain ? "http" : "https", constant),
         header(":path", call->method.path, 0),
@@ -363,6 +381,7 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
             headers[count++] = hex_header("strongroom-request-tag", call->tag, tag);
         }
     }
+    count += call_has(call, CALL_PROBE) ? 0 : add_caller(call, headers + count);
     return nghttp2_submit_request(endpoint->connection.session, NULL, headers, count,
                                   &(nghttp2_data_provider){.read_callback = read_request}, call);
 }

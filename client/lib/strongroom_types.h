@@ -57,6 +57,14 @@ struct strongroom_result;
 /* The completion callback of an asynchronous call. @result is valid until it returns. */
 typedef void strongroom_done(void *arg, const struct strongroom_result *result);
 
+/* Who and what a call is for. The audit log records this next to the authenticated user, and a role
+ * can require the first two fields. Each is NULL, or at most 255 printable ASCII characters. */
+struct strongroom_caller {
+    const char *on_behalf_of;   /* the end user, such as an employee's ID */
+    const char *purpose;        /* such as "direct-care" */
+    const char *correlation_id; /* such as a W3C traceparent */
+};
+
 struct strongroom_config {
     /* 1 to 32 endpoints, as in "https://host:port,host:port,[::1]". The default port is 2379.
      * Either all use TLS, or all start with http://, which only etcd serves. */
@@ -81,7 +89,8 @@ struct strongroom_config {
      * with the code REPLACED each time. See "Replacement". */
     strongroom_done *on_replaced;
     void *on_replaced_arg;
-    uint64_t reserved[6];
+    const struct strongroom_caller *caller; /* for the calls without options->caller; copied */
+    uint64_t reserved[5];
 };
 
 /* Identifies one write. You may store it or pass it to another process whose certificate has the
@@ -264,7 +273,9 @@ struct strongroom_options {
     int64_t lease;
     const struct strongroom_lock *fence;        /* fail with EXPIRED unless this lock is held */
     const struct strongroom_request_id *repeat; /* see "Exactly once" */
-    uint64_t reserved[4];
+    /* A stream, cache, or blob keeps the caller of the call that opens it. */
+    const struct strongroom_caller *caller;
+    uint64_t reserved[3];
 };
 
 /* The field that a condition compares. All are 0 for a key that does not exist. */

@@ -44,7 +44,7 @@ static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom_
         return false;
     }
     if (api_audit_is_on(api) || api->env->audit.enabled) {
-        command->client = (ProtobufCBinaryData){call->client.size, api_unconst(call->client.data)};
+        api_audit_fill_client(call, command);
     }
     api_fill_caller(api, call, caller);
     command->user = caller;

@@ -33,13 +33,15 @@ static struct rpc_call *alloc_call(struct rpc_loop *loop)
     }
     loop->free_calls = call->next;
     loop->free_call_count--;
-    *call = (struct rpc_call){.path = call->path,
-                              .content_type = call->content_type,
-                              .encoding = call->encoding,
-                              .token = call->token,
-                              .body = call->body,
-                              .reply = call->reply,
-                              .end_text = call->end_text};
+    *call = (struct rpc_call){
+        .path = call->path,
+        .content_type = call->content_type,
+        .encoding = call->encoding,
+        .token = call->token,
+        .attribution = {.data = call->attribution.data, .capacity = call->attribution.capacity},
+        .body = call->body,
+        .reply = call->reply,
+        .end_text = call->end_text};
     return call;
 }
 
@@ -115,6 +117,7 @@ void rpc_call_destroy(struct rpc_call *call)
     sr_buf_close(&call->content_type);
     sr_buf_close(&call->encoding);
     sr_buf_wipe(&call->token);
+    sr_buf_close(&call->attribution);
     sr_buf_close(&call->body);
     sr_buf_close(&call->reply);
     sr_buf_close(&call->end_text);

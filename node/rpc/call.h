@@ -45,8 +45,9 @@ struct sr_call {
     bool has_request_tag; /* metadata strongroom-request-tag, of the same form */
     uint8_t request_id[16];
     uint8_t request_tag[16];
-    struct sr_bytes client; /* serial number length (u8), certificate serial number, address */
-    bool is_anonymous;      /* the client presented no certificate, and actor is "" */
+    struct sr_bytes client;      /* serial number length (u8), certificate serial number, address */
+    struct sr_bytes attribution; /* packed, from the metadata (proto/attribution.h) */
+    bool is_anonymous;           /* the client presented no certificate, and actor is "" */
     /* If is_anonymous, the service sets this after a valid password or token. Until then, the
      * connection counts as a pending handshake (node/net/handshakes.h). */
     bool *has_logged_in;

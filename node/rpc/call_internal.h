@@ -48,6 +48,8 @@ struct rpc_call {
     bool malformed; /* a repeated pseudo-header, or an invalid path */
     bool timeout_malformed;
     bool request_id_malformed;
+    bool attribution_malformed;
+    struct sr_buf attribution;
     uint64_t timeout_ns;   /* UINT64_MAX: none */
     size_t content_length; /* SIZE_MAX: unknown */
     struct sr_buf path;    /* NUL-terminated */

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "node/rpc/web.h"
+#include "proto/attribution.h"
 
 static bool is(struct sr_bytes bytes, const char *text)
 {
@@ -124,6 +125,34 @@ static void parse_request_tag(struct rpc_call *call, struct sr_bytes value)
     call->request_id_malformed |= !call->call.has_request_tag;
 }
 
+static bool attribute(struct rpc_call *call, enum sr_attribution_field field, struct sr_bytes value)
+{
+    bool is_valid = sr_attribution_add(&call->attribution, field, value);
+    call->call.attribution = (struct sr_bytes){call->attribution.data, call->attribution.size};
+    return is_valid;
+}
+
+static void parse_on_behalf_of(struct rpc_call *call, struct sr_bytes value)
+{
+    call->attribution_malformed |= !attribute(call, SR_ON_BEHALF_OF, value);
+}
+
+static void parse_purpose(struct rpc_call *call, struct sr_bytes value)
+{
+    call->attribution_malformed |= !attribute(call, SR_PURPOSE, value);
+}
+
+static void parse_correlation_id(struct rpc_call *call, struct sr_bytes value)
+{
+    call->attribution_malformed |= !attribute(call, SR_CORRELATION_ID, value);
+}
+
+/* An invalid one is ignored, because tracing libraries add it (W3C Trace Context, 3.2.2). */
+static void parse_traceparent(struct rpc_call *call, struct sr_bytes value)
+{
+    (void)attribute(call, SR_TRACEPARENT, value);
+}
+
 static const struct known_header {
     const char *name;
     void (*parse)(struct rpc_call *call, struct sr_bytes value);
@@ -141,6 +170,10 @@ static const struct known_header {
     {"authorization", parse_authorization, true},
     {"strongroom-request-id", parse_request_id, true},
     {"strongroom-request-tag", parse_request_tag, true},
+    {"on-behalf-of", parse_on_behalf_of, true},
+    {"purpose", parse_purpose, true},
+    {"correlation-id", parse_correlation_id, true},
+    {"traceparent", parse_traceparent, true},
 };
 
 /* Accepts the prefix that etcd's gateway uses for metadata. */
@@ -204,6 +237,12 @@ bool rpc_request_reject_headers(struct rpc_call *call)
         rpc_respond_status(
             call, "200", SR_GRPC_INVALID_ARGUMENT,
             "strongroom: strongroom-request-id and -tag must be 32 hexadecimal digits, or a UUID",
+            false);
+    } else if (call->attribution_malformed) {
+        rpc_respond_status(
+            call, "200", SR_GRPC_INVALID_ARGUMENT,
+            "strongroom: on-behalf-of, purpose, and correlation-id must each have one "
+            "value of at most 255 printable ASCII characters",
             false);
     } else {
         return false;

@@ -3,7 +3,7 @@
  * Encodes, hashes, and parses audit blocks. Each entry is a delta against the previous one in its
  * block:
  *
- *    mask of changed fields u8; time and revision deltas as zigzag varints;
+ *    mask of changed fields u16; time and revision deltas as zigzag varints;
  *    each changed field as size varint and bytes
  */
 #include "storage/audit/block.h"
@@ -83,7 +83,8 @@ bool sr_audit_builder_add(struct sr_audit_builder *builder, const struct sr_audi
         (void)sr_buf_extend(out, FRAME_BYTES);
     }
     size_t mask_at = out->size;
-    sr_buf_append_u8(out, 0);
+    uint16_t mask = 0;
+    sr_buf_append_u16(out, 0);
     append_difference(out, &builder->time_ms, entry->time_ms);
     append_difference(out, &builder->revision, entry->revision);
     for (unsigned i = 0; i < SR_AUDIT_FIELDS; i++) {
@@ -92,13 +93,14 @@ bool sr_audit_builder_add(struct sr_audit_builder *builder, const struct sr_audi
         field.size = field.size < max ? field.size : max;
         if (!sr_bytes_equal(field, (struct sr_bytes){out->data + builder->fields[i].at,
                                                      builder->fields[i].size})) {
-            out->data[mask_at] |= (uint8_t)(1u << i);
+            mask |= (uint16_t)(1u << i);
             append_varint(out, field.size);
             builder->fields[i].at = out->size;
             builder->fields[i].size = field.size;
             sr_buf_append(out, field.data, field.size);
         }
     }
+    sr_put_u16(out->data + mask_at, mask);
     builder->count++;
     return out->size >= FULL_BYTES;
 }
@@ -193,7 +195,7 @@ int sr_audit_block_each(const struct sr_audit_block *block, sr_audit_each *each,
                                            block->bytes.size - FRAME_BYTES - SR_AUDIT_HASH_BYTES);
     struct sr_audit_entry entry = {.number = block->first};
     for (; entry.number <= block->end.number; entry.number++) {
-        unsigned mask = sr_read_u8(&reader);
+        unsigned mask = sr_read_u16(&reader);
         entry.time_ms += read_difference(&reader);
         entry.revision += read_difference(&reader);
         for (unsigned i = 0; i < SR_AUDIT_FIELDS; i++) {

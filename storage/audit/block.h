@@ -48,6 +48,10 @@ enum sr_audit_field {
     SR_AUDIT_ADDRESS,
     SR_AUDIT_OUTCOME, /* "ok", "admitted", or the name of an error */
     SR_AUDIT_DETAIL,
+    SR_AUDIT_ON_BEHALF_OF, /* this and the next two are stated by the client (proto/attribution.h)
+                            */
+    SR_AUDIT_PURPOSE,
+    SR_AUDIT_CORRELATION_ID,
     SR_AUDIT_KEYS, /* key_list.h */
     SR_AUDIT_FIELDS
 };

@@ -449,6 +449,14 @@ bool sr_subjects_are_destroyed(struct sr_subjects *table, uint32_t epoch)
     return destroyed;
 }
 
+uint32_t sr_subjects_epoch(struct sr_subjects *table)
+{
+    pthread_rwlock_rdlock(&table->lock);
+    uint32_t epoch = table->point.epoch;
+    pthread_rwlock_unlock(&table->lock);
+    return epoch;
+}
+
 void sr_subjects_measure(struct sr_subjects *table, uint64_t *ret_subjects, uint64_t *ret_bytes)
 {
     pthread_rwlock_rdlock(&table->lock);

@@ -64,6 +64,8 @@ int sr_subjects_unpack(struct sr_subjects *table, uint32_t epoch, struct sr_byte
 
 /* ---- Any thread ---- */
 
+/* Returns the current epoch, which may not be published yet. */
+uint32_t sr_subjects_epoch(struct sr_subjects *table);
 /* Returns the state of the key of @subject or, with epoch 0, whether the subject was ever erased.
  * If there is a key, copies it to @ret_key (may be NULL), which the caller wipes. */
 enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct sr_subject *subject,

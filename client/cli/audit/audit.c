@@ -231,8 +231,38 @@ static int audit_apply_policy(struct audit *audit)
                : audit_show_status(audit);
 }
 
+static int search_after(struct audit *audit, const struct audit_follow *options)
+{
+    if (audit->file_count > 0 || option_is_set(audit->ctx, "--from") ||
+        audit->log.anchors.size > 0) {
+        return command_usage(audit, "--follow, --cursor, and --after read a node: they cannot be "
+                                    "combined with a FILE, --from, --manifests, or --anchor");
+    }
+    int status = audit_log_add_node(&audit->log, audit->remote, &audit->err);
+    status = status == SR_OK ? check_signers(audit) : status;
+    if (status == SR_OK) {
+        status =
+            audit_follow(audit->remote, &audit->log.copies[0]->checkpoint, options, &audit->err);
+    }
+    if (status == SR_LIMIT || status == SR_NETWORK) {
+        return output_failure(
+            audit->command, EXIT_FAILED,
+            status == SR_LIMIT ? "search the missing entries with --from, and continue with --after"
+                               : "check `strongroom status`, and try again",
+            "%s", audit->err.text);
+    }
+    return status == SR_OK ? EXIT_DONE : audit_fail(audit);
+}
+
 static int audit_search(struct audit *audit)
 {
+    struct audit_follow options = {.query = &audit->query,
+                                   .after = (uint64_t)option_number(audit->ctx, "--after", 0),
+                                   .cursor_path = option_text(audit->ctx, "--cursor", NULL),
+                                   .waits = option_is_set(audit->ctx, "--follow")};
+    if (options.waits || options.cursor_path != NULL || options.after > 0) {
+        return search_after(audit, &options);
+    }
     int status = audit->file_count > 0
                      ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
                      : audit_log_add_node(&audit->log, audit->remote, &audit->err);
@@ -395,6 +425,12 @@ static const struct command_option search_options[] = {
     OPTION("--until TIME", "only entries up to this time"),
     OPTION("--operation NAME",
            "only this operation, such as put or auth.login, or group, such as auth"),
+    OPTION("--on-behalf-of NAME", "only entries for this end user", .key = "--end-user"),
+    OPTION("--purpose TEXT", "only entries with this purpose", .key = "--with-purpose"),
+    OPTION("--correlation-id ID", "only entries with this correlation ID or W3C trace ID"),
+    OPTION("--after ENTRY", "only entries after this number", .max = INT64_MAX),
+    OPTION("--cursor FILE", "continue after the position in FILE, and store the new one there"),
+    OPTION("--follow", "keep printing new entries"),
     OPTION("--denied", "only requests that were denied or failed"),
     OPTION("--login NAME", "log in as this user (--user in other commands)", .key = "--user"),
     OPTION("--tls-key FILE", "private key of the client certificate (--key in other commands)",
@@ -421,7 +457,8 @@ static const struct command_option moved_options[] = {
 
 const struct command audit_commands[] = {
     GROUP("audit", "search, export, and verify the audit log",
-          "The audit log records who did what, and is available to administrators. Given a FILE "
+          "The audit log records who did what, and is available to administrators and to the role "
+          "audit. Given a FILE "
           "from `audit export`, search and verify need no node. If the log is not intact, they "
           "report where, and exit with 1."),
     COMMAND("audit search", "[FILE]", run_audit, "print matching entries",

@@ -57,6 +57,9 @@ void audit_log_close(struct audit_log *log);
 /* Fields that are NULL or 0 match everything. */
 struct audit_query {
     const char *user; /* or the name of a certificate */
+    const char *on_behalf_of;
+    const char *purpose;
+    const char *correlation_id; /* or the trace ID of a traceparent */
     const char *key;
     bool is_prefix;
     const char *operation; /* "auth.login", or all of "auth" */
@@ -77,5 +80,19 @@ int audit_log_search(struct audit_log *log, const struct audit_query *query, sr_
 json_t *audit_entry_json(const struct sr_audit_entry *entry);
 /* Prints @entry as one line in the selected output format. @arg is unused. */
 void audit_entry_print(void *arg, const struct sr_audit_entry *entry);
+
+/* ---- audit_follow.c ---- */
+
+struct audit_follow {
+    const struct audit_query *query;
+    uint64_t after;          /* omit the entries up to this number */
+    const char *cursor_path; /* continue after the position in this file, and update it; or NULL */
+    bool waits;              /* for new entries, until SIGINT or SIGTERM */
+};
+
+/* Prints the matching entries that @remote has after a position. @checkpoint is a current one.
+ * SR_LIMIT: the nodes no longer have the next entry. SR_CORRUPT: their log does not continue it. */
+int audit_follow(struct sr_remote *remote, const struct sr_audit_checkpoint *checkpoint,
+                 const struct audit_follow *options, struct sr_err *err);
 
 #endif

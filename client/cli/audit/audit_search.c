@@ -13,7 +13,8 @@
 #include "storage/audit/key_list.h"
 
 static const char *const field_names[SR_AUDIT_KEYS] = {
-    "operation", "user", "certificate", "serial", "address", "outcome", "detail"};
+    "operation", "user",   "certificate",  "serial",  "address",
+    "outcome",   "detail", "on_behalf_of", "purpose", "correlation_id"};
 
 static bool field_equals(const struct sr_audit_entry *entry, enum sr_audit_field field,
                          const char *text)
@@ -30,12 +31,23 @@ static bool is_operation(struct sr_bytes operation, const char *wanted)
     return sr_bytes_equal(operation, sr_bytes_of(wanted));
 }
 
+/* A traceparent is "VV-", a trace ID of 32 digits, "-", and a part that differs for each call. */
+static bool is_correlated(struct sr_bytes id, const char *wanted)
+{
+    return sr_bytes_equal(id, sr_bytes_of(wanted)) ||
+           (id.size > 35 && id.data[2] == '-' && id.data[35] == '-' &&
+            sr_bytes_equal((struct sr_bytes){id.data + 3, 32}, sr_bytes_of(wanted)));
+}
+
 int audit_query_parse(const struct command_context *ctx, struct audit_query *query)
 {
     const char *since = option_text(ctx, "--since", NULL);
     const char *until = option_text(ctx, "--until", NULL);
     *query = (struct audit_query){
         .user = option_text(ctx, "--actor", NULL),
+        .on_behalf_of = option_text(ctx, "--end-user", NULL),
+        .purpose = option_text(ctx, "--with-purpose", NULL),
+        .correlation_id = option_text(ctx, "--correlation-id", NULL),
         .key = option_text(ctx, "--prefix", option_text(ctx, "--record", NULL)),
         .is_prefix = option_is_set(ctx, "--prefix"),
         .operation = option_text(ctx, "--operation", NULL),
@@ -59,6 +71,11 @@ bool audit_query_matches(const struct audit_query *query, const struct sr_audit_
            (query->until_ms == 0 || entry->time_ms <= query->until_ms) &&
            (query->user == NULL || field_equals(entry, SR_AUDIT_USER, query->user) ||
             field_equals(entry, SR_AUDIT_ACTOR, query->user)) &&
+           (query->on_behalf_of == NULL ||
+            field_equals(entry, SR_AUDIT_ON_BEHALF_OF, query->on_behalf_of)) &&
+           (query->purpose == NULL || field_equals(entry, SR_AUDIT_PURPOSE, query->purpose)) &&
+           (query->correlation_id == NULL ||
+            is_correlated(entry->fields[SR_AUDIT_CORRELATION_ID], query->correlation_id)) &&
            (query->operation == NULL ||
             is_operation(entry->fields[SR_AUDIT_OPERATION], query->operation)) &&
            !(query->only_denied && (field_equals(entry, SR_AUDIT_OUTCOME, "ok") ||
@@ -145,6 +162,22 @@ json_t *audit_entry_json(const struct sr_audit_entry *entry)
     return object;
 }
 
+/* What a client has stated is quoted, so that it cannot pass for further fields. */
+static void print_field(unsigned field, struct strongroom_bytes text)
+{
+    printf(field == SR_AUDIT_DETAIL ? " %s: " : " %s=", field_names[field]);
+    if (field < SR_AUDIT_ON_BEHALF_OF) {
+        text_print(text, false);
+        return;
+    }
+    putchar('"');
+    for (size_t i = 0; i < text.size; i++) {
+        fputs(text.data[i] == '"' ? "\"" : "", stdout);
+        text_print((struct strongroom_bytes){text.data + i, 1}, false);
+    }
+    putchar('"');
+}
+
 void audit_entry_print(void *arg, const struct sr_audit_entry *entry)
 {
     char time[SR_RFC3339_CHARS];
@@ -161,8 +194,7 @@ void audit_entry_print(void *arg, const struct sr_audit_entry *entry)
            entry->revision);
     for (unsigned i = 0; i < SR_AUDIT_KEYS; i++) {
         if (entry->fields[i].size > 0) {
-            printf(i == SR_AUDIT_DETAIL ? " %s: " : " %s=", field_names[i]);
-            text_print(field_text(entry, i, hex), false);
+            print_field(i, field_text(entry, i, hex));
         }
     }
     while (sr_audit_keys_next(&reader, &key)) {

@@ -14,12 +14,12 @@
 /* ---- Users ---- */
 
 static void add_permission(json_t *rows, const char *user, const char *role,
-                           const Authpb__Permission *permission)
+                           const Authpb__Permission *permission, const char *access)
 {
     const char *range = auth_kind_of_range(permission);
     report_add_row(rows, "{so so ss ss so so}", "user", report_json_text(user), "role",
-                   report_json_text(role), "access", auth_access_name(permission), "range", range,
-                   "key", report_json_bytes(permission->key.data, permission->key.len), "end",
+                   report_json_text(role), "access", access, "range", range, "key",
+                   report_json_bytes(permission->key.data, permission->key.len), "end",
                    strcmp(range, "end") == 0
                        ? report_json_bytes(permission->range_end.data, permission->range_end.len)
                        : json_null());
@@ -38,7 +38,18 @@ static void add_role(struct report *report, json_t *rows, const char *user, char
         report_call(report, AUTH_SERVICE "RoleGet", &request.base,
                     &etcdserverpb__auth_role_get_response__descriptor);
     for (size_t i = 0; response != NULL && i < response->n_perm; i++) {
-        add_permission(rows, user, role, response->perm[i]);
+        add_permission(rows, user, role, response->perm[i], auth_access_name(response->perm[i]));
+    }
+    Strongroom__V1__RoleRulesRequest rules_request = STRONGROOM__V1__ROLE_RULES_REQUEST__INIT;
+    rules_request.role = role;
+    const Strongroom__V1__RoleRulesResponse *rules =
+        report_call(report, "/strongroom.v1.Auth/RoleRules", &rules_request.base,
+                    &strongroom__v1__role_rules_response__descriptor);
+    for (size_t i = 0; rules != NULL && i < rules->n_rules; i++) {
+        const Strongroom__V1__Rule *rule = rules->rules[i];
+        add_permission(rows, user, role,
+                       &(Authpb__Permission){.key = rule->key, .range_end = rule->range_end},
+                       auth_rule_name(rule));
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include "client/cli/core/command.h"
 #include "proto/auth.pb-c.h"
+#include "proto/strongroom.pb-c.h"
 
 #define AUTH_SERVICE "/etcdserverpb.Auth/"
 
@@ -20,6 +21,8 @@ int auth_print_names(const char *field, char *const *names, size_t count);
 /* Return "read", "write", or "readwrite"; and the option that selects the range, or "key". */
 const char *auth_access_name(const Authpb__Permission *permission);
 const char *auth_kind_of_range(const Authpb__Permission *permission);
+/* Returns "erase" or "require-attribution". */
+const char *auth_rule_name(const Strongroom__V1__Rule *rule);
 /* Appends the range end for the keys that start with @prefix to @end, which must be empty. */
 void auth_prefix_end(struct strongroom_bytes prefix, struct sr_buf *end);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/cli/auth/auth.h"
+#include "proto/strongroom.pb-c.h"
 
 #define ACCESS_COUNT 3
 static const char *const accesses[ACCESS_COUNT] = {"read", "write",
@@ -43,8 +44,38 @@ static Authpb__Permission permission_from_args(const struct command_context *ctx
     return permission;
 }
 
+/* By Rule.Kind. */
+static const char *const rule_names[] = {"?", "erase", "require-attribution"};
+
+static int change_rule(struct command_context *ctx, Strongroom__V1__Rule__Kind kind, bool revokes)
+{
+    struct sr_buf end = {0};
+    Authpb__Permission range = permission_from_args(ctx, &end);
+    Strongroom__V1__Rule rule = STRONGROOM__V1__RULE__INIT;
+    Strongroom__V1__RoleChangeRuleRequest request = STRONGROOM__V1__ROLE_CHANGE_RULE_REQUEST__INIT;
+    rule.kind = kind;
+    rule.key = range.key;
+    rule.range_end = range.range_end;
+    request.role = ctx->args[0];
+    request.rule = &rule;
+    request.revoke = revokes;
+    int code = auth_change(ctx, "/strongroom.v1.Auth/RoleChangeRule", &request.base,
+                           revokes ? "no longer has the rule" : "has the rule");
+    sr_buf_close(&end);
+    return code;
+}
+
+static int require_attribution(struct command_context *ctx)
+{
+    return change_rule(ctx, STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION,
+                       option_is_set(ctx, "--remove"));
+}
+
 static int grant_permission(struct command_context *ctx)
 {
+    if (strcmp(ctx->args[1], "erase") == 0) {
+        return change_rule(ctx, STRONGROOM__V1__RULE__KIND__ERASE, false);
+    }
     unsigned access = 0;
     while (access + 1 < ACCESS_COUNT && strcmp(ctx->args[1], accesses[access]) != 0) {
         access++;
@@ -64,6 +95,9 @@ static int grant_permission(struct command_context *ctx)
 
 static int revoke_permission(struct command_context *ctx)
 {
+    if (option_is_set(ctx, "--erase")) {
+        return change_rule(ctx, STRONGROOM__V1__RULE__KIND__ERASE, true);
+    }
     struct sr_buf end = {0};
     Authpb__Permission permission = permission_from_args(ctx, &end);
     Etcdserverpb__AuthRoleRevokePermissionRequest request =
@@ -82,6 +116,13 @@ const char *auth_access_name(const Authpb__Permission *permission)
     return (unsigned)permission->permtype < ACCESS_COUNT ? accesses[permission->permtype] : "?";
 }
 
+const char *auth_rule_name(const Strongroom__V1__Rule *rule)
+{
+    return rule_names[(unsigned)rule->kind <= STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION
+                          ? rule->kind
+                          : 0];
+}
+
 const char *auth_kind_of_range(const Authpb__Permission *permission)
 {
     struct strongroom_bytes key = {(const char *)permission->key.data, permission->key.len};
@@ -97,12 +138,12 @@ const char *auth_kind_of_range(const Authpb__Permission *permission)
     return end.len == 1 && end.data[0] == 0 ? "from-key" : "end";
 }
 
-static void print_permission(struct output_table *table, const Authpb__Permission *permission)
+static void print_permission(struct output_table *table, const Authpb__Permission *permission,
+                             const char *access)
 {
     struct strongroom_bytes key = {(const char *)permission->key.data, permission->key.len};
     struct strongroom_bytes end = {(const char *)permission->range_end.data,
                                    permission->range_end.len};
-    const char *access = auth_access_name(permission);
     const char *kind = auth_kind_of_range(permission);
     bool has_end = strcmp(kind, "end") == 0;
     if (output_is_json()) {
@@ -133,10 +174,25 @@ static int get_role(struct command_context *ctx)
         output_table_open(&table, titles, 3);
     }
     for (size_t i = 0; i < response->n_perm; i++) {
-        print_permission(&table, response->perm[i]);
+        print_permission(&table, response->perm[i], auth_access_name(response->perm[i]));
+    }
+    Strongroom__V1__RoleRulesRequest role = STRONGROOM__V1__ROLE_RULES_REQUEST__INIT;
+    enum sr_grpc_code code = SR_GRPC_OK;
+    struct sr_err err = {0};
+    role.role = request.role;
+    const Strongroom__V1__RoleRulesResponse *rules = (const void *)sr_remote_call(
+        &ctx->remote, "/strongroom.v1.Auth/RoleRules", REMOTE_READ, &role.base,
+        &strongroom__v1__role_rules_response__descriptor, &code, &err);
+    for (size_t i = 0; rules != NULL && i < rules->n_rules; i++) {
+        const Strongroom__V1__Rule *rule = rules->rules[i];
+        print_permission(&table,
+                         &(Authpb__Permission){.key = rule->key, .range_end = rule->range_end},
+                         auth_rule_name(rule));
     }
     output_table_close(&table);
-    return EXIT_DONE;
+    return rules != NULL || code == SR_GRPC_UNIMPLEMENTED /* etcd */ ? EXIT_DONE
+                                                                     : sr_remote_fail(&ctx->remote,
+                                                                                      &err);
 }
 
 static int add_role(struct command_context *ctx)
@@ -169,10 +225,20 @@ const struct command role_commands[] = {
     COMMAND("role add", "NAME", add_role, "create a role", "", REMOTE_OPTIONS),
     COMMAND("role get", "NAME", get_role, "print the permissions of a role", "", REMOTE_OPTIONS),
     COMMAND("role delete", "NAME", delete_role, "delete a role", "", REMOTE_OPTIONS),
-    COMMAND("role grant-permission", "NAME read|write|readwrite KEY", grant_permission,
-            "grant a role access to keys", "", key_range_options, REMOTE_OPTIONS),
+    COMMAND("role grant-permission", "NAME read|write|readwrite|erase KEY", grant_permission,
+            "grant a role access to keys",
+            "With erase, its users may request, cancel, and query the erasure of subjects in the "
+            "range.",
+            key_range_options, REMOTE_OPTIONS),
     COMMAND("role revoke-permission", "NAME KEY", revoke_permission,
-            "revoke a permission, specified as it was granted", "", key_range_options,
+            "revoke a permission, specified as it was granted", "",
+            OPTIONS(OPTION("--erase", "revoke erase, instead of read and write")),
+            key_range_options, REMOTE_OPTIONS),
+    COMMAND("role require-attribution", "NAME KEY", require_attribution,
+            "require a role's calls to name their end user and purpose",
+            "Denies the calls of the role's users that access these keys without on-behalf-of and "
+            "purpose.",
+            OPTIONS(OPTION("--remove", "remove the requirement")), key_range_options,
             REMOTE_OPTIONS),
     COMMAND("role list", "", list_roles, "list all roles", "", REMOTE_OPTIONS),
     {0}};

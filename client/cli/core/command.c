@@ -31,6 +31,8 @@ const struct command_option client_options[] = {
            "read the password from its first line (STRONGROOM_PASSWORD_FILE; default: "
            "STRONGROOM_PASSWORD, or a prompt)"),
     OPTION("--password TEXT", NULL),
+    OPTION("--on-behalf-of NAME", "record this end user in the audit log"),
+    OPTION("--purpose TEXT", "record this purpose in the audit log"),
     OPTION("--timeout SECONDS", "request timeout, 1 to 600 (STRONGROOM_TIMEOUT; default: 10)"),
     {0}};
 
@@ -153,6 +155,8 @@ static int prepare_remote(struct command_context *ctx)
     struct sr_remote *remote = &ctx->remote;
     remote->profile = option_text(ctx, "--profile", NULL);
     remote->node_config = option_text(ctx, "--node-config", NULL);
+    remote->caller.on_behalf_of = option_text(ctx, "--on-behalf-of", NULL);
+    remote->caller.purpose = option_text(ctx, "--purpose", NULL);
     for (size_t i = 0; i < SETTING_COUNT; i++) {
         char name[32];
         snprintf(name, sizeof(name), "--%s", setting_names[i].option);

@@ -162,6 +162,7 @@ int sr_remote_open(struct sr_remote *remote, const char *command)
 void sr_remote_open_like(struct sr_remote *remote, const struct sr_remote *other)
 {
     *remote = (struct sr_remote){.command = other->command,
+                                 .caller = other->caller,
                                  .timeout_ms = other->timeout_ms,
                                  .has_default_timeout = other->has_default_timeout};
     memcpy(remote->settings, other->settings, sizeof(remote->settings));
@@ -198,7 +199,8 @@ struct strongroom_config sr_remote_config(const struct sr_remote *remote)
                                       .password = remote->password,
                                       .zone = getenv("STRONGROOM_ZONE"),
                                       .timeout_ms = remote->timeout_ms,
-                                      .own_loop = true};
+                                      .own_loop = true,
+                                      .caller = &remote->caller};
 }
 
 #define SERVICE "/strongroom.v1.Cluster/"

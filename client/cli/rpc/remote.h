@@ -25,6 +25,7 @@ struct sr_remote {
     bool endpoints_guessed;  /* the caller must then check which cluster responds */
     bool skip_login;         /* ignore the user setting, as a login needs a quorum */
     const char *settings[SETTING_COUNT];
+    struct strongroom_caller caller;
     char *password; /* secret memory; NULL without a login */
     char *endpoints[SR_ENDPOINTS_MAX];
     size_t endpoint_count;

@@ -52,6 +52,7 @@ bool blob_attach(struct call *call, struct strongroom_blob *blob, enum blob_stat
         blob->call = call;
         blob->references++;
         call->generation = blob->generation;
+        call->caller = call->caller != NULL ? call->caller : blob->caller;
         call->task = blob;
         call->cleanup = detach;
     }
@@ -74,7 +75,8 @@ struct strongroom_blob *blob_new(struct call *call, struct strongroom_bytes key)
     blob->references = 1;
     sr_arena_init(&blob->arena, ARENA_BYTES_MAX);
     blob->keys.manifest = key_join(&blob->arena, key, strongroom_text(""));
-    if (blob->keys.manifest.data == NULL) {
+    blob->caller = call_copy_caller(call, &blob->arena, call->caller);
+    if (blob->keys.manifest.data == NULL || !call_is_ok(call)) {
         blob_unref(blob);
         call_fail_no_memory(call);
         return NULL;

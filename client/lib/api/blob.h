@@ -24,6 +24,7 @@ struct strongroom_blob {
     struct call *call; /* the application's call. Only it uses the fields below without the mutex */
 
     struct sr_arena arena;
+    const struct strongroom_caller *caller; /* of the call that opened it, in `arena`; or NULL */
     struct blob_header header;
     struct blob_keys keys;
     struct sr_buf manifest; /* of an upload: without its header until the commit */

@@ -145,6 +145,7 @@ static void send_chunk(struct call *call, struct strongroom_bytes chunk)
     blob->chunks_in_flight++;
     blob->references++;
     background->generation = blob->generation;
+    background->caller = blob->caller;
     background->deadline_ms = blob->timeout_ms == STRONGROOM_FOREVER
                                   ? CALL_NEVER
                                   : call->client->now_ms + blob->timeout_ms;

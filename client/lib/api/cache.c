@@ -259,7 +259,11 @@ static struct strongroom_cache *new_cache(struct call *call, struct strongroom_b
     }
     struct strongroom_cache *cache = sr_try_alloc(sizeof(*cache) + prefix.size);
     struct call *background = cache == NULL ? NULL : call_new(client, cache);
-    if (background == NULL) {
+    if (background != NULL) {
+        background->caller = call_copy_caller(background, &background->scratch, call->caller);
+    }
+    if (background == NULL || !call_is_ok(background)) {
+        call_drop(background);
         sr_free(cache);
         call_fail_no_memory(call);
         return NULL;

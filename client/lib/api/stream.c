@@ -34,6 +34,13 @@ void *stream_new(struct call *call, const struct stream_kind *kind)
     stream->generation = call->generation;
     stream->flags = call->flags & STRONGROOM_FAIL_FAST;
     sr_arena_init(&stream->arena, ARENA_BYTES_MAX);
+    sr_arena_init(&stream->caller_arena, ARENA_BYTES_MAX);
+    stream->caller = call_copy_caller(call, &stream->caller_arena, call->caller);
+    if (call->caller != NULL && stream->caller == NULL) {
+        sr_arena_close(&stream->caller_arena);
+        sr_free(stream);
+        return NULL;
+    }
     sr_list_init(&stream->readers);
     client->stream_count++;
     client->references++;
@@ -69,6 +76,7 @@ void stream_free(struct strongroom_stream *stream)
         stream->client->references--;
         sr_buf_close(&stream->input);
         sr_arena_close(&stream->arena);
+        sr_arena_close(&stream->caller_arena);
         sr_free(stream);
     }
 }
@@ -126,6 +134,7 @@ static bool start_rpc(struct strongroom_stream *stream)
     }
     stream->rpc = rpc;
     rpc->flags = stream->flags;
+    rpc->caller = stream->caller;
     rpc->input = &stream->input;
     rpc->on_data = on_data;
     stream->kind->send_request(stream, rpc);

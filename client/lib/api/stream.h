@@ -29,6 +29,8 @@ struct strongroom_stream {
     struct sr_arena arena; /* for the kind */
     uint64_t generation;   /* see struct call */
     uint32_t flags;
+    const struct strongroom_caller *caller; /* in `caller_arena`, or NULL */
+    struct sr_arena caller_arena;
     struct call *rpc;
     uint64_t login;     /* the login whose token the RPC used */
     unsigned idle_rpcs; /* consecutive RPCs without progress; the kind resets it */

@@ -7,10 +7,14 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "node/api/auth/auth.h"
 #include "proto/history.pb-c.h"
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
+
+/* How long one entry covers the polls of a client that follows the audit log. */
+#define FOLLOW_NS (UINT64_C(3600) * 1000000000)
 
 const Strongroom__V1__AuditState *api_audit_state(struct sr_api *api)
 {
@@ -78,6 +82,13 @@ const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
     return caller.user;
 }
 
+void api_audit_fill_client(const struct sr_call *call, Strongroom__Command *command)
+{
+    command->client = (ProtobufCBinaryData){call->client.size, api_unconst(call->client.data)};
+    command->attribution =
+        (ProtobufCBinaryData){call->attribution.size, api_unconst(call->attribution.data)};
+}
+
 enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
                                     const char *user, const char *outcome,
                                     const struct api_pending *pending)
@@ -98,7 +109,7 @@ enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *ca
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
     command.audit = &change;
     command.actor = api_unconst(call->actor);
-    command.client = (ProtobufCBinaryData){call->client.size, api_unconst(call->client.data)};
+    api_audit_fill_client(call, &command);
     return api_propose_internal(api, &command, pending);
 }
 
@@ -188,6 +199,50 @@ static bool observes_audited_keys(struct sr_api *api, const ProtobufCMessage *me
     return sr_audit_keys_of(keys, message) && covers(api, keys);
 }
 
+/* Identifies the connection and the user of @call in @out. */
+static void name_follower(struct sr_api *api, const struct sr_call *call, struct sr_buf *out)
+{
+    Strongroom__Caller caller;
+    (void)api_identify(api, call, &caller);
+    sr_buf_clear(out);
+    sr_buf_append(out, call->actor, strlen(call->actor) + 1);
+    sr_buf_append(out, caller.user, strlen(caller.user) + 1);
+    sr_buf_append(out, call->client.data, call->client.size);
+}
+
+void api_audit_add_follower(struct sr_api *api, const struct sr_call *call, uint64_t after)
+{
+    struct api_audit *audit = api_audit(api);
+    struct api_audit_follower *follower =
+        &audit->followers[audit->follower_count++ % API_AUDIT_FOLLOWERS];
+    name_follower(api, call, &follower->name);
+    follower->after = after;
+    follower->until_ns = sr_clock_monotonic_ns() + FOLLOW_NS;
+}
+
+/* Whether @message polls the audit log, from a position that a recent entry of this client has. */
+static bool continues_read(struct sr_api *api, const struct sr_call *call,
+                           const ProtobufCMessage *message)
+{
+    const Strongroom__V1__AuditReadRequest *request = (const void *)message;
+    struct sr_buf name = {0};
+    bool continues = false;
+    if (message->descriptor != &strongroom__v1__audit_read_request__descriptor ||
+        !request->follows) {
+        return false;
+    }
+    name_follower(api, call, &name);
+    for (size_t i = 0; i < API_AUDIT_FOLLOWERS; i++) {
+        const struct api_audit_follower *follower = &api_audit(api)->followers[i];
+        continues |= follower->name.size == name.size &&
+                     memcmp(follower->name.data, name.data, name.size) == 0 &&
+                     request->after >= follower->after &&
+                     sr_clock_monotonic_ns() < follower->until_ns;
+    }
+    sr_buf_close(&name);
+    return continues;
+}
+
 /* This node has applied a command that is newer than the call, so it is also caught up. */
 static void on_recorded(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
@@ -210,6 +265,9 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
     }
     if (call->is_recorded || !is_on || (!is_flagged && !is_audited_read(api, message))) {
         return true;
+    }
+    if (continues_read(api, call, message)) {
+        return api_is_caught_up(api, call);
     }
     const char *user = api_audit_describe(api, call, message);
     if ((flags & AUDITED_ASYNC) != 0) {

@@ -13,7 +13,8 @@
 #include "storage/mvcc/interval.h"
 #include "storage/state/audit/audit.h"
 
-#define API_AUDIT_BUDGETS 128
+#define API_AUDIT_BUDGETS   128
+#define API_AUDIT_FOLLOWERS 32
 
 struct api_audit {
     Strongroom__V1__AuditState *state;
@@ -26,6 +27,12 @@ struct api_audit {
         uint64_t suppressed; /* rejections without an entry */
     } budgets[API_AUDIT_BUDGETS];
     struct sr_log_rate denials;
+    struct api_audit_follower {
+        struct sr_buf name;
+        uint64_t after;
+        uint64_t until_ns;
+    } followers[API_AUDIT_FOLLOWERS]; /* a ring */
+    size_t follower_count;
 };
 
 extern const struct api_service api_audit_service;
@@ -51,6 +58,12 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
 /* Starts an event for @call. @message may be NULL. Returns the user name. */
 const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
                                const ProtobufCMessage *message);
+
+/* Adds the certificate, address, and attribution of @call to @command, which borrows them. */
+void api_audit_fill_client(const struct sr_call *call, Strongroom__Command *command);
+
+/* Notes that @call, a poll for the entries after @after, has been audited. */
+void api_audit_add_follower(struct sr_api *api, const struct sr_call *call, uint64_t after);
 
 /* Proposes that event. Its result goes to @pending, unless NULL. */
 enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,

@@ -45,6 +45,9 @@ static void handle_audit_read(struct sr_api *api, struct sr_call *call, Protobuf
     struct sr_view *view = NULL;
     struct sr_buf blocks = {0};
     struct sr_err err = {0};
+    if (((const Strongroom__V1__AuditReadRequest *)message)->follows && call->is_recorded) {
+        api_audit_add_follower(api, call, after);
+    }
     int status = sr_view_open(store, &view, &err);
     if (status == SR_OK) {
         status =
@@ -86,6 +89,9 @@ static void close_audit(void *state)
     struct api_audit *audit = state;
     sr_audit_state_free(audit->state);
     sr_audit_description_close(&audit->description);
+    for (size_t i = 0; i < API_AUDIT_FOLLOWERS; i++) {
+        sr_buf_close(&audit->followers[i].name);
+    }
     sr_free(audit);
 }
 
@@ -96,9 +102,9 @@ static void drain_audit(struct sr_api *api)
 
 static const struct api_method methods[] = {
     {"/strongroom.v1.Audit/Status", &strongroom__v1__audit_status_request__descriptor,
-     handle_audit_status, .flags = ON_ANY | ADMIN_ONLY | LINEARIZABLE},
+     handle_audit_status, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {"/strongroom.v1.Audit/Read", &strongroom__v1__audit_read_request__descriptor,
-     handle_audit_read, .flags = ON_ANY | ADMIN_ONLY | AUDITED},
+     handle_audit_read, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT | AUDITED},
     {"/strongroom.v1.Audit/ApplyPolicy", &strongroom__v1__audit_apply_policy_request__descriptor,
      handle_audit_apply_policy, .flags = ADMIN_ONLY, .audit_name = "audit.replace"},
     {0},

@@ -18,7 +18,11 @@
 #include "base/log.h"
 #include "node/api/auth/auth.h"
 #include "node/cluster/join_token.h"
+#include "proto/attribution.h"
+#include "proto/erasure.pb-c.h"
 #include "proto/history.pb-c.h"
+
+#define DELEGATED (COMPACTS | READS_AUDIT | ERASES)
 
 _Static_assert(SR_TOKEN_HASH_BYTES == SR_SESSION_TOKEN_BYTES, "both are SHA-256");
 
@@ -78,6 +82,9 @@ enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
     }
     ret->user = user->name;
     ret->password_revision = has_token ? user->password_revision : 0;
+    ret->is_attributed = call->attribution.size > 0 &&
+                         sr_attribution_get(call->attribution, SR_ON_BEHALF_OF).size > 0 &&
+                         sr_attribution_get(call->attribution, SR_PURPOSE).size > 0;
     return SR_API_NONE;
 }
 
@@ -97,6 +104,11 @@ enum sr_api_error api_admit_anonymous(struct sr_api *api, const struct sr_call *
 
 /* ---- Permissions ---- */
 
+static enum sr_api_error denial(bool is_permitted_with_attribution)
+{
+    return is_permitted_with_attribution ? SR_API_ATTRIBUTION_REQUIRED : SR_API_PERMISSION_DENIED;
+}
+
 enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, enum sr_right right,
                               struct sr_bytes key, struct sr_bytes range_end)
 {
@@ -105,9 +117,11 @@ enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, en
     if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
         return error;
     }
-    return sr_access_permits(api_access(api), caller.user, right, key, range_end)
-               ? SR_API_NONE
-               : SR_API_PERMISSION_DENIED;
+    if (sr_access_permits(api_access(api), &caller, right, key, range_end)) {
+        return SR_API_NONE;
+    }
+    caller.is_attributed = true;
+    return denial(sr_access_permits(api_access(api), &caller, right, key, range_end));
 }
 
 static bool accesses_keys(const ProtobufCMessage *message)
@@ -121,36 +135,36 @@ static bool accesses_keys(const ProtobufCMessage *message)
 }
 
 /* The list of leases reveals something about all keys. */
-static bool permits_all(struct sr_access *access, const char *user)
+static bool permits_all(struct sr_access *access, const Strongroom__Caller *caller)
 {
     static const uint8_t zero[] = {0};
-    return sr_access_permits(access, user, SR_RIGHT_READ, (struct sr_bytes){zero, 1},
+    return sr_access_permits(access, caller, SR_RIGHT_READ, (struct sr_bytes){zero, 1},
                              (struct sr_bytes){zero, 1});
 }
 
-static bool permits_keys(struct sr_access *access, const char *user,
+static bool permits_keys(struct sr_access *access, const Strongroom__Caller *caller,
                          const ProtobufCMessage *message)
 {
     if (message->descriptor == &etcdserverpb__range_request__descriptor) {
-        return sr_access_permits_range(access, user, (const Etcdserverpb__RangeRequest *)message);
+        return sr_access_permits_range(access, caller, (const Etcdserverpb__RangeRequest *)message);
     }
     if (message->descriptor == &strongroom__v1__history_request__descriptor) {
         const Strongroom__V1__HistoryRequest *history = (const void *)message;
         Etcdserverpb__RangeRequest range = {.key = history->key, .range_end = history->range_end};
-        return sr_access_permits_range(access, user, &range);
+        return sr_access_permits_range(access, caller, &range);
     }
     if (message->descriptor == &etcdserverpb__put_request__descriptor) {
-        return sr_access_permits_put(access, user, (const Etcdserverpb__PutRequest *)message);
+        return sr_access_permits_put(access, caller, (const Etcdserverpb__PutRequest *)message);
     }
     if (message->descriptor == &etcdserverpb__delete_range_request__descriptor) {
-        return sr_access_permits_delete(access, user,
+        return sr_access_permits_delete(access, caller,
                                         (const Etcdserverpb__DeleteRangeRequest *)message);
     }
     if (message->descriptor == &etcdserverpb__lease_leases_request__descriptor) {
-        return permits_all(access, user);
+        return permits_all(access, caller);
     }
     return message->descriptor != &etcdserverpb__txn_request__descriptor ||
-           sr_access_permits_txn(access, user, (const Etcdserverpb__TxnRequest *)message);
+           sr_access_permits_txn(access, caller, (const Etcdserverpb__TxnRequest *)message);
 }
 
 enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *call,
@@ -164,8 +178,11 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
     if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
         return error;
     }
-    return permits_keys(api_access(api), caller.user, message) ? SR_API_NONE
-                                                               : SR_API_PERMISSION_DENIED;
+    if (permits_keys(api_access(api), &caller, message)) {
+        return SR_API_NONE;
+    }
+    caller.is_attributed = true;
+    return denial(permits_keys(api_access(api), &caller, message));
 }
 
 enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *call)
@@ -235,19 +252,44 @@ static enum sr_api_error authorize_admin(struct sr_api *api, const struct sr_cal
     return SR_API_NONE;
 }
 
+/* Whether a role of @caller permits a call with @flags that otherwise needs an administrator. */
+static bool is_delegated(struct sr_api *api, const Strongroom__Caller *caller,
+                         const ProtobufCMessage *message, unsigned flags)
+{
+    if ((flags & ERASES) != 0) {
+        return sr_access_permits_erase(
+            api_access(api), caller,
+            message->descriptor == &strongroom__v1__erase_request__descriptor
+                ? ((const Strongroom__V1__EraseRequest *)message)->subject
+                : ((const Strongroom__V1__ErasureQueryRequest *)message)->subject);
+    }
+    return sr_access_has_role(api_access(api), caller->user,
+                              (flags & COMPACTS) != 0 ? SR_ROLE_COMPACT : SR_ROLE_AUDIT);
+}
+
 bool api_may_read_audit(struct sr_api *api, const struct sr_call *call)
 {
+    Strongroom__Caller caller;
+    if (api_identify(api, call, &caller) == SR_API_NONE &&
+        is_delegated(api, &caller, NULL, READS_AUDIT)) {
+        return true;
+    }
     return api->env->administrator_count > 0 ? api_is_listed_admin(api, call)
                                              : api_permits_root(api, call) == SR_API_NONE;
 }
 
-/* Compact is for administrators, and for users with the role SR_ROLE_COMPACT. */
-static enum sr_api_error authorize_compaction(struct sr_api *api, const struct sr_call *call)
+static enum sr_api_error authorize_delegated(struct sr_api *api, const struct sr_call *call,
+                                             const ProtobufCMessage *message, unsigned flags)
 {
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);
-    if (error == SR_API_NONE && sr_access_has_role(api_access(api), caller.user, SR_ROLE_COMPACT)) {
+    if (error == SR_API_NONE && is_delegated(api, &caller, message, flags)) {
         return SR_API_NONE;
+    }
+    caller.is_attributed = true;
+    if (error == SR_API_NONE && !api_is_listed_admin(api, call) &&
+        is_delegated(api, &caller, message, flags)) {
+        return SR_API_ATTRIBUTION_REQUIRED;
     }
     if (is_administrator(api, call)) {
         return authorize_admin(api, call);
@@ -270,12 +312,13 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
     }
     /* The list of administrators is local configuration, so this denial is final. */
     bool needs_admin =
-        (flags & (ROOT | COMPACTS)) != 0 ? !api_auth_is_enabled(api) : (flags & ADMIN_ONLY) != 0;
+        (flags & (ROOT | DELEGATED)) != 0 ? !api_auth_is_enabled(api) : (flags & ADMIN_ONLY) != 0;
     if (needs_admin && !is_administrator(api, call)) {
         sr_call_fail_api(call, SR_API_NOT_ADMINISTRATOR);
         return false;
     }
-    enum sr_api_error error = (flags & COMPACTS) != 0     ? authorize_compaction(api, call)
+    enum sr_api_error error = (flags & DELEGATED) != 0
+                                  ? authorize_delegated(api, call, message, flags)
                               : (flags & ADMIN_ONLY) != 0 ? authorize_admin(api, call)
                               : (flags & ROOT) != 0       ? api_permits_root(api, call)
                                                           : api_permits_request(api, call, message);

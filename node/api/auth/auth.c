@@ -162,6 +162,21 @@ static void handle_role_get(struct sr_api *api, struct sr_call *call, ProtobufCM
     reply(api, call, &response.base);
 }
 
+static void handle_role_rules(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const char *name = ((const Strongroom__V1__RoleRulesRequest *)message)->role;
+    enum sr_api_error error = authorize_role_get(api, call, name);
+    const Strongroom__Role *role = sr_access_role(api_access(api), name);
+    if (error != SR_API_NONE || role == NULL) {
+        sr_call_fail_api(call, error != SR_API_NONE ? error : SR_API_ROLE_NOT_FOUND);
+        return;
+    }
+    Strongroom__V1__RoleRulesResponse response = STRONGROOM__V1__ROLE_RULES_RESPONSE__INIT;
+    response.rules = role->rules;
+    response.n_rules = role->n_rules;
+    reply(api, call, &response.base);
+}
+
 static void handle_role_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
@@ -330,6 +345,10 @@ static const struct api_method methods[] = {
     {"/etcdserverpb.Auth/RoleRevokePermission",
      &etcdserverpb__auth_role_revoke_permission_request__descriptor, handle_auth_change,
      .flags = ROOT, .audit_name = "auth.role_revoke"},
+    {"/strongroom.v1.Auth/RoleChangeRule", &strongroom__v1__role_change_rule_request__descriptor,
+     handle_auth_change, .flags = ROOT, .audit_name = "auth.role_rule"},
+    {"/strongroom.v1.Auth/RoleRules", &strongroom__v1__role_rules_request__descriptor,
+     handle_role_rules, .flags = LINEARIZABLE},
     {"/strongroom.v1.Auth/UserUnlock", &strongroom__v1__user_unlock_request__descriptor,
      handle_user_unlock, .flags = ADMIN_ONLY | LINEARIZABLE, .audit_name = "auth.unlock"},
     {0},

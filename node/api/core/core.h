@@ -59,6 +59,8 @@ enum api_method_flags {
     ADMIN_ONLY = 1 << 10,     /* cluster.administrators; the role root if that list is empty */
     READS_ALL_KEYS = 1 << 11, /* with ADMIN_ONLY: also read permission for all keys */
     COMPACTS = 1 << 12,       /* with ADMIN_ONLY: the role SR_ROLE_COMPACT is sufficient */
+    READS_AUDIT = 1 << 15,    /* likewise, the role SR_ROLE_AUDIT */
+    ERASES = 1 << 16,         /* likewise, the right to erase the subject in the request */
     /* Auditing of methods that propose no command. Apply audits the others. */
     AUDITED = 1 << 13,       /* runs after its audit event is committed */
     AUDITED_ASYNC = 1 << 14, /* does not wait for the event, so it works without a quorum */

@@ -53,6 +53,7 @@ void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
     subrequest->has_client = true;
     subrequest->actor = sr_strdup(call->actor);
     sr_buf_append(&subrequest->client, call->client.data, call->client.size);
+    sr_buf_append(&subrequest->attribution, call->attribution.data, call->attribution.size);
     call->on_fail = NULL; /* the subrequests are audited instead */
     subrequest->token = sr_strdup(call->token);
     subrequest->step = step;
@@ -194,15 +195,16 @@ void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
     protobuf_c_message_pack(request, sr_buf_extend(&subrequest->request, size));
     subrequest->step = step;
     subrequest->in_flight = true;
-    subrequest->call =
-        (struct sr_call){.operations = &operations,
-                         .path = path,
-                         .message = {subrequest->request.data, subrequest->request.size},
-                         .actor = subrequest->actor,
-                         .client = {subrequest->client.data, subrequest->client.size},
-                         .token = subrequest->token,
-                         .started_ns = sr_clock_monotonic_ns(),
-                         .deadline_ns = UINT64_MAX};
+    subrequest->call = (struct sr_call){
+        .operations = &operations,
+        .path = path,
+        .message = {subrequest->request.data, subrequest->request.size},
+        .actor = subrequest->actor,
+        .client = {subrequest->client.data, subrequest->client.size},
+        .attribution = {subrequest->attribution.data, subrequest->attribution.size},
+        .token = subrequest->token,
+        .started_ns = sr_clock_monotonic_ns(),
+        .deadline_ns = UINT64_MAX};
     api_dispatch(subrequest->api, &subrequest->call, 0);
 }
 
@@ -259,6 +261,7 @@ static void free_subrequest(struct api_subrequest *subrequest)
     sr_free(subrequest->token);
     sr_free(subrequest->actor);
     sr_buf_close(&subrequest->client);
+    sr_buf_close(&subrequest->attribution);
     sr_free(subrequest);
 }
 

@@ -14,6 +14,7 @@
 #include "node/api/auth/auth.h"
 #include "node/backup/erasure/readable.h"
 #include "node/config/config.h"
+#include "proto/subject.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/backup/backups.h"
@@ -72,7 +73,9 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     erase.subject = request->subject;
     erase.reason = request->reason;
     erase.random = (ProtobufCBinaryData){sizeof(random), random};
-    erase.requester = api_unconst(call->actor);
+    Strongroom__Caller caller;
+    (void)api_identify(api, call, &caller);
+    erase.requester = call->actor[0] != 0 ? api_unconst(call->actor) : caller.user;
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
         erase.grace_period_ms = config_of(api)->erasure.grace_period_ms;
         erase.checked_ms = sr_checked_clock(sr_clock_wall_ms()).latest_ms;
@@ -148,6 +151,65 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     sr_erasure_free(response.state);
 }
 
+static bool is_subject(const Strongroom__ErasureState *state, struct sr_bytes subject)
+{
+    for (size_t i = 0;
+         subject.size > 0 && subject.size <= SR_KEY_BYTES_MAX && i < state->n_patterns; i++) {
+        if (sr_subject_size(state->patterns[i]->text, subject) == subject.size) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_same(ProtobufCBinaryData a, struct sr_bytes b)
+{
+    return sr_bytes_equal((struct sr_bytes){a.data, a.len}, b);
+}
+
+static void query(struct sr_store *store, const Strongroom__ErasureState *state,
+                  struct sr_bytes name, Strongroom__V1__ErasureQueryResponse *ret)
+{
+    struct sr_subjects *subjects = sr_store_subjects(store);
+    struct sr_subject_cipher *cipher = sr_subject_cipher_new(subjects);
+    struct sr_subject subject = sr_subject_named(cipher, name);
+    bool is_erased = sr_subjects_find(subjects, &subject, NULL) == SR_SUBJECT_ERASED;
+    /* The erasure may be newer than @state, or be one of those that it does not list. */
+    bool is_pending = state->key_epoch < sr_subjects_epoch(subjects) ||
+                      state->erasures - state->completed > state->n_pending;
+
+    sr_subject_cipher_free(cipher);
+    for (size_t i = 0; i < state->n_pending; i++) {
+        is_pending |= is_same(state->pending[i]->subject, name);
+    }
+    ret->state = !is_erased   ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE
+                 : is_pending ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING
+                              : STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        if (is_same(state->hidden[i]->subject, name)) {
+            ret->state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
+            ret->due_ms = state->hidden[i]->due_ms;
+        }
+    }
+}
+
+static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
+                                 ProtobufCMessage *message)
+{
+    ProtobufCBinaryData subject = ((const Strongroom__V1__ErasureQueryRequest *)message)->subject;
+    struct sr_bytes name = {subject.data, subject.len};
+    Strongroom__V1__ErasureQueryResponse response = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__INIT;
+    Strongroom__ErasureState *state = sr_store_erasure(api->env->store);
+
+    if (is_subject(state, name)) {
+        query(api->env->store, state, name, &response);
+        api_reply(api, call, sr_store_revision(api->env->store), &response.base);
+    } else {
+        sr_call_fail_api(call, SR_API_NOT_A_SUBJECT);
+    }
+    sr_erasure_free(state);
+}
+
 static void *open_erasure(struct sr_api *api)
 {
     return sr_subject_encryptor_new(api->env->store);
@@ -160,13 +222,15 @@ static void close_erasure(void *state)
 
 static const struct api_method methods[] = {
     {"/strongroom.v1.Erasure/Erase", &strongroom__v1__erase_request__descriptor, handle_erase,
-     .flags = ADMIN_ONLY},
+     .flags = ADMIN_ONLY | ERASES},
     {"/strongroom.v1.Erasure/Cancel", &strongroom__v1__erase_request__descriptor,
-     handle_erasure_cancel, .flags = ADMIN_ONLY},
+     handle_erasure_cancel, .flags = ADMIN_ONLY | ERASES},
     {"/strongroom.v1.Erasure/Confirm", &strongroom__v1__erase_request__descriptor,
      handle_erasure_confirm, .flags = ADMIN_ONLY},
     {"/strongroom.v1.Erasure/Status", &strongroom__v1__erasure_status_request__descriptor,
      handle_erasure_status, .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Erasure/Query", &strongroom__v1__erasure_query_request__descriptor,
+     handle_erasure_query, .flags = ADMIN_ONLY | ERASES | LINEARIZABLE},
     {0},
 };
 

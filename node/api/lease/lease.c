@@ -85,7 +85,7 @@ static enum sr_api_error authorize_keys(struct sr_api *api, struct api_pending *
     api_access_refresh(api);
     enum sr_api_error error = api_identify(api, pending->call, &caller);
     return error == SR_API_NONE && api_auth_is_enabled(api) &&
-                   !sr_lease_read_permitted(ttl_of(pending)->read, api_access(api), caller.user)
+                   !sr_lease_read_permitted(ttl_of(pending)->read, api_access(api), &caller)
                ? SR_API_PERMISSION_DENIED
                : error;
 }

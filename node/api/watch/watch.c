@@ -146,7 +146,8 @@ static enum watch_permission watch_authorize(struct api_watches *watches,
         stream->denied = error;
         return WATCH_DEFERRED;
     }
-    stream->was_admitted |= error == SR_API_NONE || error == SR_API_PERMISSION_DENIED;
+    stream->was_admitted |= error == SR_API_NONE || error == SR_API_PERMISSION_DENIED ||
+                            error == SR_API_ATTRIBUTION_REQUIRED;
     bool is_final = stream->is_caught_up;
     bool is_recorded = stream->is_recorded;
     stream->is_caught_up = false;
@@ -201,9 +202,8 @@ static void check_stream(struct api_watches *watches, struct watch_stream *strea
         const struct sr_interval interval = watch_set_interval(watcher->set);
         next = at->next;
         if (watcher->state == WATCHER_ABORTED ||
-            (auth_error == SR_API_NONE &&
-             sr_access_permits(api_access(api), caller.user, SR_RIGHT_READ, interval.begin,
-                               interval.end))) {
+            (auth_error == SR_API_NONE && sr_access_permits(api_access(api), &caller, SR_RIGHT_READ,
+                                                            interval.begin, interval.end))) {
             continue;
         }
         enum sr_api_error error = auth_error != SR_API_NONE ? auth_error : SR_API_PERMISSION_DENIED;

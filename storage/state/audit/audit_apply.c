@@ -4,6 +4,7 @@
  * so a change and its entry are atomic, and every node builds the same chain.
  */
 #include "storage/state/audit/audit_apply.h"
+#include "proto/attribution.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -185,6 +186,15 @@ void sr_audit_duplicate(struct sr_store *store, const struct sr_outcome *first)
     sr_audit_detail(&audit->description, "first_revision", "%" PRId64, first->revision);
 }
 
+static void fill_attribution(const Strongroom__Command *command, struct sr_bytes *fields)
+{
+    struct sr_bytes packed = {command->attribution.data, command->attribution.len};
+    struct sr_bytes id = sr_attribution_get(packed, SR_CORRELATION_ID);
+    fields[SR_AUDIT_ON_BEHALF_OF] = sr_attribution_get(packed, SR_ON_BEHALF_OF);
+    fields[SR_AUDIT_PURPOSE] = sr_attribution_get(packed, SR_PURPOSE);
+    fields[SR_AUDIT_CORRELATION_ID] = id.size > 0 ? id : sr_attribution_get(packed, SR_TRACEPARENT);
+}
+
 int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err)
 {
@@ -202,6 +212,9 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
     entry.fields[SR_AUDIT_ACTOR] = sr_bytes_of(command->actor);
     entry.fields[SR_AUDIT_SERIAL] = sr_read_bytes(&client, sr_read_u8(&client));
     entry.fields[SR_AUDIT_ADDRESS] = sr_read_bytes(&client, sr_reader_left(&client));
+    if (command->attribution.len > 0) {
+        fill_attribution(command, entry.fields);
+    }
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT &&
         command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
         fill_from_event(command->audit->event, entry.fields);

@@ -16,12 +16,14 @@
 #include "storage/state/auth/users_command.h"
 
 /* Maximum number of cached ranges for all users. Beyond it, those of other users are evicted. */
-#define RANGES_MAX 100000
+#define RANGES_MAX 50000
+
+enum { NEEDS_ATTRIBUTION = SR_RIGHT_ERASE + 1, RANGE_SETS };
 
 struct rights {
     bool is_ready;
-    struct sr_key_ranges of[2]; /* by enum sr_right */
-    uint8_t *successors;        /* the ends of single keys */
+    struct sr_key_ranges of[RANGE_SETS]; /* by enum sr_right, and NEEDS_ATTRIBUTION */
+    uint8_t *successors;                 /* the ends of single keys */
 };
 
 struct sr_access {
@@ -58,8 +60,7 @@ static void *unpack_system_record(struct sr_arena *arena,
 static void clear_ranges(struct sr_access *access)
 {
     for (size_t i = 0; access->range_count > 0 && i < access->users->n_users; i++) {
-        sr_free(access->rights[i].of[SR_RIGHT_READ].list);
-        sr_free(access->rights[i].of[SR_RIGHT_WRITE].list);
+        sr_free(access->rights[i].of[0].list); /* one allocation for all sets */
         sr_free(access->rights[i].successors);
         access->rights[i] = (struct rights){0};
     }
@@ -301,6 +302,10 @@ static size_t count_permissions(const struct sr_access *access, const Strongroom
             *ret_bytes += role->permissions[k]->key.len + 1;
             count++;
         }
+        for (size_t k = 0; role != NULL && k < role->n_rules; k++) {
+            *ret_bytes += role->rules[k]->key.len + 1;
+            count++;
+        }
     }
     return count;
 }
@@ -319,6 +324,15 @@ static void add_role(const Strongroom__Role *role, struct rights *rights, uint8_
             }
         }
     }
+    for (size_t i = 0; i < role->n_rules; i++) {
+        const Strongroom__V1__Rule *rule = role->rules[i];
+        struct sr_key_ranges *ranges =
+            &rights->of[rule->kind == STRONGROOM__V1__RULE__KIND__ERASE ? SR_RIGHT_ERASE
+                                                                        : NEEDS_ATTRIBUTION];
+        ranges->list[ranges->count++] =
+            sr_key_range_of(bytes_of(rule->key), bytes_of(rule->range_end), *successor);
+        *successor += rule->key.len + 1;
+    }
 }
 
 static void join_ranges(struct sr_access *access, const Strongroom__User *user,
@@ -332,8 +346,10 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
     access->range_count += count + 1;
     rights->is_ready = true;
     rights->successors = sr_alloc(bytes + 1);
-    rights->of[SR_RIGHT_READ].list = sr_calloc(count + 1, sizeof(struct sr_key_range));
-    rights->of[SR_RIGHT_WRITE].list = sr_calloc(count + 1, sizeof(struct sr_key_range));
+    struct sr_key_range *lists = sr_calloc(RANGE_SETS * count + 1, sizeof(*lists));
+    for (size_t set = 0; set < RANGE_SETS; set++) {
+        rights->of[set].list = lists + set * count;
+    }
     uint8_t *successor = rights->successors;
     for (size_t i = 0; i < user->n_roles; i++) {
         const Strongroom__Role *role = sr_access_role(access, user->roles[i]);
@@ -341,26 +357,29 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
             add_role(role, rights, &successor);
         }
     }
-    sr_key_ranges_join(&rights->of[SR_RIGHT_READ]);
-    sr_key_ranges_join(&rights->of[SR_RIGHT_WRITE]);
+    for (size_t set = 0; set < RANGE_SETS; set++) {
+        sr_key_ranges_join(&rights->of[set]);
+    }
 }
 
-bool sr_access_permits(struct sr_access *access, const char *user, enum sr_right right,
-                       struct sr_bytes key, struct sr_bytes range_end)
+bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *caller,
+                       enum sr_right right, struct sr_bytes key, struct sr_bytes range_end)
 {
     static const uint8_t first_key[] = {0};
     bool found = false;
-    size_t at = sr_users_find(access->users, user, &found);
+    size_t at = sr_users_find(access->users, caller->user, &found);
     if (!found) {
         return false;
-    }
-    if (sr_access_is_root(access, user)) {
-        return true;
     }
     if (!access->rights[at].is_ready) {
         join_ranges(access, access->users->users[at], &access->rights[at]);
     }
     key = key.size == 0 ? (struct sr_bytes){first_key, sizeof(first_key)} : key;
     struct sr_key_range range = sr_key_range_of(key, range_end, NULL);
-    return sr_key_ranges_contain(&access->rights[at].of[right], &range);
+    const struct sr_key_ranges *sets = access->rights[at].of;
+    if (!caller->is_attributed && sr_key_ranges_overlap(&sets[NEEDS_ATTRIBUTION], &range)) {
+        return false;
+    }
+    return sr_key_ranges_contain(&sets[right], &range) ||
+           (right != SR_RIGHT_ERASE && sr_access_is_root(access, caller->user));
 }

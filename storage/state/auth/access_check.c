@@ -3,6 +3,7 @@
  * Checks the permissions that a request needs, as listed in docs/operations/users.md. Requests need
  * not be valid yet; argument validation rejects incomplete ones later.
  */
+#include "base/alloc.h"
 #include "proto/limits.h"
 #include "storage/state/auth/users.h"
 
@@ -11,46 +12,46 @@ static struct sr_bytes bytes_of(ProtobufCBinaryData data)
     return (struct sr_bytes){data.data, data.len};
 }
 
-bool sr_access_permits_range(struct sr_access *access, const char *user,
+bool sr_access_permits_range(struct sr_access *access, const Strongroom__Caller *caller,
                              const Etcdserverpb__RangeRequest *request)
 {
     return request->key.len == 0 ||
-           sr_access_permits(access, user, SR_RIGHT_READ, bytes_of(request->key),
+           sr_access_permits(access, caller, SR_RIGHT_READ, bytes_of(request->key),
                              bytes_of(request->range_end));
 }
 
-bool sr_access_permits_put(struct sr_access *access, const char *user,
+bool sr_access_permits_put(struct sr_access *access, const Strongroom__Caller *caller,
                            const Etcdserverpb__PutRequest *request)
 {
     struct sr_bytes key = bytes_of(request->key);
     const struct sr_bytes no_range_end = {0};
-    return key.size == 0 || (sr_access_permits(access, user, SR_RIGHT_WRITE, key, no_range_end) &&
+    return key.size == 0 || (sr_access_permits(access, caller, SR_RIGHT_WRITE, key, no_range_end) &&
                              (!request->prev_kv ||
-                              sr_access_permits(access, user, SR_RIGHT_READ, key, no_range_end)));
+                              sr_access_permits(access, caller, SR_RIGHT_READ, key, no_range_end)));
 }
 
-bool sr_access_permits_delete(struct sr_access *access, const char *user,
+bool sr_access_permits_delete(struct sr_access *access, const Strongroom__Caller *caller,
                               const Etcdserverpb__DeleteRangeRequest *request)
 {
     struct sr_bytes key = bytes_of(request->key);
     struct sr_bytes end = bytes_of(request->range_end);
     return key.size == 0 ||
-           (sr_access_permits(access, user, SR_RIGHT_WRITE, key, end) &&
-            (!request->prev_kv || sr_access_permits(access, user, SR_RIGHT_READ, key, end)));
+           (sr_access_permits(access, caller, SR_RIGHT_WRITE, key, end) &&
+            (!request->prev_kv || sr_access_permits(access, caller, SR_RIGHT_READ, key, end)));
 }
 
-static bool permits_op(struct sr_access *access, const char *user,
+static bool permits_op(struct sr_access *access, const Strongroom__Caller *caller,
                        const Etcdserverpb__RequestOp *op)
 {
     switch (op->request_case) {
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
-        return sr_access_permits_range(access, user, op->request_range);
+        return sr_access_permits_range(access, caller, op->request_range);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
-        return sr_access_permits_put(access, user, op->request_put);
+        return sr_access_permits_put(access, caller, op->request_put);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-        return sr_access_permits_delete(access, user, op->request_delete_range);
+        return sr_access_permits_delete(access, caller, op->request_delete_range);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
-        return sr_access_permits_txn(access, user, op->request_txn);
+        return sr_access_permits_txn(access, caller, op->request_txn);
     default:
         return true; /* an empty operation */
     }
@@ -58,28 +59,42 @@ static bool permits_op(struct sr_access *access, const char *user,
 
 /* Both branches are checked, because which one runs would leak information about the compared keys.
  * The message nesting limit bounds the recursion. */
-bool sr_access_permits_txn(struct sr_access *access, const char *user,
+bool sr_access_permits_txn(struct sr_access *access, const Strongroom__Caller *caller,
                            const Etcdserverpb__TxnRequest *request)
 {
     for (size_t i = 0; i < request->n_compare; i++) {
         const Etcdserverpb__Compare *compare = request->compare[i];
         if (compare->key.len > 0 &&
-            !sr_access_permits(access, user, SR_RIGHT_READ, bytes_of(compare->key),
+            !sr_access_permits(access, caller, SR_RIGHT_READ, bytes_of(compare->key),
                                bytes_of(compare->range_end))) {
             return false;
         }
     }
     for (size_t i = 0; i < request->n_success; i++) {
-        if (!permits_op(access, user, request->success[i])) {
+        if (!permits_op(access, caller, request->success[i])) {
             return false;
         }
     }
     for (size_t i = 0; i < request->n_failure; i++) {
-        if (!permits_op(access, user, request->failure[i])) {
+        if (!permits_op(access, caller, request->failure[i])) {
             return false;
         }
     }
     return true;
+}
+
+bool sr_access_permits_erase(struct sr_access *access, const Strongroom__Caller *caller,
+                             ProtobufCBinaryData subject)
+{
+    if (subject.len == 0 || subject.data[subject.len - 1] != '/') {
+        return false;
+    }
+    uint8_t *end = sr_memdup(subject.data, subject.len);
+    end[subject.len - 1]++;
+    bool permits = sr_access_permits(access, caller, SR_RIGHT_ERASE, bytes_of(subject),
+                                     (struct sr_bytes){end, subject.len});
+    sr_free(end);
+    return permits;
 }
 
 /* ---- Commands ---- */
@@ -107,6 +122,13 @@ static bool is_for_administrators(const Strongroom__Command *command)
            command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE ||
            (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&
             command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_UNLOCK);
+}
+
+/* Whether @change requests or cancels an erasure. Both are in the member `erase` of its union. */
+static bool is_request(const Strongroom__ErasureChange *change)
+{
+    return change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE ||
+           change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL;
 }
 
 static bool is_for_clients(const Strongroom__Command *command)
@@ -151,14 +173,19 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
     }
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_PUT:
-        return permitted(sr_access_permits_put(access, caller->user, command->put));
+        return permitted(sr_access_permits_put(access, caller, command->put));
     case STRONGROOM__COMMAND__OPERATION_DELETE_RANGE:
-        return permitted(sr_access_permits_delete(access, caller->user, command->delete_range));
+        return permitted(sr_access_permits_delete(access, caller, command->delete_range));
     case STRONGROOM__COMMAND__OPERATION_TXN:
-        return permitted(sr_access_permits_txn(access, caller->user, command->txn));
+        return permitted(sr_access_permits_txn(access, caller, command->txn));
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:
         return permitted(sr_access_has_role(access, caller->user, SR_ROLE_COMPACT) ||
                          sr_access_is_root(access, caller->user));
+    case STRONGROOM__COMMAND__OPERATION_ERASURE:
+        return permitted(
+            sr_access_is_root(access, caller->user) ||
+            (is_request(command->erasure) &&
+             sr_access_permits_erase(access, caller, command->erasure->erase->subject)));
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         return SR_API_NONE; /* any user; lease_access.h checks the attached keys */
     default:

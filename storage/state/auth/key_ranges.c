@@ -56,9 +56,10 @@ void sr_key_ranges_join(struct sr_key_ranges *ranges)
     ranges->count = kept + 1;
 }
 
-bool sr_key_ranges_contain(const struct sr_key_ranges *ranges, const struct sr_key_range *range)
+/* Returns how many of @ranges begin at or before @range. */
+static size_t count_before(const struct sr_key_ranges *ranges, const struct sr_key_range *range)
 {
-    size_t from = 0; /* how many ranges begin at or before @range */
+    size_t from = 0;
     size_t until = ranges->count;
     while (from < until) {
         size_t middle = from + (until - from) / 2;
@@ -68,10 +69,25 @@ bool sr_key_ranges_contain(const struct sr_key_ranges *ranges, const struct sr_k
             until = middle;
         }
     }
-    if (from == 0) {
-        return false;
-    }
-    const struct sr_key_range *last = &ranges->list[from - 1];
-    bool has_first = last->is_open || sr_bytes_compare(range->begin, last->end) < 0;
-    return has_first && !ends_before(last, range);
+    return from;
+}
+
+/* Whether @outer, which does not begin after @range, has its first key. */
+static bool has_first(const struct sr_key_range *outer, const struct sr_key_range *range)
+{
+    return outer->is_open || sr_bytes_compare(range->begin, outer->end) < 0;
+}
+
+bool sr_key_ranges_contain(const struct sr_key_ranges *ranges, const struct sr_key_range *range)
+{
+    size_t before = count_before(ranges, range);
+    return before > 0 && has_first(&ranges->list[before - 1], range) &&
+           !ends_before(&ranges->list[before - 1], range);
+}
+
+bool sr_key_ranges_overlap(const struct sr_key_ranges *ranges, const struct sr_key_range *range)
+{
+    size_t before = count_before(ranges, range);
+    return (before > 0 && has_first(&ranges->list[before - 1], range)) ||
+           (before < ranges->count && has_first(range, &ranges->list[before]));
 }

@@ -34,5 +34,7 @@ void sr_key_ranges_join(struct sr_key_ranges *ranges);
 /* Whether @ranges, joined before, have all keys of @range. A range that ends before it begins
  * counts as its first key. */
 bool sr_key_ranges_contain(const struct sr_key_ranges *ranges, const struct sr_key_range *range);
+/* Whether they have any key of @range. */
+bool sr_key_ranges_overlap(const struct sr_key_ranges *ranges, const struct sr_key_range *range);
 
 #endif

@@ -22,7 +22,7 @@
 struct sr_access;
 struct sr_system_record;
 
-enum sr_right { SR_RIGHT_READ, SR_RIGHT_WRITE };
+enum sr_right { SR_RIGHT_READ, SR_RIGHT_WRITE, SR_RIGHT_ERASE };
 
 struct sr_access *sr_access_new(void);
 void sr_access_free(struct sr_access *access); /* accepts NULL */
@@ -59,23 +59,30 @@ bool sr_access_is_locked(const struct sr_access *access, const char *user, uint6
 
 /* The role that permits Compact. Only its name counts; it needs no permissions on keys. */
 #define SR_ROLE_COMPACT "compact"
+/* The role that permits reading the audit log, in the same way. */
+#define SR_ROLE_AUDIT "audit"
 
 /* Whether @user exists and has @role. */
 bool sr_access_has_role(const struct sr_access *access, const char *user, const char *role);
 /* Whether @user exists and has the role root. */
 bool sr_access_is_root(const struct sr_access *access, const char *user);
-/* Whether @user may read or write all keys from @key to @range_end, as a Range names them. All
- * permissions of the user count together. An empty @key is the first one. */
-bool sr_access_permits(struct sr_access *access, const char *user, enum sr_right right,
-                       struct sr_bytes key, struct sr_bytes range_end);
-/* Whether @user has all permissions that the request needs, in both branches of a transaction. */
-bool sr_access_permits_range(struct sr_access *access, const char *user,
+/* Whether @caller has @right for all keys from @key to @range_end, as a Range names them. All
+ * permissions of the user count together. An empty @key is the first one. The role root has every
+ * right except SR_RIGHT_ERASE. No user has any if a rule requires attribution and the call lacks
+ * it. */
+bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *caller,
+                       enum sr_right right, struct sr_bytes key, struct sr_bytes range_end);
+/* Whether @caller may erase @subject, which is a prefix. */
+bool sr_access_permits_erase(struct sr_access *access, const Strongroom__Caller *caller,
+                             ProtobufCBinaryData subject);
+/* Whether @caller has all permissions that the request needs, in both branches of a transaction. */
+bool sr_access_permits_range(struct sr_access *access, const Strongroom__Caller *caller,
                              const Etcdserverpb__RangeRequest *request);
-bool sr_access_permits_put(struct sr_access *access, const char *user,
+bool sr_access_permits_put(struct sr_access *access, const Strongroom__Caller *caller,
                            const Etcdserverpb__PutRequest *request);
-bool sr_access_permits_delete(struct sr_access *access, const char *user,
+bool sr_access_permits_delete(struct sr_access *access, const Strongroom__Caller *caller,
                               const Etcdserverpb__DeleteRangeRequest *request);
-bool sr_access_permits_txn(struct sr_access *access, const char *user,
+bool sr_access_permits_txn(struct sr_access *access, const Strongroom__Caller *caller,
                            const Etcdserverpb__TxnRequest *request);
 
 /* Returns SR_API_NONE if the previously authenticated @caller is still valid, or else the error. */

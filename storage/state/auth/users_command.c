@@ -277,6 +277,39 @@ revoke_permission(const Strongroom__AuthState *record,
     return SR_API_NONE;
 }
 
+static bool are_same_rule(const Strongroom__V1__Rule *a, const Strongroom__V1__Rule *b)
+{
+    return a->kind == b->kind && sr_bytes_equal(bytes_of(a->key), bytes_of(b->key)) &&
+           sr_bytes_equal(bytes_of(a->range_end), bytes_of(b->range_end));
+}
+
+static enum sr_api_error change_rule(struct sr_arena *arena, const Strongroom__AuthState *record,
+                                     const Strongroom__V1__RoleChangeRuleRequest *request,
+                                     bool *ret_changed)
+{
+    Strongroom__V1__Rule *rule = request->rule;
+    Strongroom__Role *role = find_role(record, request->role);
+    size_t at = 0;
+    if (rule == NULL || !is_interval(bytes_of(rule->key), bytes_of(rule->range_end)) ||
+        (rule->kind != STRONGROOM__V1__RULE__KIND__ERASE &&
+         rule->kind != STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION)) {
+        return SR_API_INVALID_AUTH_MANAGEMENT;
+    }
+    if (role == NULL) {
+        return SR_API_ROLE_NOT_FOUND;
+    }
+    while (at < role->n_rules && !are_same_rule(role->rules[at], rule)) {
+        at++;
+    }
+    *ret_changed = (at < role->n_rules) == (request->revoke != 0);
+    if (*ret_changed && request->revoke) {
+        sr_users_remove(role->rules, role->n_rules--, at);
+    } else if (*ret_changed) {
+        role->rules = sr_users_insert(arena, role->rules, role->n_rules++, at, rule);
+    }
+    return *ret_changed || !request->revoke ? SR_API_NONE : SR_API_PERMISSION_NOT_GRANTED;
+}
+
 /* ---- Dispatch ---- */
 
 bool sr_login_rules_equal(const Strongroom__LoginPolicy *a, const Strongroom__LoginPolicy *b)
@@ -353,6 +386,8 @@ static enum sr_api_error dispatch(struct sr_arena *arena, Strongroom__AuthState 
         return grant_permission(arena, record, command->role_grant, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_REVOKE:
         return revoke_permission(record, command->role_revoke, ret_changed);
+    case STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_RULE:
+        return change_rule(arena, record, command->role_rule, ret_changed);
     case STRONGROOM__AUTH_CHANGE__CHANGE_POLICY:
         return set_rules(arena, record, command->policy, ret_changed);
     default:

@@ -99,6 +99,8 @@ int sr_author_pack(struct sr_view *view, int64_t revision, struct sr_work *work,
         is_write(&match.entry)) {
         pack_text(body, SR_RESPONSE_BYTES(VERSION_AUTHOR),
                   fields[fields[SR_AUDIT_USER].size > 0 ? SR_AUDIT_USER : SR_AUDIT_ACTOR]);
+        pack_text(body, SR_RESPONSE_BYTES(VERSION_ON_BEHALF_OF), fields[SR_AUDIT_ON_BEHALF_OF]);
+        pack_text(body, SR_RESPONSE_BYTES(VERSION_PURPOSE), fields[SR_AUDIT_PURPOSE]);
     }
     sr_audit_cursor_close(&cursor);
     if (status == SR_OK || status == SR_REJECTED || status == SR_LIMIT) {

@@ -12,18 +12,18 @@
 struct access_check {
     struct sr_view *view;
     struct sr_access *access;
-    const char *user;
+    const Strongroom__Caller *caller;
     bool is_denied;
 };
 
 bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_access *access,
-                             const char *user, enum sr_right right)
+                             const Strongroom__Caller *caller, enum sr_right right)
 {
     size_t count = 0;
     bool permitted = true;
     struct sr_bytes *keys = sr_lease_names_sort(names, &count);
     for (size_t i = 0; permitted && i < count; i++) {
-        permitted = sr_access_permits(access, user, right, keys[i], (struct sr_bytes){0});
+        permitted = sr_access_permits(access, caller, right, keys[i], (struct sr_bytes){0});
     }
     sr_free(keys);
     return permitted;
@@ -38,7 +38,7 @@ static int check_lease(struct access_check *access_check, int64_t lease, struct 
     int status = sr_lease_search_step(&search, access_check->view, SIZE_MAX, err);
     if (status == SR_OK) {
         access_check->is_denied = !sr_lease_keys_permitted(&search.names, access_check->access,
-                                                           access_check->user, SR_RIGHT_WRITE);
+                                                           access_check->caller, SR_RIGHT_WRITE);
     }
     sr_lease_search_close(&search);
     return status;
@@ -77,7 +77,7 @@ int sr_lease_access(struct sr_store *store, struct sr_access *access,
     if (command->user == NULL || sr_access_is_root(access, command->user->user)) {
         return SR_OK;
     }
-    access_check.user = command->user->user;
+    access_check.caller = command->user;
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
         status = check_lease(&access_check, command->put->lease, err);
     } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {

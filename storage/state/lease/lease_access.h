@@ -16,6 +16,6 @@ int sr_lease_access(struct sr_store *store, struct sr_access *access,
                     const Strongroom__Command *command, enum sr_api_error *ret_error,
                     struct sr_err *err);
 bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_access *access,
-                             const char *user, enum sr_right right);
+                             const Strongroom__Caller *caller, enum sr_right right);
 
 #endif

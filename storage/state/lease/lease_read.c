@@ -51,9 +51,9 @@ int sr_lease_read_step(struct sr_lease_read *read, struct sr_view *view, size_t 
 }
 
 bool sr_lease_read_permitted(const struct sr_lease_read *read, struct sr_access *access,
-                             const char *user)
+                             const Strongroom__Caller *caller)
 {
-    return sr_lease_keys_permitted(&read->search.names, access, user, SR_RIGHT_READ);
+    return sr_lease_keys_permitted(&read->search.names, access, caller, SR_RIGHT_READ);
 }
 
 void sr_lease_read_pack(const struct sr_lease_read *read, struct sr_buf *body)

@@ -23,7 +23,7 @@ int sr_lease_read_step(struct sr_lease_read *read, struct sr_view *view, size_t 
 void sr_lease_read_pack(const struct sr_lease_read *read, struct sr_buf *body);
 /* After SR_OK: whether @user may read all keys that were found. */
 bool sr_lease_read_permitted(const struct sr_lease_read *read, struct sr_access *access,
-                             const char *user);
+                             const Strongroom__Caller *caller);
 /* After SR_OK: the revision for the response header. */
 int64_t sr_lease_read_revision(const struct sr_lease_read *read);
 size_t sr_lease_read_held_bytes(const struct sr_lease_read *read);

@@ -4,6 +4,7 @@
  * and restarts.
  */
 #include "base/log.h"
+#include "proto/batch.h"
 #include "proto/limits.h"
 #include "sim.h"
 #include "tests/unit/cmocka.h"
