@@ -22,15 +22,13 @@ from harness.audit import expected as expected
 from harness.consistency import wait_equal
 from harness.faults import inject as faults
 from harness.faults.chaos import make_chaos_cluster  # noqa: F401
-from harness.faults.chaos import (ALL_FAULTS, MINUTES, check_run, keep, needs_network, one_fault, seed_of_run,
+from harness.faults.chaos import (MINUTES, check_run, keep, needs_network, one_fault, seed_of_run,
                                   shuffled_forever)
 from harness.linearizability.check import check
 from harness.linearizability.recorded import RecordedLoad
 
 ROUND_S = 180  # the history is checked at this interval
-
-if os.environ.get("STRONGROOM_FAULTS"):
-    ALL_FAULTS = [getattr(faults, name) for name in os.environ["STRONGROOM_FAULTS"].split(",")]
+ONLY_FAULTS = [getattr(faults, name) for name in os.environ.get("STRONGROOM_FAULTS", "").split(",") if name]
 
 
 def check_audit(cluster, load, record_property):
@@ -80,7 +78,7 @@ def compact_history(cluster):
 
 def run_chaos(cluster, name, seconds, record_property):
     chooser = random.Random(seed_of_run())
-    order = shuffled_forever(chooser, cluster.faults)
+    order = shuffled_forever(chooser, ONLY_FAULTS or cluster.faults)
     counts, started, number = {}, time.monotonic(), 0
     while time.monotonic() - started < seconds:
         left = seconds - (time.monotonic() - started)
