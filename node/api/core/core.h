@@ -151,7 +151,7 @@ struct api_pending_ops {
  * of that slot, so a late result for a finished call matches nothing. */
 struct api_pending {
     struct sr_list age;  /* in sr_api.waiting, reading, or unused */
-    struct sr_list link; /* in sr_api.ready, running, or stalled, or in a list of its service */
+    struct sr_list link; /* in sr_api.ready, running, stalled, or writes, or in a service's list */
     uint64_t sequence;
     struct sr_call *call; /* NULL: the slot is free */
     const struct api_pending_ops *ops;
@@ -159,6 +159,7 @@ struct api_pending {
     unsigned tries;    /* sr_api.tries when it was suspended */
     bool has_result;   /* further results are dropped */
     bool is_reading;   /* counted in sr_api.running_count */
+    bool is_write;     /* counted in sr_api.write_count */
     bool is_anonymous; /* for the hooks: it was proposed while authentication was disabled */
     uint64_t tag;      /* for the service */
     _Alignas(uint64_t) uint8_t state[272]; /* likewise; inline, so that a get allocates nothing */
@@ -191,6 +192,11 @@ void api_schedule_read(struct sr_api *api, struct api_pending *pending);
 void api_schedule_poll(struct sr_api *api);
 
 /* ---- Proposals (propose.c) ---- */
+
+/* A loop rejects writes of records while at least this many wait for their result, and the oldest
+ * has waited for this long. */
+#define API_OVERLOAD_WRITES  1024
+#define API_OVERLOAD_WAIT_MS 500
 
 /* Completes @command, whose operation must be set, proposes it, and suspends @call. Returns NULL if
  * the call has failed or will be retried. */
@@ -273,6 +279,8 @@ struct sr_api {
     size_t block_count;
     struct sr_list unused;
     struct sr_list waiting; /* for a result, in order of expiry */
+    struct sr_list writes;  /* those that are proposed writes of records, the oldest first */
+    size_t write_count;
     struct sr_list reading; /* scheduled reads, which do not expire */
     struct sr_list ready;   /* reads that have not started */
     struct sr_list running; /* long reads in progress: at most SR_LONG_READS_MAX */

@@ -35,6 +35,7 @@ void api_streams_poll(struct sr_api *api);
  * had none for three seconds. */
 enum sr_api_error api_stream_leader_error(void *arg, const struct sr_call *call, uint64_t now_ns);
 
+bool api_is_subrequest(const struct sr_call *call);
 void api_subrequests_poll(struct sr_api *api);
 void api_subrequests_close(struct sr_api *api);
 /* Frees the workers whose threads have exited. With @all, waits for the others. */

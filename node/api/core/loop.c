@@ -185,10 +185,10 @@ struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr
     struct sr_api *api = sr_zalloc(sizeof(*api));
     *api = (struct sr_api){
         .env = env, .hooks = hooks, .services = services, .origin = origin, .mailbox = mailbox};
-    struct sr_list *lists[] = {&api->unused,  &api->waiting,     &api->reading,
-                               &api->ready,   &api->running,     &api->stalled,
-                               &api->streams, &api->pollers,     &api->readers,
-                               &api->workers, &api->subrequests, &api->ready_subrequests};
+    struct sr_list *lists[] = {
+        &api->unused,      &api->waiting,           &api->reading, &api->ready,   &api->running,
+        &api->stalled,     &api->streams,           &api->pollers, &api->readers, &api->workers,
+        &api->subrequests, &api->ready_subrequests, &api->writes};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         sr_list_init(lists[i]);
     }

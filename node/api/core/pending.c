@@ -100,6 +100,8 @@ struct sr_call *api_pending_drop(struct sr_api *api, struct api_pending *pending
     if (pending->ops->destroy != NULL) {
         pending->ops->destroy(pending);
     }
+    api->write_count -= pending->is_write;
+    pending->is_write = false;
     call->state = NULL;
     pending->call = NULL;
     sr_list_remove(&pending->link);

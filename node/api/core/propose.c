@@ -22,6 +22,28 @@ static bool is_apply_lagging(const struct sr_api *api)
     return info.commit_index > info.applied_index + BACKLOG_ENTRIES_MAX;
 }
 
+/* Whether @command is a client's write of records. Only those are rejected under overload, so that
+ * leases, locks, logins, and administration keep working. */
+static bool is_plain_write(const struct sr_call *call, const Strongroom__Command *command)
+{
+    return (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
+            command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN ||
+            command->operation_case == STRONGROOM__COMMAND__OPERATION_DELETE_RANGE) &&
+           !api_is_subrequest(call);
+}
+
+/* A long queue alone is a burst, and a slow one alone is an election or a pause of the disk
+ * (decision 0108). */
+static bool is_overloaded(const struct sr_api *api)
+{
+    if (api->write_count < API_OVERLOAD_WRITES) {
+        return false;
+    }
+    const struct api_pending *oldest = sr_container(api->writes.next, struct api_pending, link);
+    return sr_clock_monotonic_ns() >
+           oldest->call->started_ns + (uint64_t)API_OVERLOAD_WAIT_MS * 1000000;
+}
+
 uint64_t api_generate_id(void)
 {
     uint64_t id = 0;
@@ -59,7 +81,9 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
 {
     sr_check(command->operation_case != STRONGROOM__COMMAND__OPERATION__NOT_SET &&
              ops->source == API_FROM_APPLY);
-    struct api_pending *pending = is_apply_lagging(api) ? NULL : api_pending_add(api, call, ops);
+    bool is_write = is_plain_write(call, command);
+    bool is_busy = (is_write && is_overloaded(api)) || is_apply_lagging(api);
+    struct api_pending *pending = is_busy ? NULL : api_pending_add(api, call, ops);
     if (pending == NULL) {
         sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
         return NULL;
@@ -82,6 +106,11 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
     if (error != SR_API_NONE || (error = submit(api, command)) != SR_API_NONE) {
         api_pending_fail(api, pending, error);
         return NULL;
+    }
+    if (is_write) {
+        pending->is_write = true;
+        sr_list_append(&api->writes, &pending->link);
+        api->write_count++;
     }
     call->on_fail = NULL; /* apply audits the outcome */
     return pending;

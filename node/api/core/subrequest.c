@@ -183,6 +183,11 @@ static const struct sr_call_operations operations = {.reply = on_reply,
                                                      .resume = on_resume,
                                                      .has_space = has_space};
 
+bool api_is_subrequest(const struct sr_call *call)
+{
+    return call->operations == &operations;
+}
+
 void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
                          const ProtobufCMessage *request, api_subrequest_step *step)
 {

@@ -2,7 +2,7 @@
 add_library(sr_api_harness STATIC harness.c)
 target_link_libraries(sr_api_harness PUBLIC sr_api sr_archive PkgConfig::cmocka)
 foreach(part kv/write kv/read kv/range_stream kv/long_requests kv/prefetch maintenance/maintenance cluster/cluster cluster/admin
-        lease/lease watch/watch lock/lock auth/auth core/pending)
+        lease/lease watch/watch lock/lock auth/auth core/pending core/overload)
     string(REPLACE "/" "/test_" source ${part}.c)
     cmake_path(GET part FILENAME name)
     strongroom_test(service_${name} ${source} sr_api_harness sr_api sr_api_harness)
