@@ -6,7 +6,9 @@ and keep their data in the same file system. Node i uses the ten ports from port
 cluster, node 4 is a new member, and node 5 is restored from a backup.
 """
 
+import contextlib
 import ctypes
+import http.client
 import json
 import mmap
 import os
@@ -85,6 +87,8 @@ class Load:
                  "--op", op, "--seed", time.monotonic_ns()]
         for name, value in options.items():
             words += [f"--{name.replace('_', '-')}", int(value)]
+        if "rate" in options and os.geteuid() == 0:  # or it could not keep its rate on a saturated machine
+            words = ["nice", "-n", -10, *words]
         self.op = op
         self.process = subprocess.Popen(list(map(str, words)), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
@@ -207,6 +211,10 @@ class Cluster:
         status = pathlib.Path(f"/proc/{self.processes[i].pid}/status").read_text()
         return int(re.search(r"RssAnon:\s*(\d+)", status)[1]) / 1024
 
+    def compaction_lag(self):
+        """The revisions that compaction has yet to process on the slowest node, or None if that is unknown."""
+        return None
+
     def database_bytes(self):
         return self.database(1).stat().st_blocks * 512
 
@@ -321,6 +329,15 @@ class Strongroom(Cluster):
     def call(self, *words):
         return run(self.tool, *words, "--endpoints", ",".join(map(self.address, VOTERS)), *self.credentials,
                    env={**os.environ, "STRONGROOM_PROFILE": ""})
+
+    def compaction_lag(self):
+        lags = []
+        for i in VOTERS:
+            with contextlib.closing(http.client.HTTPConnection(self.address(i, PAGE))) as page:
+                page.request("GET", "/metrics", headers={"Host": "localhost"})
+                found = re.findall(r"(?m)^strongroom_compact(?:ion_progress)?_revision (\S+)", page.getresponse().read().decode())
+            lags += [int(found[0]) - int(found[1])] if len(found) == 2 else []
+        return max(lags, default=None)
 
     def back_up(self):
         self.call("backup", "create")

@@ -304,13 +304,14 @@ def steady(cluster, options, size):
             time.sleep(max(started + due - time.monotonic(), 0))
             cluster.retry(lambda: cluster.load("compact", revision=current_revision(cluster), calls=1), 0.5)
         result = load.result(may_fail=True)
-        cpu_s = cluster.cpu_s() - cpu_s
+        cpu_s, lag = cluster.cpu_s() - cpu_s, cluster.compaction_lag()
     # The load generator can end just before the last calls are due.
     unsent = max(int(STEADY_RATE * (seconds - 0.1)) - result["calls"] - result["errors"] - result["rejected"], 0)
     return {**result, "value": result["p99_ms"], "cpu_us": cpu_s * 1e6 / result["calls"], "note": (
         f"{result['errors'] + result['rejected'] + unsent:,} calls failed in {seconds:g} s, slowest "
         f"{max(result['slowest_ms']):,} ms; backup {backed_up.result():.1f} s; "
-        f"database {cluster.database_bytes() / 1e6:,.0f} MB")}
+        f"database {cluster.database_bytes() / 1e6:,.0f} MB"
+        + ("" if lag is None else f"; compaction {lag / STEADY_RATE:.0f} s behind"))}
 
 
 def row(group, title, unit, function, once=False, **arguments):
