@@ -242,6 +242,9 @@ static void put_store(const struct sr_admin_options *node, struct sr_buf *page)
                          sr_store_revision(store));
     sr_exposition_single(page, "compact_revision", "Revision of the last compaction; -1 if none.",
                          SR_FAMILY_GAUGE, sr_store_compact_revision(store));
+    sr_exposition_single(page, "compaction_progress_revision",
+                         "Revision up to which compaction has removed old versions.",
+                         SR_FAMILY_GAUGE, sr_store_compacted_to(store));
     sr_exposition_single(page, "durable_index", "Last index that is durable in the database.",
                          SR_FAMILY_GAUGE, (long long)sr_store_durable_index(store));
     sr_exposition_single(page, "leases", "Current number of leases.", SR_FAMILY_GAUGE,

@@ -1,7 +1,7 @@
 add_subdirectory(core)
 # Results and the applier. Tests link these with a fake consensus.
 strongroom_library(sr_applier
-    SOURCES result.c applier.c
+    SOURCES result.c applier.c compaction_pacer.c
     LINK sr_state)
 strongroom_library(sr_consensus
     SOURCES consensus.c truncate.c hash_reports.c loop.c membership.c env.c writer.c

@@ -5,6 +5,9 @@
  *
  * When both memtables are full, the storage thread waits for the flush thread. The apply backlog
  * then grows until the consensus loop stops proposing.
+ *
+ * While clients are active, the flush thread compacts in separate transactions of bounded duration,
+ * so that compaction does not cause this (decision 0107).
  */
 #include "node/consensus/applier.h"
 
@@ -14,11 +17,14 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/consensus/compaction_pacer.h"
 #include "proto/limits.h"
 #include "storage/state/entry.h"
 
 /* Interval at which the idle flush thread checks free disk space, and retries on a full disk. */
 #define FLUSH_IDLE_MS 1000
+/* From this load on, in thousandths of a core, clients are active. */
+#define ACTIVE_LOAD 20
 
 struct entry {
     struct sr_msg msg;
@@ -43,6 +49,7 @@ struct sr_applier {
     struct sr_mailbox flush_wakeups;
     struct sr_mailbox flushed; /* wakes the storage thread when a memtable is free */
     struct outbox outboxes[SR_ORIGINS_MAX];
+    struct sr_compaction_pacer pacer; /* of the flush thread */
     atomic_size_t backlog_entries;
     atomic_size_t backlog_bytes;
     _Atomic uint64_t awaited_index; /* a caller waits for this index to be durable */
@@ -193,11 +200,36 @@ static void *storage_main(void *arg)
 
 /* ---- Flush thread ---- */
 
+/* A paced compaction can fall behind the writes. So once the database has reached three quarters
+ * of its limit, space takes priority over latency. */
+static bool should_pace(const struct sr_applier *applier)
+{
+    const struct sr_store_metrics *metrics = sr_store_metrics(applier->options.store);
+    return applier->options.load() >= ACTIVE_LOAD &&
+           sr_gauge_read(&metrics->in_use_bytes) < sr_gauge_read(&metrics->limit_bytes) / 4 * 3;
+}
+
+/* Writes a batch of compaction if one is due, and then the frozen memtable. */
+static int flush_paced(struct sr_applier *applier, struct sr_err *err)
+{
+    struct sr_store *store = applier->options.store;
+    uint64_t start_ns = sr_clock_monotonic_ns();
+    size_t events = sr_compaction_pacer_events(&applier->pacer, start_ns);
+    int status = SR_OK;
+    if (events > 0 && sr_store_compaction_pending(store)) {
+        status = sr_store_flush_part(store, false, events, err);
+        sr_compaction_pacer_record(&applier->pacer, start_ns, sr_clock_monotonic_ns(),
+                                   sr_store_compaction_pending(store));
+    }
+    return status == SR_OK ? sr_store_flush_part(store, true, 0, err) : status;
+}
+
 /* Flushes once. Returns false if the flush should be retried later. */
-static bool flush_once(struct sr_applier *applier)
+static bool flush_once(struct sr_applier *applier, bool is_paced)
 {
     struct sr_err err;
-    int status = sr_store_flush(applier->options.store, &err);
+    int status =
+        is_paced ? flush_paced(applier, &err) : sr_store_flush(applier->options.store, &err);
     if (status == SR_OK) {
         if (atomic_exchange(&applier->no_space, false)) {
             sr_log(SR_LOG_INFO, "applier", "database space available again; resuming writes", "");
@@ -225,11 +257,15 @@ static void *flush_main(void *arg)
 {
     struct sr_applier *applier = arg;
     while (!atomic_load(&applier->stop_flush) && !atomic_load(&applier->failed)) {
-        bool done = flush_once(applier);
-        if (done && sr_store_has_work(applier->options.store)) {
-            continue;
+        bool is_paced = should_pace(applier);
+        bool has_work = flush_once(applier, is_paced) && sr_store_has_work(applier->options.store);
+        uint64_t now_ns = sr_clock_monotonic_ns();
+        if (!has_work) {
+            sr_mailbox_wait(&applier->flush_wakeups, FLUSH_IDLE_MS);
+        } else if (is_paced && now_ns < applier->pacer.due_ns) {
+            sr_mailbox_wait(&applier->flush_wakeups,
+                            (int64_t)((applier->pacer.due_ns - now_ns) / 1000000 + 1));
         }
-        sr_mailbox_wait(&applier->flush_wakeups, FLUSH_IDLE_MS);
     }
     return NULL;
 }

@@ -28,6 +28,8 @@ struct sr_applier_options {
     /* Called on the flush thread when sr_store_durable_index has advanced. */
     void (*on_durable)(void *arg);
     void (*on_failure)(void *arg, const struct sr_err *err);
+    /* Returns the load of the node's clients, as sr_loop_load does. Called on the flush thread. */
+    unsigned (*load)(void);
     void *arg;
 };
 

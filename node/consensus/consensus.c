@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/consensus/loop.h"
+#include "node/net/loop_heartbeat.h"
 #include "proto/budgets.h"
 #include "proto/limits.h"
 
@@ -157,6 +158,7 @@ static void start_threads(struct sr_consensus *consensus)
         .origins = consensus->options.origins,
         .on_applied = sr_consensus_applied,
         .on_durable = sr_consensus_wake,
+        .load = sr_loop_load,
         .on_failure = sr_consensus_fail,
         .arg = consensus,
     };

@@ -6,6 +6,11 @@
  *
  *    any event at revision r        removes the next older version of its key, if any
  *    a tombstone at revision r < C  is removed as well
+ *    a version superseded up to C   likewise
+ *
+ * The last rule changes only the order of the removals. A removal in log order shares its page with
+ * the next one, whereas that of an older version rewrites a page or two at a random position. The
+ * further compaction lags, the more versions this rule removes, so it catches up (decision 0107).
  *
  * Because of this order, a key never has more than one older version left. A tombstone exactly at C
  * is kept, because a reader at C must see the deletion and its revision. The next compaction starts
@@ -221,19 +226,55 @@ static int remove_tombstone(struct batch *batch, const struct event *event,
     return status;
 }
 
+/* Sets *ret to whether the index has a newer version of the event's key, at or below the target.
+ * The idx cursor must be at the event's version, and stays there. */
+static int is_superseded(struct batch *batch, const struct event *event, bool *ret,
+                         struct sr_err *err)
+{
+    struct sr_version newer;
+    MDB_val key;
+    MDB_val encrypted;
+    int status = mdb_cursor_get(batch->idx, &key, &encrypted, MDB_PREV);
+
+    *ret = false;
+    if (status == 0 && sr_idx_key_same(&event->key, &key)) {
+        status =
+            sr_idx_entry_decrypt(&batch->store->decryptor, batch->txn, key, encrypted, &newer, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        *ret = newer.mod_revision > event->revision && newer.mod_revision <= batch->target;
+        status = 0;
+    }
+    if (status == 0 || status == MDB_NOTFOUND) {
+        status = mdb_cursor_get(batch->idx, &key, &encrypted, status == 0 ? MDB_NEXT : MDB_FIRST);
+    }
+    return status == 0 ? SR_OK : sr_lmdb_failed(status, "compaction: read index", err);
+}
+
 static int compact_event(struct batch *batch, struct event *event, struct sr_err *err)
 {
     struct sr_version version = {0};
+    bool is_obsolete = false;
     int status = find_version(batch, event, &version, err);
 
+    if (status == SR_OK && version.tombstone) {
+        is_obsolete = event->revision < batch->target;
+    } else if (status == SR_OK) {
+        status = is_superseded(batch, event, &is_obsolete, err);
+    }
     if (status == SR_OK) {
         status = remove_older(batch, event, err);
     }
-    if (status != SR_OK || !version.tombstone || event->revision == batch->target) {
+    if (status != SR_OK || !is_obsolete) {
         return status;
     }
     status = find_version(batch, event, &version, err);
-    return status == SR_OK ? remove_tombstone(batch, event, &version, err) : status;
+    if (status != SR_OK) {
+        return status;
+    }
+    return version.tombstone ? remove_tombstone(batch, event, &version, err)
+                             : remove_version(batch, event->key.encrypted_name_size, &version, err);
 }
 
 static int compact_events(struct batch *batch, struct sr_compaction *compaction, size_t events_max,

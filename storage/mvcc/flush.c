@@ -28,8 +28,9 @@ struct flush {
     struct sr_index_buffer index_buffer;
     struct sr_subject_file subject_file;
     struct sr_buf scratch;
-    bool may_remove; /* no pin is held */
-    int64_t limit;   /* how far compaction may go */
+    size_t events_max; /* that compaction may process */
+    bool may_remove;   /* no pin is held */
+    int64_t limit;     /* how far compaction may go */
 };
 
 static int put_record(struct flush *flush, MDB_cursor *cursor,
@@ -111,11 +112,12 @@ static int fill(struct flush *flush, struct sr_err *err)
     flush->limit = sr_pin_limit(store, flush->compaction.target);
     /* Compaction uses the index to find older versions. So the index must have all events up to the
      * limit. */
-    if (flush->may_remove && sr_compaction_has_work(&flush->compaction, flush->limit) &&
+    if (flush->may_remove && flush->events_max > 0 &&
+        sr_compaction_has_work(&flush->compaction, flush->limit) &&
         flush->index_buffer.indexed >= flush->limit) {
         atomic_store(&store->compacting_to, flush->compaction.target);
         status = sr_compaction_step(store, flush->txn, &flush->compaction, flush->limit,
-                                    SR_COMPACTION_BATCH_EVENTS, err);
+                                    flush->events_max, err);
     }
     if (status != SR_OK) {
         return status;
@@ -243,7 +245,8 @@ int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err)
         struct flush flush = {.store = store,
                               .state = store->durable,
                               .compaction = store->compaction,
-                              .index_buffer = store->index_buffer};
+                              .index_buffer = store->index_buffer,
+                              .events_max = SR_COMPACTION_BATCH_EVENTS};
         status = flush_once(&flush, err);
         sr_buf_close(&flush.scratch);
         if (status != SR_OK) {
@@ -257,24 +260,30 @@ int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err)
 }
 
 /* Write one transaction. @ret_again: the frozen memtable had to wait for the index buffer. */
-static int flush_step(struct sr_store *store, bool *ret_again, struct sr_err *err)
+static int flush_step(struct sr_store *store, bool with_memtable, size_t events_max,
+                      bool *ret_again, struct sr_err *err)
 {
-    struct flush flush = {
-        .store = store, .compaction = store->compaction, .index_buffer = store->index_buffer};
+    struct flush flush = {.store = store,
+                          .compaction = store->compaction,
+                          .index_buffer = store->index_buffer,
+                          .events_max = events_max};
     uint64_t start_ns = sr_clock_monotonic_ns();
     int64_t limit;
     int status = SR_OK;
 
     pthread_mutex_lock(&store->mutex);
-    flush.memtable = store->frozen;
+    flush.memtable = with_memtable ? store->frozen : NULL;
     flush.state = store->durable;
     pthread_mutex_unlock(&store->mutex);
     *ret_again = flush.memtable != NULL && sr_index_buffer_is_full(store);
     limit = sr_pin_limit(store, store->compaction.target);
-    if (flush.memtable == NULL && !sr_index_buffer_is_lagging(store) &&
-        (!sr_compaction_has_work(&store->compaction, limit) || sr_pin_any_held(store))) {
-        atomic_store(&store->compaction_pending, false);
-        return SR_OK;
+    if (flush.memtable == NULL && !(with_memtable && sr_index_buffer_is_lagging(store))) {
+        bool is_pending =
+            sr_compaction_has_work(&store->compaction, limit) && !sr_pin_any_held(store);
+        atomic_store(&store->compaction_pending, is_pending);
+        if (!is_pending || events_max == 0) {
+            return SR_OK;
+        }
     }
     if (*ret_again) {
         flush.memtable = NULL;
@@ -290,6 +299,12 @@ static int flush_step(struct sr_store *store, bool *ret_again, struct sr_err *er
 
 int sr_store_flush(struct sr_store *store, struct sr_err *err)
 {
+    return sr_store_flush_part(store, true, SR_COMPACTION_BATCH_EVENTS, err);
+}
+
+int sr_store_flush_part(struct sr_store *store, bool with_memtable, size_t events_max,
+                        struct sr_err *err)
+{
     bool again = true;
     struct sr_err local;
     int status = sr_store_failure(store, err);
@@ -298,7 +313,7 @@ int sr_store_flush(struct sr_store *store, struct sr_err *err)
         return status;
     }
     while (status == SR_OK && again) {
-        status = flush_step(store, &again, &local);
+        status = flush_step(store, with_memtable, events_max, &again, &local);
     }
     status = status == SR_OK ? sr_subject_file_cleanup(store, &local) : status;
     sr_store_refresh(store);

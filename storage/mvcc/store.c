@@ -20,6 +20,11 @@ static size_t entries_of(const struct sr_memtable *memtable)
     return memtable == NULL ? 0 : atomic_load_explicit(&memtable->entries, memory_order_relaxed);
 }
 
+/* From this size on, a memtable is frozen as soon as the previous one is flushed, because the Raft
+ * log's syncs queue behind a large flush. If flushes are the bottleneck, memtables still grow to
+ * their limit. */
+#define EARLY_FLUSH_BYTES ((size_t)4 << 20)
+
 static size_t bytes_of(const struct sr_memtable *memtable)
 {
     return memtable == NULL ? 0 : atomic_load_explicit(&memtable->bytes, memory_order_relaxed);
@@ -97,6 +102,7 @@ bool sr_store_freeze(struct sr_store *store, bool force)
     if (has_frozen(store)) {
         return true;
     }
+    force = force || bytes_of(active) >= EARLY_FLUSH_BYTES;
     /* Entries without changes are worth a small transaction too: a later applied index lets the
      * Raft log be released. */
     if (!at_limit(store) && (!force || store->apply.applied_index == store->frozen_index)) {
@@ -171,6 +177,11 @@ uint64_t sr_store_durable_index(const struct sr_store *store)
 int64_t sr_store_revision(const struct sr_store *store)
 {
     return state_of(store, &store->published).revision;
+}
+
+int64_t sr_store_compacted_to(const struct sr_store *store)
+{
+    return atomic_load(&store->compacted_to);
 }
 
 int64_t sr_store_compact_revision(const struct sr_store *store)

@@ -112,8 +112,8 @@ void sr_store_notify(struct sr_store *store);
 /* Whether the active memtable is full while the frozen one is still being flushed. The apply thread
  * must then wait for the flush thread. */
 bool sr_store_is_full(const struct sr_store *store);
-/* Freeze the active memtable if it is full, or if @force is set and an entry was applied since the
- * last freeze. Returns whether there is something to flush now. */
+/* Freeze the active memtable if it is full or large, or if @force is set and an entry was applied
+ * since the last freeze. Returns whether there is something to flush now. */
 bool sr_store_freeze(struct sr_store *store, bool force);
 
 /* ---- flush thread ---- */
@@ -122,6 +122,10 @@ bool sr_store_freeze(struct sr_store *store, bool force);
  * buffer, and a batch of any pending compaction. Does nothing if there is nothing to write. After
  * SR_NO_SPACE the caller may retry; any other error fails the store. */
 int sr_store_flush(struct sr_store *store, struct sr_err *err);
+/* The same, with a compaction batch of @events_max events, which may be 0. Without @with_memtable,
+ * it only advances the compaction. */
+int sr_store_flush_part(struct sr_store *store, bool with_memtable, size_t events_max,
+                        struct sr_err *err);
 /* Whether compaction or the index has more work. Call sr_store_flush again then. */
 bool sr_store_has_work(const struct sr_store *store);
 /* Whether compaction has more work. */
@@ -133,6 +137,8 @@ uint64_t sr_store_applied_index(const struct sr_store *store); /* visible to new
 uint64_t sr_store_durable_index(const struct sr_store *store); /* in LMDB: limits log release */
 int64_t sr_store_revision(const struct sr_store *store);
 int64_t sr_store_compact_revision(const struct sr_store *store); /* -1: never compacted */
+/* The revision up to which compaction has removed old versions from this node's database. */
+int64_t sr_store_compacted_to(const struct sr_store *store);
 /* Whether there is space for puts, on the disk or in free pages of the file, and within the quota.
  * The flush thread keeps this up to date. */
 bool sr_store_has_space(const struct sr_store *store);

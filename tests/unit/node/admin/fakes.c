@@ -165,6 +165,12 @@ int64_t sr_store_revision(const struct sr_store *store)
     return 42;
 }
 
+int64_t sr_store_compacted_to(const struct sr_store *store)
+{
+    (void)store;
+    return 7;
+}
+
 int64_t sr_store_compact_revision(const struct sr_store *store)
 {
     (void)store;

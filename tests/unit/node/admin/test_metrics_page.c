@@ -206,6 +206,7 @@ static void test_store(void **state)
     read_page();
     expect("revision", "", 42);
     expect("compact_revision", "", -1);
+    expect("compaction_progress_revision", "", 7);
     expect("durable_index", "", 900);
     expect("open_read_views", "", 4);
     expect("leases", "", 17);

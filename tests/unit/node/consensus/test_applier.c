@@ -8,6 +8,8 @@
 
 #include "base/alloc.h"
 #include "node/consensus/applier.h"
+#include "node/consensus/compaction_pacer.h"
+#include "proto/limits.h"
 #include "storage/state/entry.h"
 
 #define TERM 3
@@ -26,6 +28,9 @@ struct sr_store {
     uint64_t fail_apply_at;
     uint64_t origin; /* whose command each entry carries */
     struct sr_store_metrics metrics;
+    uint64_t to_compact; /* events */
+    unsigned paced_batches;
+    unsigned unpaced_batches;
 };
 
 static int apply_command(struct sr_store *store, uint64_t index, const uint8_t *data, size_t size,
@@ -131,26 +136,50 @@ bool sr_store_freeze(struct sr_store *store, bool force)
     return something;
 }
 
-int sr_store_flush(struct sr_store *store, struct sr_err *err)
+int sr_store_flush_part(struct sr_store *store, bool with_memtable, size_t events_max,
+                        struct sr_err *err)
 {
     pthread_mutex_lock(&store->mutex);
-    int status = store->frozen == 0 ? SR_OK : store->flush_status;
-    if (status == SR_OK && store->frozen != 0) {
+    bool flushes = with_memtable && store->frozen != 0;
+    size_t events = store->to_compact < events_max ? store->to_compact : events_max;
+    int status = flushes || events > 0 ? store->flush_status : SR_OK;
+    if (status == SR_OK && flushes) {
         store->durable = store->frozen;
         store->frozen = 0;
+    }
+    if (status == SR_OK && events > 0) {
+        store->to_compact -= events;
+        store->paced_batches += !with_memtable;
+        store->unpaced_batches += with_memtable;
     }
     pthread_cond_broadcast(&store->changed);
     pthread_mutex_unlock(&store->mutex);
     return status == SR_OK ? SR_OK : sr_err_set(err, status, "injected error");
 }
 
+int sr_store_flush(struct sr_store *store, struct sr_err *err)
+{
+    return sr_store_flush_part(store, true, SR_COMPACTION_BATCH_EVENTS, err);
+}
+
+bool sr_store_compaction_pending(const struct sr_store *store)
+{
+    return read_index(store, &store->to_compact) > 0;
+}
+
 bool sr_store_has_work(const struct sr_store *store)
 {
-    (void)store;
-    return false;
+    return sr_store_compaction_pending(store);
 }
 
 /* ---- The fixture ---- */
+
+static atomic_uint client_load;
+
+static unsigned load(void)
+{
+    return atomic_load(&client_load);
+}
 
 struct fixture {
     struct sr_store store;
@@ -187,6 +216,8 @@ static int set_up(void **state)
     pthread_mutex_init(&fixture->store.mutex, NULL);
     pthread_cond_init(&fixture->store.changed, NULL);
     fixture->store.space = 10;
+    sr_gauge_set(&fixture->store.metrics.limit_bytes, 1000);
+    atomic_store(&client_load, 0);
     sr_mailbox_init(&fixture->results, 100000, NULL, NULL);
     fixture->store.origin = sr_origins_add(&fixture->origins, &fixture->results);
     struct sr_applier_options options = {.store = &fixture->store,
@@ -194,6 +225,7 @@ static int set_up(void **state)
                                          .on_applied = on_applied,
                                          .on_durable = on_durable,
                                          .on_failure = on_failure,
+                                         .load = load,
                                          .arg = fixture};
     fixture->applier = sr_applier_start(&options);
     *state = fixture;
@@ -344,6 +376,81 @@ static void a_failed_flush_is_reported_once(void **state)
     assert_int_equal(fixture->store.durable, 0);
 }
 
+/* ---- Pacing ---- */
+
+/* Compacts 50,000 events while entries arrive faster than they are flushed. */
+static void compact_during_writes(struct fixture *fixture, unsigned with_load, int64_t in_use_bytes)
+{
+    struct sr_store *store = &fixture->store;
+    atomic_store(&client_load, with_load);
+    sr_gauge_set(&store->metrics.in_use_bytes, in_use_bytes);
+    /* Entry 21 waits for a flush, and entry 41 for one that began after these settings. */
+    uint64_t last = 50;
+    post(fixture, 1, last);
+    wait_for_applied(fixture, last);
+    pthread_mutex_lock(&store->mutex);
+    store->to_compact = 50000;
+    pthread_mutex_unlock(&store->mutex);
+    for (; sr_store_compaction_pending(store); last += 50) {
+        post(fixture, last + 1, last + 50);
+        wait_for_applied(fixture, last);
+    }
+    sr_applier_stop(fixture->applier);
+    assert_int_equal(store->durable, last);
+}
+
+static void under_load_compaction_is_paced_and_finishes(void **state)
+{
+    struct fixture *fixture = *state;
+    compact_during_writes(fixture, 500, 700);
+    assert_true(fixture->store.paced_batches > 5);
+    assert_int_equal(fixture->store.unpaced_batches, 0);
+}
+
+static void without_load_compaction_is_not_paced(void **state)
+{
+    struct fixture *fixture = *state;
+    compact_during_writes(fixture, 5, 700);
+    assert_int_equal(fixture->store.unpaced_batches, 5);
+}
+
+static void compaction_is_not_paced_when_space_is_short(void **state)
+{
+    struct fixture *fixture = *state;
+    compact_during_writes(fixture, 500, 800);
+    assert_int_equal(fixture->store.unpaced_batches, 5);
+}
+
+/* Runs batches on a disk that needs @event_ns for each event. Returns the size of the next one. */
+static size_t settled_batch(struct sr_compaction_pacer *pacer, uint64_t event_ns)
+{
+    for (int i = 0; i < 30; i++) {
+        uint64_t start_ns = pacer->due_ns;
+        uint64_t end_ns = start_ns + sr_compaction_pacer_events(pacer, start_ns) * event_ns;
+        sr_compaction_pacer_record(pacer, start_ns, end_ns, true);
+        assert_int_equal(sr_compaction_pacer_events(pacer, end_ns), 0);
+        assert_true(pacer->due_ns - end_ns <= (end_ns - start_ns) / 2); /* it never starves */
+    }
+    return sr_compaction_pacer_events(pacer, pacer->due_ns);
+}
+
+static void the_pacer_adapts_batches_to_the_disk(void **state)
+{
+    (void)state;
+    struct sr_compaction_pacer pacer = {0};
+    assert_in_range(settled_batch(&pacer, SR_PACER_BATCH_NS / 2000), 1990, 2010);
+    assert_int_equal(settled_batch(&pacer, 1000), SR_COMPACTION_BATCH_EVENTS);
+    assert_int_equal(settled_batch(&pacer, SR_PACER_BATCH_NS / 10), SR_PACER_EVENTS_MIN);
+
+    /* The short last batch of a compaction proves nothing about the disk. */
+    sr_compaction_pacer_record(&pacer, 0, 1000, false);
+    assert_int_equal(sr_compaction_pacer_events(&pacer, pacer.due_ns), SR_PACER_EVENTS_MIN);
+    /* Nor is an hour's stall followed by a long pause. */
+    uint64_t hour_ns = UINT64_C(3600000000000);
+    sr_compaction_pacer_record(&pacer, 0, hour_ns, true);
+    assert_true(sr_compaction_pacer_events(&pacer, hour_ns + SR_PACER_BATCH_NS) > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -357,6 +464,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_failed_apply_is_reported_once_and_stops_the_applier,
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failed_flush_is_reported_once, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(under_load_compaction_is_paced_and_finishes, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(without_load_compaction_is_not_paced, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(compaction_is_not_paced_when_space_is_short, set_up,
+                                        tear_down),
+        cmocka_unit_test(the_pacer_adapts_batches_to_the_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
