@@ -60,8 +60,8 @@ def cpu_cell(result, systems):
     return " / ".join(number(time / divisor) for time in times) + f" {unit}"
 
 
-def table(results):
-    others = [system for system in ("etcd", "before") if any(system in each["passes"] for each in results.values())]
+def table(results, compared=("etcd", "before")):
+    others = [system for system in compared if any(system in each["passes"] for each in results.values())]
     systems = [*others, OURS]
     head = ["work", *systems, *(f"advantage over {other}" for other in others), f"CPU time: {' / '.join(systems)}"]
     lines = [head + ["CPU advantage over before"] * ("before" in others)]
@@ -108,4 +108,5 @@ def chart(results):
 def write(results, docs):
     (docs / "benchmarks.svg").write_text(chart(results))
     before, begin, rest = (docs / "benchmarks.md").read_text().partition("<!-- results -->\n")
-    (docs / "benchmarks.md").write_text(before + begin + table(results) + "\n" + rest[rest.index("<!-- /results -->"):])
+    (docs / "benchmarks.md").write_text(before + begin + table(results, ["etcd"]) + "\n"
+                                        + rest[rest.index("<!-- /results -->"):])
