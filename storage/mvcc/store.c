@@ -20,9 +20,8 @@ static size_t entries_of(const struct sr_memtable *memtable)
     return memtable == NULL ? 0 : atomic_load_explicit(&memtable->entries, memory_order_relaxed);
 }
 
-/* From this size on, a memtable is frozen as soon as the previous one is flushed, because the Raft
- * log's syncs queue behind a large flush. If flushes are the bottleneck, memtables still grow to
- * their limit. */
+/* During a compaction, flushes are slower and wait for its batches. A memtable is then frozen from
+ * this size on, which leaves the next one time before it is full. */
 #define EARLY_FLUSH_BYTES ((size_t)4 << 20)
 
 static size_t bytes_of(const struct sr_memtable *memtable)
@@ -102,7 +101,7 @@ bool sr_store_freeze(struct sr_store *store, bool force)
     if (has_frozen(store)) {
         return true;
     }
-    force = force || bytes_of(active) >= EARLY_FLUSH_BYTES;
+    force = force || (bytes_of(active) >= EARLY_FLUSH_BYTES && sr_store_compaction_pending(store));
     /* Entries without changes are worth a small transaction too: a later applied index lets the
      * Raft log be released. */
     if (!at_limit(store) && (!force || store->apply.applied_index == store->frozen_index)) {

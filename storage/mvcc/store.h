@@ -112,8 +112,9 @@ void sr_store_notify(struct sr_store *store);
 /* Whether the active memtable is full while the frozen one is still being flushed. The apply thread
  * must then wait for the flush thread. */
 bool sr_store_is_full(const struct sr_store *store);
-/* Freeze the active memtable if it is full or large, or if @force is set and an entry was applied
- * since the last freeze. Returns whether there is something to flush now. */
+/* Freeze the active memtable if it is full, if it is large during a compaction, or if @force is set
+ * and an entry was applied since the last freeze. Returns whether there is something to flush now.
+ */
 bool sr_store_freeze(struct sr_store *store, bool force);
 
 /* ---- flush thread ---- */

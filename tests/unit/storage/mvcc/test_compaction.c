@@ -118,18 +118,28 @@ static void each_part_of_a_flush_leaves_the_other_undone(void **state)
     assert_int_equal(sr_store_durable_index(fixture.store), durable + 1);
 }
 
-static void a_large_memtable_is_frozen_early_but_does_not_block_apply(void **state)
+static void put_megabytes(int count)
 {
     static const uint8_t value[1 << 20];
-    (void)state;
-    for (int i = 1; i <= 10; i++) {
-        fixture_change(&fixture, 0, sr_bytes_of("k"),
-                       &(struct sr_bytes){value, sizeof(value) - 4096});
+    for (int i = 0; i < count; i++) {
+        fixture_change(&fixture, 0, sr_bytes_of("k"), &(struct sr_bytes){value, sizeof(value)});
         fixture_publish(&fixture);
-        bool is_frozen = sr_store_freeze(fixture.store, false);
-        assert_true(i == 1 ? !is_frozen : is_frozen || i < 5);
-        assert_false(sr_store_is_full(fixture.store));
     }
+}
+
+static void a_large_memtable_is_frozen_early_only_during_a_compaction(void **state)
+{
+    (void)state;
+    put_megabytes(5);
+    assert_false(sr_store_freeze(fixture.store, false));
+    fixture_compact(&fixture, 5);
+    flush_part(true, 0);
+    fixture_put(&fixture, "k", "small");
+    assert_false(sr_store_freeze(fixture.store, false));
+    put_megabytes(5);
+    assert_true(sr_store_freeze(fixture.store, false));
+    put_megabytes(5);
+    assert_false(sr_store_is_full(fixture.store));
 }
 
 int main(void)
@@ -140,7 +150,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(versions_that_a_backup_needs_are_kept, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_part_of_a_flush_leaves_the_other_undone, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(a_large_memtable_is_frozen_early_but_does_not_block_apply,
+        cmocka_unit_test_setup_teardown(a_large_memtable_is_frozen_early_only_during_a_compaction,
                                         set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
