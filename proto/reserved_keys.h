@@ -19,10 +19,12 @@
 
 static inline bool sr_is_lowercase_hex(const uint8_t *text, size_t size)
 {
-    while (size > 0 && memchr("0123456789abcdef", text[size - 1], 16) != NULL) {
-        size--;
+    for (size_t i = 0; i < size; i++) {
+        if ((text[i] < '0' || text[i] > '9') && (text[i] < 'a' || text[i] > 'f')) {
+            return false;
+        }
     }
-    return size == 0;
+    return true;
 }
 
 /* Whether @key ends with @infix, 32 digits, and a slash. */

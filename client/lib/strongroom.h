@@ -434,6 +434,14 @@ enum strongroom_code strongroom_erase_cancel(struct strongroom *client,
                                              struct strongroom_bytes subject, const char *reason,
                                              const struct strongroom_options *options,
                                              const struct strongroom_result **ret);
+/* Queries the erasure of @subject that is in progress. The state is NONE once it is complete or
+ * canceled. For administrators only.
+ * - Result: erasure, revision.
+ * - REJECTED: so many erasures are incomplete that the cluster does not list all of them. */
+enum strongroom_code strongroom_erase_query(struct strongroom *client,
+                                            struct strongroom_bytes subject,
+                                            const struct strongroom_options *options,
+                                            const struct strongroom_result **ret);
 
 /* ---- The cluster ---- */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Makes the library calls that have no command, for tests/cluster/erasure/test_person.py.
- * Usage: api_person put KEY VALUE | lookup VALUE REVISION | erase SUBJECT | cancel SUBJECT
+ * Usage: api_person put KEY VALUE | lookup VALUE REVISION | erase|query|cancel SUBJECT
  */
 #include "support.h"
 
@@ -10,7 +10,7 @@ static const struct strongroom_index numbers = {{"index/nhs", 9},
 
 int main(int argc, char **argv)
 {
-    static const char *const states[] = {"none", "hidden", "destroying", "complete"};
+    static const char *const states[] = {"none", "hidden", "destroying"};
     assert_true(argc >= 3);
     db = open_with((struct strongroom_config){0});
     if (strcmp(argv[1], "put") == 0) {
@@ -21,6 +21,8 @@ int main(int argc, char **argv)
                WITH(.revision = strtoll(argv[3], NULL, 10)));
     } else if (strcmp(argv[1], "erase") == 0) {
         EXPECT(OK, erase, db, T(argv[2]), "article 17", NULL);
+    } else if (strcmp(argv[1], "query") == 0) {
+        EXPECT(OK, erase_query, db, T(argv[2]), NULL);
     } else {
         EXPECT(OK, erase_cancel, db, T(argv[2]), "mistake", NULL);
         struct strongroom_request_id id = last->request_id;

@@ -139,7 +139,7 @@ enum strongroom_code strongroom_blob_read(struct strongroom_blob *blob, int64_t 
     struct call *call = call_begin(client, &options);
     if (call != NULL && offset < 0) {
         call_fail(call, STRONGROOM_INVALID, "offset is negative");
-    } else if (blob != NULL && blob_attach(call, blob, BLOB_READING)) {
+    } else if (call != NULL && blob != NULL && blob_attach(call, blob, BLOB_READING)) {
         blob->offset = (uint64_t)offset;
         blob->size = size;
         begin_read(call);

@@ -75,6 +75,7 @@ def test_nothing_of_an_erased_person_can_be_read(deployment, client):
     deployment.wait_backed_up()
 
     assert client.library("erase", "person/1/") == ["hidden", "4"]  # with the link, and without the chunks
+    assert [client.library("query", f"person/{i}/") for i in (1, 2)] == [["hidden", "4"], ["none", "0"]]
     assert_nothing_remains(client, revision, time)
     assert client.library("cancel", "person/1/") == ["none", "0"]
     assert client.run("blob", "get", SCAN) == LETTER and PROFILE in client.library("lookup", "943", 0)
@@ -82,6 +83,7 @@ def test_nothing_of_an_erased_person_can_be_read(deployment, client):
     erase(cluster, "person/1/")
     cluster.strongroom("erase", "person/1/", "--confirm", "--reason", "checked", "--yes", client="root")
     wait_complete(node, 1)
+    assert client.library("query", "person/1/") == ["none", "0"]
     assert_nothing_remains(client, revision, time)
     assert not [key for key in records(node) if b"person/1/" in key]
 
