@@ -22,3 +22,10 @@ strongroom_library(sr_proto
     SOURCES api_error.c batch.c budgets.c command.c from_json.c gateway.c member.c message.c put_command.c
         subject.c to_json.c txn_keys.c validate.c
     LINK sr_base sr_proto_generated)
+
+# The public API and what it imports, for other languages: protoc -I PREFIX/include/strongroom.
+include(GNUInstallDirs)
+set(public kv rpc watch authpb auth lock election
+    strongroom history erasure subjects audit archive backup_service backup encryption node)
+list(TRANSFORM public APPEND .proto)
+install(FILES ${public} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/strongroom/proto)

@@ -12,7 +12,7 @@
 #include "base/json_reader.h"
 #include "proto/limits.h"
 
-enum wire_type { WIRE_VARINT = 0, WIRE_BYTES = 2 };
+enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2 };
 
 #define VARINT_BYTES_MAX 10
 #define PATH_FIELDS_MAX  12
@@ -97,7 +97,8 @@ static bool parse_integer(struct sr_bytes digits, struct integer *ret)
 /* Whether a field of @type can hold @integer. *ret is what goes on the wire. */
 static bool encode_integer(ProtobufCType type, const struct integer *integer, uint64_t *ret)
 {
-    bool has_sign = type != PROTOBUF_C_TYPE_UINT32 && type != PROTOBUF_C_TYPE_UINT64;
+    bool has_sign = type != PROTOBUF_C_TYPE_UINT32 && type != PROTOBUF_C_TYPE_UINT64 &&
+                    type != PROTOBUF_C_TYPE_FIXED64;
     bool is_long = type != PROTOBUF_C_TYPE_UINT32 && type != PROTOBUF_C_TYPE_INT32;
     uint64_t max = (is_long ? UINT64_MAX : UINT32_MAX) >> has_sign;
     *ret = integer->is_negative ? -integer->size : integer->size;
@@ -134,6 +135,11 @@ static int pack_integer(struct packer *packer, const ProtobufCFieldDescriptor *f
     }
     if (!read_integer(packer, field->type, json, &value)) {
         return sr_err_set(packer->err, SR_INVALID, "not an integer in the field's range");
+    }
+    if (field->type == PROTOBUF_C_TYPE_FIXED64) {
+        append_tag(packer->out, field, WIRE_FIXED64);
+        sr_buf_append_u64(packer->out, __builtin_bswap64(value)); /* little-endian */
+        return SR_OK;
     }
     return pack_varint(packer, field, value);
 }
@@ -218,6 +224,7 @@ static int pack_value(struct packer *packer, const ProtobufCFieldDescriptor *fie
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SINT64:
     case PROTOBUF_C_TYPE_UINT64:
+    case PROTOBUF_C_TYPE_FIXED64:
         return pack_integer(packer, field, json);
     default:
         sr_check(!"a type that no message of the API has");

@@ -6,12 +6,27 @@
 
 #include <string.h>
 
+#include "proto/audit.pb-c.h"
 #include "proto/auth.pb-c.h"
+#include "proto/backup_service.pb-c.h"
 #include "proto/election.pb-c.h"
+#include "proto/encryption.pb-c.h"
+#include "proto/erasure.pb-c.h"
+#include "proto/history.pb-c.h"
 #include "proto/lease.pb-c.h"
 #include "proto/lock.pb-c.h"
+#include "proto/node.pb-c.h"
 #include "proto/rpc.pb-c.h"
+#include "proto/strongroom.pb-c.h"
 #include "proto/watch.pb-c.h"
+
+/* A method of the package strongroom.v1. */
+#define OWN(http_path, path, request, response)                                                    \
+    {                                                                                              \
+        "/strongroom/" http_path, "/strongroom.v1." path,                                          \
+            &strongroom__v1__##request##_request__descriptor,                                      \
+            &strongroom__v1__##response##_response__descriptor                                     \
+    }
 
 /* Searched linearly, so the busiest come first. As in etcd, three lease methods have two paths. */
 static const struct sr_gateway_method methods[] = {
@@ -148,6 +163,34 @@ static const struct sr_gateway_method methods[] = {
      &v3electionpb__leader_request__descriptor, &v3electionpb__leader_response__descriptor},
     {"/election/resign", "/v3electionpb.Election/Resign", &v3electionpb__resign_request__descriptor,
      &v3electionpb__resign_response__descriptor},
+    OWN("history/revision-at", "History/RevisionAt", revision_at, revision_at),
+    OWN("history/list", "History/List", history, history),
+    OWN("erasure/erase", "Erasure/Erase", erase, erase),
+    OWN("erasure/cancel", "Erasure/Cancel", erase, erase),
+    OWN("erasure/confirm", "Erasure/Confirm", erase, erase),
+    OWN("erasure/status", "Erasure/Status", erasure_status, erasure_status),
+    OWN("erasure/query", "Erasure/Query", erasure_query, erasure_query),
+    OWN("audit/status", "Audit/Status", audit_status, audit_status),
+    OWN("audit/read", "Audit/Read", audit_read, audit_read),
+    OWN("audit/apply-policy", "Audit/ApplyPolicy", audit_apply_policy, audit_apply_policy),
+    OWN("cluster/member-status", "Cluster/MemberStatus", member_status, member_status),
+    OWN("cluster/member-add", "Cluster/MemberAdd", member_add, member_add),
+    OWN("cluster/member-remove", "Cluster/MemberRemove", member_remove, member_remove),
+    OWN("cluster/member-update", "Cluster/MemberUpdate", member_update, member_update),
+    OWN("cluster/member-promote", "Cluster/MemberPromote", member_promote, member_promote),
+    OWN("cluster/drain", "Cluster/Drain", drain, drain),
+    OWN("auth/user-unlock", "Auth/UserUnlock", user_unlock, user_unlock),
+    OWN("auth/role-change-rule", "Auth/RoleChangeRule", role_change_rule, role_change_rule),
+    OWN("auth/role-rules", "Auth/RoleRules", role_rules, role_rules),
+    OWN("backup/status", "Backup/Status", backup_status, backup_status),
+    OWN("backup/create", "Backup/Create", backup_create, backup_create),
+    OWN("backup/remove-target", "Backup/RemoveTarget", backup_remove_target, backup_remove_target),
+    OWN("encryption/list", "Encryption/List", key_list, key_list),
+    OWN("encryption/rotate", "Encryption/Rotate", key_rotate, key_list),
+    OWN("encryption/rewrap", "Encryption/Rewrap", key_rewrap, key_list),
+    OWN("node/seal", "Node/Seal", seal, seal),
+    OWN("node/reload", "Node/Reload", reload, reload),
+    OWN("node/tls-status", "Node/TlsStatus", tls_status, tls_status),
 };
 #define METHOD_COUNT (sizeof(methods) / sizeof(methods[0]))
 

@@ -54,6 +54,12 @@ static struct sr_bytes read_bytes(struct sr_to_json *writer, uint64_t size)
     return bytes;
 }
 
+static uint64_t read_number(struct sr_to_json *writer, bool is_fixed)
+{
+    return is_fixed ? __builtin_bswap64(sr_get_u64(read_bytes(writer, 8).data))
+                    : read_varint(writer);
+}
+
 /* ---- Values ---- */
 
 static void put_enum(struct sr_json *json, const char *name, const ProtobufCFieldDescriptor *field,
@@ -86,6 +92,7 @@ static void put_number(struct sr_json *json, const char *name,
         sr_json_integer(json, name, (int32_t)value);
         return;
     case PROTOBUF_C_TYPE_UINT64:
+    case PROTOBUF_C_TYPE_FIXED64:
         snprintf(text, sizeof(text), "%" PRIu64, value);
         break;
     case PROTOBUF_C_TYPE_SINT64:
@@ -158,7 +165,8 @@ static void put_bytes_field(struct sr_to_json *writer, struct sr_json *json,
         size_t end = writer->at;
         for (writer->at -= bytes.size; writer->at < end;) {
             const char *name = begin_field(level, json, field);
-            put_number(json, name, field, read_varint(writer));
+            put_number(json, name, field,
+                       read_number(writer, field->type == PROTOBUF_C_TYPE_FIXED64));
         }
     }
 }
@@ -175,14 +183,14 @@ static void put_field(struct sr_to_json *writer, struct sr_json *json)
         if (field != NULL) {
             put_bytes_field(writer, json, field, bytes);
         }
-    } else if (wire_type == WIRE_VARINT) {
-        uint64_t value = read_varint(writer);
+    } else if (wire_type == WIRE_VARINT || wire_type == WIRE_FIXED64) {
+        uint64_t value = read_number(writer, wire_type == WIRE_FIXED64);
         if (field != NULL && (value != 0 || is_always_written(field))) {
             put_number(json, begin_field(level, json, field), field, value);
         }
-    } else { /* an unknown field: the API has no fixed-width types */
-        sr_check(field == NULL && (wire_type == WIRE_FIXED32 || wire_type == WIRE_FIXED64));
-        (void)read_bytes(writer, wire_type == WIRE_FIXED32 ? 4 : 8);
+    } else { /* an unknown field: the API has no such type */
+        sr_check(field == NULL && wire_type == WIRE_FIXED32);
+        (void)read_bytes(writer, 4);
     }
 }
 

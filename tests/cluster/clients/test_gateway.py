@@ -5,12 +5,14 @@ import base64
 import hashlib
 import http.client
 import json
+import re
 import socket
 import subprocess
 import time
 
 import pytest
 
+from harness.auth.methods import SERVED
 from harness.cluster import wait_for
 
 
@@ -53,6 +55,18 @@ def test_put_get_delete(connection):
     assert response["deleted"] == "1" and response["prev_kvs"] == [kv]
     _, response = post(connection, "/v3/kv/range", {"key": b64("gw/a")})
     assert sorted(response) == ["header"]
+
+
+def test_every_method_of_strongroom_has_a_path(connection):
+    for method in (path.removeprefix("/strongroom.v1.") for path in SERVED if path.startswith("/strongroom.v1.")):
+        path = "/v3/strongroom/" + re.sub("(?<=[a-z])(?=[A-Z])", "-", method).lower()
+        assert post(connection, path, [1])[0] == 400, path  # known, but not run
+    for path in ("audit/status", "erasure/status", "backup/status", "encryption/list", "cluster/member-status"):
+        assert post(connection, "/v3/strongroom/" + path)[0] == 200, path
+    revision = post(connection, "/v3/kv/put", {"key": b64("gw/h"), "value": b64("1")})[1]["header"]["revision"]
+    [version] = post(connection, "/v3/strongroom/history/list", {"key": b64("gw/h")})[1]["versions"]
+    assert post(connection, "/v3/strongroom/history/revision-at", {"time_ms": version["time_ms"]})[1]["revision"] == revision
+    assert post(connection, "/v3/kv/range", {"key": b64("gw/h")}, {"On-Behalf-Of": "x" * 256})[0] == 400
 
 
 def test_transaction(connection):

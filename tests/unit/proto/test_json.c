@@ -73,6 +73,10 @@ static void put_random_field(struct sr_buf *out, const ProtobufCFieldDescriptor 
             sr_buf_append_u8(&content, (uint8_t)rand());
         }
         break;
+    case PROTOBUF_C_TYPE_FIXED64:
+        put_varint(out, (uint64_t)field->id << 3 | 1);
+        sr_buf_append_u64(out, random_number());
+        return;
     default:
         put_varint(out, (uint64_t)field->id << 3);
         put_varint(out, field->type == PROTOBUF_C_TYPE_BOOL ? (uint64_t)(rand() % 2)
@@ -144,7 +148,7 @@ static void all_api_messages_round_trip(void **state)
     size_t count = 0;
     const struct sr_gateway_method *methods = sr_gateway_methods(&count);
     (void)state;
-    assert_int_equal(count, 51);
+    assert_int_equal(count, 81);
     for (size_t i = 0; i < count; i++) {
         for (unsigned round = 0; round < ROUNDS; round++) {
             check_round_trip(methods[i].request);
