@@ -88,6 +88,7 @@ static SSL_CTX *make_tls(void)
     if (tls == NULL || SSL_CTX_load_verify_locations(tls, load_options.ca, NULL) != 1 ||
         SSL_CTX_use_certificate_chain_file(tls, load_options.certificate) != 1 ||
         SSL_CTX_use_PrivateKey_file(tls, load_options.key, SSL_FILETYPE_PEM) != 1 ||
+        SSL_CTX_set1_groups_list(tls, "X25519:P-256") != 1 || /* whatever the system prefers */
         SSL_CTX_set_alpn_protos(tls, (const unsigned char *)"\x02h2", 3) != 0) {
         load_die("certificates", ERR_reason_error_string(ERR_peek_last_error()));
     }

@@ -10,6 +10,7 @@ import dataclasses
 import json
 import os
 import signal
+import statistics
 import time
 import typing
 
@@ -20,6 +21,7 @@ RECORD = 2 * KB
 # The options of each group's clusters.
 GROUPS = {"small": {}, "large": {"backups": "on request"}, "cloud": {"delays_us": (2000, 500)}, "overload": {},
           "steady": {"backups": "scheduled"}, "steady-2k": {"backups": "scheduled"}}
+NOT_IN_ETCD = {"get-at"}
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
 STEADY_RATE, COMPACTION_INTERVAL_S = 6000, 15
 
@@ -146,6 +148,25 @@ def blobs(cluster, options, verb):
     copy.unlink()
     result = result if verb == "put" else download
     return {"value": count / result["value"], "cpu_us": result["cpu_us"] / count}
+
+
+def get_by_time(cluster, options):
+    """Alternates `strongroom get --at` with `--revision`, for the time at which this row first ran."""
+    key_space(cluster, options, 256)
+    command = [BUILD / "client" / "strongroom", "--endpoints", ",".join(map(cluster.address, VOTERS)), *cluster.credentials]
+    if "time" not in cluster.filled:
+        run(*command, "put", "timed", "then")
+        cluster.filled["time"] = json.loads(run(*command, "history", "timed", "--json"))
+        cluster.load("put", clients=64, milliseconds=options.seconds * 500, **key_space(cluster, options, 256))
+        run(*command, "put", "timed", "now")
+    times = {"--at": [], "--revision": []}
+    for _ in range(max(int(10 * options.seconds), 1)):
+        for option, field in (("--at", "time"), ("--revision", "mod_revision")):
+            started = time.monotonic()
+            require(run(*command, "get", "timed", option, cluster.filled["time"][field]) == "then", "a wrong version")
+            times[option].append(time.monotonic() - started)
+    at, revision = map(statistics.median, times.values())
+    return {"value": at * 1000, "note": f"{at / revision:.2f} times `get --revision`"}
 
 
 # ---- The large set ----
@@ -352,6 +373,7 @@ ROWS = {
     "put-2k": row("small", "put of 2 KB, 64 clients", "/s", puts, size=RECORD, clients=64),
     "put-16k": row("small", "put of 16 KB, 64 clients", "/s", puts, size=16 * KB, clients=64),
     "put-1m": row("small", "put of 1 MB, 8 clients", "/s", puts, size=MB, clients=8),
+    "get-at": row("small", "the command `get --at`", "ms", get_by_time),
     "blob-put": row("small", "blob upload in chunks of 1 MB, 1 client", "/s", blobs, verb="put"),
     "blob-get": row("small", "blob download in chunks of 1 MB, 1 client", "/s", blobs, verb="get"),
     "cloud-1": row("cloud", "put with cloud latency, 1 client", "/s", puts, size=RECORD, clients=1),
