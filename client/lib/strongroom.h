@@ -418,7 +418,8 @@ bool strongroom_key_is_reserved(struct strongroom_bytes key);
 
 /* ---- Erasure (docs/operations/erasure.md). A subject is a prefix such as "person/4711/" that
  * matches a configured pattern. The audit log stores @reason, so it must not identify the person.
- * etcd does not support these calls: they fail with REJECTED. ---- */
+ * The caller needs the permission `erase` for the subject, or must be an administrator. etcd does
+ * not support these calls: they fail with REJECTED. ---- */
 
 /* Hides @subject at once. After the cluster's grace period, its records are deleted and its key is
  * destroyed. A second request in that period changes nothing.
@@ -434,10 +435,7 @@ enum strongroom_code strongroom_erase_cancel(struct strongroom *client,
                                              struct strongroom_bytes subject, const char *reason,
                                              const struct strongroom_options *options,
                                              const struct strongroom_result **ret);
-/* Queries the erasure of @subject that is in progress. The state is NONE once it is complete or
- * canceled. For administrators only.
- * - Result: erasure, revision.
- * - REJECTED: so many erasures are incomplete that the cluster does not list all of them. */
+/* Queries the last erasure of @subject. Result: erasure (only state and due_ms), revision. */
 enum strongroom_code strongroom_erase_query(struct strongroom *client,
                                             struct strongroom_bytes subject,
                                             const struct strongroom_options *options,

@@ -11,7 +11,7 @@ import urllib.request
 
 import pytest
 
-from harness.cluster import BUILD, WAIT_TIMEOUT_S, wait_for
+from harness.cluster import BUILD, STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.dev_node import dev_node, run, running
 
 EXAMPLES = BUILD / "client" / "examples"
@@ -20,7 +20,8 @@ NOTE = {"carer": "Bo", "text": "Ate well.\nÇa va."}
 
 @pytest.fixture(scope="module")
 def env(tmp_path_factory):
-    with dev_node(tmp_path_factory.mktemp("dev"), 0, "--subjects=care/*/", limit_s=10 * WAIT_TIMEOUT_S) as (_, info):
+    with dev_node(tmp_path_factory.mktemp("dev"), 0, "--subjects=care/*/", "--audit",
+                  limit_s=10 * WAIT_TIMEOUT_S) as (_, info):
         yield info["environment"]
 
 
@@ -40,7 +41,7 @@ def people(env):
 
 def http_request(url, method="GET", body=None):
     data = body if isinstance(body, bytes) else body and json.dumps(body).encode()
-    request = urllib.request.Request(url, data, method=method)
+    request = urllib.request.Request(url, data, {"X-User": "bo"}, method=method)
     try:
         with urllib.request.urlopen(request) as response:
             return response.status, json.load(response)
@@ -113,7 +114,7 @@ def test_changes_are_pushed_and_go_on_at_another_instance(people, env):
         assert json.loads(next_event(changes)["data"]) == http_request(f"{people}/dee")[1]["plan"]
 
 
-def test_a_person_is_found_by_number_until_erased(people):
+def test_a_person_is_found_by_number_until_erased(people, env):
     search, letter = people.replace("/people", "/search"), bytes(range(256)) * 16000
     assert http_request(f"{people}/flo/letters/scan-1", "PUT", letter) == (201, {"size": len(letter)})
     with urllib.request.urlopen(f"{people}/flo/letters/scan-1") as response:
@@ -124,6 +125,8 @@ def test_a_person_is_found_by_number_until_erased(people):
     assert http_request(f"{people}/flo", "DELETE")[0] == 202
     assert http_request(search, "POST", b"943")[1]["people"] == []
     assert http_request(f"{people}/flo/letters/scan-1")[0] == 404
+    found = run(STRONGROOM, "audit", "search", "--prefix", "care/flo/", "-o", "json", env=env).stdout
+    assert {json.loads(line)["on_behalf_of"] for line in found.splitlines()} == {"bo"}
 
 
 def test_bad_requests_change_nothing(people):

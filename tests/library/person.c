@@ -10,7 +10,7 @@ static const struct strongroom_index numbers = {{"index/nhs", 9},
 
 int main(int argc, char **argv)
 {
-    static const char *const states[] = {"none", "hidden", "destroying"};
+    static const char *const states[] = {"none", "hidden", "destroying", "complete"};
     assert_true(argc >= 3);
     db = open_with((struct strongroom_config){0});
     if (strcmp(argv[1], "put") == 0) {

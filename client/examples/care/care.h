@@ -13,7 +13,8 @@
  *      DELETE /people/ID              erases the person, if "care/" has a subject pattern
  *      GET    /?ID                    a page that shows the record as it changes
  *
- * It listens on the loopback address and does not authenticate callers. A real service must.
+ * It listens on the loopback address, and trusts the header X-User, which the audit log records as
+ * the end user. A real service must authenticate its callers.
  *
  * The keys are under "care/ID/", as docs/modeling-records.md recommends: "record/notes/NUMBER",
  * "record/plan", "letters/NAME", and "number". The plan is overwritten, and the cluster keeps its
@@ -34,8 +35,12 @@
 
 struct person {
     struct strongroom *client;
-    char prefix[80]; /* "care/ID/" */
+    char prefix[80];                 /* "care/ID/" */
+    struct strongroom_caller caller; /* who made the request */
 };
+
+/* The options of a call for @person. */
+#define FOR(person) (&(struct strongroom_options){.caller = &(person)->caller})
 
 struct reply {
     unsigned status;
@@ -73,7 +78,7 @@ struct reply read_letter(const struct person *person, const char *name);
 /* ---- people.c ---- */
 
 struct reply set_number(const struct person *person, struct strongroom_bytes number);
-struct reply find_people(struct strongroom *client, struct strongroom_bytes number);
+struct reply find_people(const struct person *anyone, struct strongroom_bytes number);
 struct reply erase_person(const struct person *person);
 
 /* ---- changes.c ---- */

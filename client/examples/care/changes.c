@@ -95,7 +95,8 @@ struct reply follow_changes(const struct person *person, int64_t revision)
     }
     MHD_add_response_header(reply.response, "Content-Type", "text/event-stream");
 
-    const struct strongroom_options options = {.flags = STRONGROOM_PREFIX, .revision = revision};
+    const struct strongroom_options options = {
+        .flags = STRONGROOM_PREFIX, .revision = revision, .caller = &person->caller};
     const struct strongroom_result *result;
     char prefix[KEY_BYTES]; /* without the letters */
     snprintf(prefix, sizeof(prefix), "%srecord/", person->prefix);

@@ -17,8 +17,8 @@ static struct strongroom_bytes letter_key(const struct person *person, const cha
 void upload_begin(struct upload *upload, const struct person *person, const char *name)
 {
     char key[KEY_BYTES];
-    strongroom_blob_create(person->client, letter_key(person, name, key), 0, &upload->blob, NULL,
-                           &upload->result);
+    strongroom_blob_create(person->client, letter_key(person, name, key), 0, &upload->blob,
+                           FOR(person), &upload->result);
 }
 
 void upload_add(struct upload *upload, struct strongroom_bytes data)
@@ -71,8 +71,8 @@ struct reply read_letter(const struct person *person, const char *name)
     struct strongroom_blob *blob;
     const struct strongroom_result *result;
     struct reply reply = {.status = MHD_HTTP_OK};
-    if (strongroom_blob_open(person->client, letter_key(person, name, key), &blob, NULL, &result) !=
-        STRONGROOM_OK) {
+    if (strongroom_blob_open(person->client, letter_key(person, name, key), &blob, FOR(person),
+                             &result) != STRONGROOM_OK) {
         reply = reply_failure(result);
     } else {
         reply.response = MHD_create_response_from_callback((uint64_t)result->blob->size, 65536,

@@ -90,6 +90,13 @@ static struct strongroom_bytes bytes_of(const struct body *body)
     return (struct strongroom_bytes){body->data, body->size};
 }
 
+static struct strongroom_caller caller_of(struct MHD_Connection *connection)
+{
+    return (struct strongroom_caller){
+        .on_behalf_of = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "X-User"),
+        .purpose = "direct-care"};
+}
+
 /* Returns NAME if @path is "/letters/NAME", or else NULL. */
 static const char *letter_name(const char *path)
 {
@@ -173,10 +180,10 @@ static struct reply route(struct strongroom *client, struct MHD_Connection *conn
     if (body->size > sizeof(body->data)) {
         return reply_error(MHD_HTTP_CONTENT_TOO_LARGE, "body: send 64 KiB at most");
     }
+    struct person person = {.client = client, .caller = caller_of(connection)};
     if (strcmp(method, "POST") == 0 && strcmp(url, "/search") == 0) {
-        return find_people(client, bytes_of(body)); /* a URL would be logged */
+        return find_people(&person, bytes_of(body)); /* a URL would be logged */
     }
-    struct person person = {.client = client};
     const char *path = parse_person(url, &person);
     if (path == NULL) {
         return reply_error(MHD_HTTP_NOT_FOUND,
@@ -187,10 +194,11 @@ static struct reply route(struct strongroom *client, struct MHD_Connection *conn
 }
 
 /* Returns NULL if out of memory. */
-static struct body *begin_body(struct strongroom *client, const char *method, const char *url)
+static struct body *begin_body(struct strongroom *client, struct MHD_Connection *connection,
+                               const char *method, const char *url)
 {
     struct body *body = calloc(1, sizeof(*body));
-    struct person person = {.client = client};
+    struct person person = {.client = client, .caller = caller_of(connection)};
     const char *path = parse_person(url, &person);
     if (body != NULL && strcmp(method, "PUT") == 0 && path != NULL && letter_name(path) != NULL) {
         upload_begin(&body->upload, &person, letter_name(path));
@@ -206,7 +214,7 @@ static enum MHD_Result on_request(void *client, struct MHD_Connection *connectio
     struct body *body = *state;
     (void)version;
     if (body == NULL) {
-        *state = begin_body(client, method, url);
+        *state = begin_body(client, connection, method, url);
         return *state != NULL ? MHD_YES : MHD_NO;
     }
     if (*chunk_size > 0) {

@@ -23,19 +23,20 @@ struct reply set_number(const struct person *person, struct strongroom_bytes num
     const struct strongroom_index index = by_number();
     const struct strongroom_term term = {&index, number};
     const struct strongroom_result *result;
-    strongroom_indexed_put(person->client, strongroom_text(key), number, &term, 1, NULL, &result);
+    strongroom_indexed_put(person->client, strongroom_text(key), number, &term, 1, FOR(person),
+                           &result);
     struct reply reply = result->code == STRONGROOM_OK ? reply_json(MHD_HTTP_OK, json_object())
                                                        : reply_failure(result);
     strongroom_result_free(result);
     return reply;
 }
 
-struct reply find_people(struct strongroom *client, struct strongroom_bytes number)
+struct reply find_people(const struct person *anyone, struct strongroom_bytes number)
 {
     const struct strongroom_index index = by_number();
     const struct strongroom_result *result;
-    strongroom_lookup(client, (struct strongroom_term){&index, number}, strongroom_text(""), NULL,
-                      &result);
+    strongroom_lookup(anyone->client, (struct strongroom_term){&index, number}, strongroom_text(""),
+                      FOR(anyone), &result);
     json_t *ids = json_array();
     for (size_t i = 0; i < result->record_count; i++) {
         char key[KEY_BYTES];
@@ -59,7 +60,7 @@ struct reply erase_person(const struct person *person)
 {
     const struct strongroom_result *result;
     strongroom_erase(person->client, strongroom_text(person->prefix), "requested by the person",
-                     NULL, &result);
+                     FOR(person), &result);
     struct reply reply =
         result->code == STRONGROOM_OK
             ? reply_json(MHD_HTTP_ACCEPTED,

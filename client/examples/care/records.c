@@ -15,11 +15,12 @@ struct reply add_note(const struct person *person, const char *entry)
     snprintf(journal, sizeof(journal), "%srecord/notes", person->prefix);
     const struct strongroom_result *result;
     strongroom_journal_append(person->client, strongroom_text(journal), strongroom_text(entry),
-                              NULL, &result);
+                              FOR(person), &result);
     if (result->code == STRONGROOM_OUTCOME_UNKNOWN) {
         /* "Gave 5 mg" must not be recorded twice. Repeating the request ID resolves the outcome:
          * OK, or TIMEOUT if the note was not saved. Any other code leaves it unknown. */
-        const struct strongroom_options again = {.repeat = &result->request_id};
+        const struct strongroom_options again = {.repeat = &result->request_id,
+                                                 .caller = &person->caller};
         const struct strongroom_result *found;
         strongroom_journal_append(person->client, strongroom_text(journal), strongroom_text(entry),
                                   &again, &found);
@@ -55,7 +56,7 @@ struct reply revise_plan(const struct person *person, int64_t version, const cha
 
     const struct strongroom_result *result;
     struct reply reply;
-    if (strongroom_commit(person->client, txn, NULL, &result) != STRONGROOM_OK) {
+    if (strongroom_commit(person->client, txn, FOR(person), &result) != STRONGROOM_OK) {
         reply = reply_failure(result);
     } else if (result->succeeded) {
         reply = reply_json(MHD_HTTP_CREATED, json_pack("{sI}", "number", (json_int_t)version));
@@ -97,7 +98,8 @@ static void add_entry(json_t *record, json_t *entry)
 /* All pages of a range are read at one revision, so the plan and notes are consistent. */
 static struct reply read_revision(const struct person *person, int64_t revision)
 {
-    const struct strongroom_options all = {.flags = STRONGROOM_PREFIX, .revision = revision};
+    const struct strongroom_options all = {
+        .flags = STRONGROOM_PREFIX, .revision = revision, .caller = &person->caller};
     const struct strongroom_result *result;
     struct strongroom_stream *pages;
     char prefix[KEY_BYTES];
@@ -126,10 +128,10 @@ struct reply read_record(const struct person *person, int64_t at_ms)
         return read_revision(person, 0);
     }
     const struct strongroom_result *result;
-    struct reply reply =
-        strongroom_revision_at(person->client, (uint64_t)at_ms, NULL, &result) == STRONGROOM_OK
-            ? read_revision(person, result->revision)
-            : reply_failure(result);
+    struct reply reply = strongroom_revision_at(person->client, (uint64_t)at_ms, FOR(person),
+                                                &result) == STRONGROOM_OK
+                             ? read_revision(person, result->revision)
+                             : reply_failure(result);
     strongroom_result_free(result);
     return reply;
 }
@@ -138,8 +140,8 @@ struct reply read_plan_history(const struct person *person)
 {
     char key[KEY_BYTES];
     const struct strongroom_result *result;
-    strongroom_history(person->client, record_key(person, "plan", key), strongroom_text(""), NULL,
-                       &result);
+    strongroom_history(person->client, record_key(person, "plan", key), strongroom_text(""),
+                       FOR(person), &result);
     json_t *versions = json_array();
     for (size_t i = 0; i < result->change_count; i++) {
         json_t *entry = entry_of(&result->changes[i].record);

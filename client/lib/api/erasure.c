@@ -73,37 +73,16 @@ enum strongroom_code strongroom_erase_cancel(struct strongroom *client,
                   ret);
 }
 
-static bool is_subject(const struct call *call, ProtobufCBinaryData subject)
+static void on_queried(struct call *call)
 {
-    const struct key_range *wanted = call->task;
-    return sr_bytes_equal((struct sr_bytes){subject.data, subject.len},
-                          (struct sr_bytes){wanted->key.data, wanted->key.len});
-}
-
-static void on_status(struct call *call)
-{
-    const Strongroom__V1__ErasureStatusResponse *response = call->response;
-    if (!call_is_ok(call)) {
-        return;
-    }
-    if (response->state == NULL) {
-        call_fail(call, STRONGROOM_PROTOCOL, "the response has no erasure state");
-        return;
-    }
-    const Strongroom__ErasureState *state = response->state;
-    const Strongroom__HiddenSubject *hidden = NULL;
-    const Strongroom__ErasureEntry *entry = NULL;
-    for (size_t i = 0; i < state->n_hidden; i++) {
-        hidden = is_subject(call, state->hidden[i]->subject) ? state->hidden[i] : hidden;
-    }
-    for (size_t i = 0; i < state->n_pending; i++) {
-        entry = is_subject(call, state->pending[i]->subject) ? state->pending[i] : entry;
-    }
-    if (hidden == NULL && entry == NULL && state->erasures - state->completed > state->n_pending) {
-        call_fail(call, STRONGROOM_REJECTED, "too many erasures are incomplete to list them all");
-    } else {
+    const Strongroom__V1__ErasureQueryResponse *response = call->response;
+    struct strongroom_erasure *erasure =
+        call_is_ok(call) ? call_alloc(call, &call->arena, sizeof(*erasure)) : NULL;
+    if (erasure != NULL) {
+        erasure->state = (enum strongroom_erasure_state)response->state; /* the same numbers */
+        erasure->due_ms = response->due_ms;
+        call->result.erasure = erasure;
         call->result.revision = kv_revision(call, response->header);
-        describe(call, hidden, entry);
     }
 }
 
@@ -112,15 +91,13 @@ enum strongroom_code strongroom_erase_query(struct strongroom *client,
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret)
 {
-    static const struct method method = {"/strongroom.v1.Erasure/Status",
-                                         &strongroom__v1__erasure_status_response__descriptor};
-    Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
+    static const struct method method = {"/strongroom.v1.Erasure/Query",
+                                         &strongroom__v1__erasure_query_response__descriptor};
+    Strongroom__V1__ErasureQueryRequest request = STRONGROOM__V1__ERASURE_QUERY_REQUEST__INIT;
     struct call *call = call_begin(client, &options);
-    struct key_range *key = call == NULL ? NULL : call_alloc(call, &call->scratch, sizeof(*key));
-    if (key != NULL &&
-        kv_keys(call, &call->scratch, subject, &(struct strongroom_options){0}, key)) {
-        call->task = key;
-        call_send(call, &method, CALL_READ | CALL_TO_LEADER, &request.base, on_status);
+    request.subject = binary_of(subject);
+    if (call != NULL) {
+        call_send(call, &method, CALL_READ, &request.base, on_queried);
     }
     return call_run(client, call, ret);
 }

@@ -75,7 +75,7 @@ def test_nothing_of_an_erased_person_can_be_read(deployment, client):
     deployment.wait_backed_up()
 
     assert client.library("erase", "person/1/") == ["hidden", "4"]  # with the link, and without the chunks
-    assert [client.library("query", f"person/{i}/") for i in (1, 2)] == [["hidden", "4"], ["none", "0"]]
+    assert [client.library("query", f"person/{i}/") for i in (1, 2)] == [["hidden", "0"], ["none", "0"]]
     assert_nothing_remains(client, revision, time)
     assert client.library("cancel", "person/1/") == ["none", "0"]
     assert client.run("blob", "get", SCAN) == LETTER and PROFILE in client.library("lookup", "943", 0)
@@ -83,7 +83,7 @@ def test_nothing_of_an_erased_person_can_be_read(deployment, client):
     erase(cluster, "person/1/")
     cluster.strongroom("erase", "person/1/", "--confirm", "--reason", "checked", "--yes", client="root")
     wait_complete(node, 1)
-    assert client.library("query", "person/1/") == ["none", "0"]
+    assert client.library("query", "person/1/") == ["complete", "0"]
     assert_nothing_remains(client, revision, time)
     assert not [key for key in records(node) if b"person/1/" in key]
 
@@ -101,6 +101,7 @@ def test_an_export_has_everything_of_one_person_only(deployment, client, tmp_pat
     client.run("txn", "get", PLAN, "get", "person/2/profile")
     client.run("list", "person/0/x", "--from-key", "--keys-only")
     client.run("del", PLAN)
+    client.run("blob", "get", SCAN, "--on-behalf-of", "dr-bo", "--purpose", "direct-care")
     client.run("export", "--subject", "person/1", code=2)
     client.run("export", "--subject", "person/1/", "--file", tmp_path / "export")
     text = (tmp_path / "export").read_text()
@@ -116,6 +117,8 @@ def test_an_export_has_everything_of_one_person_only(deployment, client, tmp_pat
     accesses = [(line["certificate"], line["keys"]) for line in lines if line["type"] == "access"]
     assert ("app", [{"use": "read", "key": PLAN}]) in accesses
     assert ("app", [{"use": "read", "key": "person/1/", "range": True}]) in accesses
+    assert [(line["purpose"], line["keys"]) for line in lines if line.get("on_behalf_of") == "dr-bo"] == [
+        ("direct-care", [{"use": "read", "key": SCAN}])]
     assert (lines[-1]["type"], lines[-1]["audit"], lines[-1]["accesses"]) == ("summary", "complete", len(accesses))
 
 
