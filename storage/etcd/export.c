@@ -165,6 +165,9 @@ static int write_after_keys(struct export *export, struct sr_err *err)
 {
     static const char *const names[] = {"lease", "members", "members_removed"};
     const struct sr_state *state = &export->header.state;
+    /* etcd has no gaps, and takes its revision from the last key or compaction. */
+    int64_t restored = sr_timeline_restored_at(&state->timeline);
+    int64_t compacted = restored > state->compact_revision ? restored : state->compact_revision;
     int status = add_leases(export, err);
     for (size_t i = 0; status == SR_OK && i < sizeof(names) / sizeof(names[0]); i++) {
         status = end_bucket(export, names[i], err);
@@ -172,11 +175,11 @@ static int write_after_keys(struct export *export, struct sr_err *err)
     if (status == SR_OK) {
         status = add_meta_number(export, "consistent_index", state->applied_index, err);
     }
-    if (status == SR_OK && state->compact_revision > 0) {
-        status = add_meta_revision(export, "finishedCompactRev", state->compact_revision, err);
+    if (status == SR_OK && compacted > 0) {
+        status = add_meta_revision(export, "finishedCompactRev", compacted, err);
     }
-    if (status == SR_OK && state->compact_revision > 0) {
-        status = add_meta_revision(export, "scheduledCompactRev", state->compact_revision, err);
+    if (status == SR_OK && compacted > 0) {
+        status = add_meta_revision(export, "scheduledCompactRev", compacted, err);
     }
     if (status == SR_OK) {
         status = add_meta_number(export, "term", state->term, err);

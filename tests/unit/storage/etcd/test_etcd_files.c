@@ -115,6 +115,35 @@ static void a_store_round_trips_through_an_etcd_snapshot(void **state)
     check_round_trip(4, 300, false);
 }
 
+/* etcd takes its revision from the last key or compaction, and has no gaps. */
+static void an_export_keeps_the_revision_of_a_restore(void **state)
+{
+    struct fixture stores[3]; /* the original, the restored one, and its import */
+    struct sr_staged_result result = {0};
+    struct sr_err err = {0};
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        fixture_init(&stores[i]);
+    }
+    fixture_open(&stores[0]);
+    archive_fill(&stores[0], 5, 30);
+    int64_t restored = sr_store_revision(stores[0].store) + 1000;
+    for (int i = 1; i < 3; i++) {
+        struct file file = export_store(&stores[i - 1]);
+        struct sr_import import = {.fd = file.fd, .staged = archive_staged_options(&stores[i])};
+        import.staged.revision_bump = i == 1 ? 1000 : 0;
+        fixture_ok(sr_import_run(&import, &result, &err), &err);
+        open_imported(&stores[i]);
+        assert_int_equal(sr_store_revision(stores[i].store), restored);
+        close(file.fd);
+    }
+    assert_true(sr_store_compact_revision(stores[1].store) < restored);
+    assert_int_equal(sr_store_compact_revision(stores[2].store), restored);
+    for (int i = 0; i < 3; i++) {
+        fixture_close(&stores[i]);
+    }
+}
+
 /* The digest covers the entire file, so a corrupt file is never imported. */
 static void a_corrupt_file_is_rejected(void **state)
 {
@@ -172,6 +201,7 @@ int main(void)
     random_leases = true;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_store_round_trips_through_an_etcd_snapshot),
+        cmocka_unit_test(an_export_keeps_the_revision_of_a_restore),
         cmocka_unit_test(a_corrupt_file_is_rejected),
         cmocka_unit_test(a_file_without_a_digest_needs_an_option),
     };
