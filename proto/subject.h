@@ -9,6 +9,9 @@
 
 #include "base/buf.h"
 
+/* Precedes the user's name in the requester of an erasure, if the client had no certificate. */
+#define SR_REQUESTER_USER_PREFIX "user:"
+
 /* Whether @pattern has that form, with at least one star, in printable ASCII, and is not too long.
  */
 bool sr_subject_pattern_is_valid(const char *pattern);

@@ -336,6 +336,13 @@ static int destroy(struct step *step, struct sr_err *err)
 
 /* ---- Commands ---- */
 
+/* A user without a certificate is no second person, because an administrator can create it. */
+static bool may_be_same_person(const char *requester, const char *approver)
+{
+    return strcmp(requester, approver) == 0 ||
+           strncmp(requester, SR_REQUESTER_USER_PREFIX, strlen(SR_REQUESTER_USER_PREFIX)) == 0;
+}
+
 static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, struct sr_err *err)
 {
     Strongroom__HiddenSubject *hidden = step->hidden;
@@ -348,8 +355,8 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
         remove_hidden(step);
         return emit_events(step, hidden, err);
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) {
-        bool is_requester = strcmp(hidden->requester, step->command->requester) == 0;
-        step->error = is_requester ? SR_API_SECOND_APPROVER : SR_API_NONE;
+        bool is_same = may_be_same_person(hidden->requester, step->command->requester);
+        step->error = is_same ? SR_API_SECOND_APPROVER : SR_API_NONE;
     } else if (hidden->due_ms == 0 || hidden->due_ms > step->command->checked_ms) {
         step->error = SR_API_ERASURE_INVALID; /* it was canceled and requested again meanwhile */
     }

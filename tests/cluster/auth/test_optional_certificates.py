@@ -15,13 +15,13 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.auth.methods import SERVED
+from harness.auth.methods import SERVED, field
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, Pki, wait_for
 from harness.settings import configure, reload
 
 SETTINGS = {"client.tls.client_certificates": "optional", "auth.required": True, "audit.enabled": True,
             "cluster.administrators": ["root"], "client.max_connections": 20, "memory_limit_bytes": 256 << 20,
-            "audit.read_prefixes": ["care/"]}
+            "audit.read_prefixes": ["care/"], "erasure.subjects": ["person/*/"]}
 DATA_FRAME, HEADERS_FRAME, SETTINGS_FRAME, PING_FRAME, END_HEADERS = 0, 1, 4, 6, 4
 
 
@@ -112,6 +112,21 @@ def test_a_password_gives_the_permissions_of_its_user(node):
         assert next(watch).created and next(watch).events[0].kv.value == b"x"
     node.cluster.etcdctl("user", "passwd", "root", "--interactive=false", stdin="secret\n")
     assert "administrator" in etcdctl("compact", "1", user="root:secret")
+
+
+def test_an_administrator_cannot_confirm_the_erasure_request_of_a_password_user(node):
+    """The administrator can create that user, and would otherwise skip the grace period alone."""
+    def as_root(line):
+        return node.cluster.strongroom(*line.split(), client="root", check=False)
+
+    assert as_root("role grant-permission care erase person/ --prefix").returncode == 0
+    wait_for(lambda: "person/*/" in as_root("erase --status").stdout, "the pattern")
+    with channel(node) as client:
+        client.unary_unary("/strongroom.v1.Erasure/Erase")(field(1, "person/1/") + field(2, "article 17"),
+                                                           timeout=WAIT_TIMEOUT_S, metadata=[("token", login(web(node)))])
+    assert "other than its requester" in as_root("erase person/1/ --confirm --reason checked --yes").stderr
+    assert "user:nurse" in as_root("erase --status").stdout
+    assert as_root("erase person/1/ --cancel --reason checked --yes").returncode == 0
 
 
 def test_lease_renewals_fail_once_the_token_is_invalid(node):
