@@ -2,6 +2,7 @@ cmake_minimum_required(VERSION 3.25)
 project(strongroom VERSION 0.1.0 LANGUAGES C)
 
 set(STRONGROOM_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
+option(STRONGROOM_CLIENT_ONLY "build only libstrongroom, which needs OpenSSL, nghttp2, and protobuf-c" OFF)
 option(BUILD_TESTING "build the tests" ON)
 option(STRONGROOM_FUZZ "build the fuzz targets (clang)" OFF)
 # Off by default, because newer compilers add warnings. tests/run enables it when CI is set.
@@ -23,24 +24,29 @@ endforeach()
 
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
-foreach(package libuv openssl lmdb libprotobuf-c libnghttp2 libcurl expat libzstd zlib libargon2 libcrypt
-        jansson libisal libarchive libdw raft)
+foreach(package openssl libprotobuf-c libnghttp2)
     pkg_check_modules(${package} REQUIRED IMPORTED_TARGET ${package})
 endforeach()
-pkg_check_modules(libmicrohttpd IMPORTED_TARGET libmicrohttpd) # optional: only the care example uses it
-pkg_check_modules(libllhttp IMPORTED_TARGET libllhttp>=9.2)
-add_library(sr_http_parser INTERFACE)
-if(libllhttp_FOUND)
-    target_link_libraries(sr_http_parser INTERFACE PkgConfig::libllhttp)
-    target_compile_definitions(sr_http_parser INTERFACE SR_HAVE_LLHTTP)
-else() # Debian 12
-    find_library(HTTP_PARSER http_parser REQUIRED) # it has no .pc file
-    target_link_libraries(sr_http_parser INTERFACE ${HTTP_PARSER})
-endif()
-if(raft_VERSION VERSION_LESS 0.22)
-    message(FATAL_ERROR "libraft ${raft_VERSION} is too old: before 0.22 it commits entries of "
-        "older terms by counting replicas, which can lose acknowledged writes. "
-        "Run deploy/dependencies, which installs 0.22 from bookworm-backports.")
+if(NOT STRONGROOM_CLIENT_ONLY)
+    foreach(package libuv lmdb libcurl expat libzstd zlib libargon2 libcrypt jansson libisal
+            libarchive libdw raft)
+        pkg_check_modules(${package} REQUIRED IMPORTED_TARGET ${package})
+    endforeach()
+    pkg_check_modules(libmicrohttpd IMPORTED_TARGET libmicrohttpd) # optional: only the care example uses it
+    pkg_check_modules(libllhttp IMPORTED_TARGET libllhttp>=9.2)
+    add_library(sr_http_parser INTERFACE)
+    if(libllhttp_FOUND)
+        target_link_libraries(sr_http_parser INTERFACE PkgConfig::libllhttp)
+        target_compile_definitions(sr_http_parser INTERFACE SR_HAVE_LLHTTP)
+    else() # Debian 12
+        find_library(HTTP_PARSER http_parser REQUIRED) # it has no .pc file
+        target_link_libraries(sr_http_parser INTERFACE ${HTTP_PARSER})
+    endif()
+    if(raft_VERSION VERSION_LESS 0.22)
+        message(FATAL_ERROR "libraft ${raft_VERSION} is too old: before 0.22 it commits entries of "
+            "older terms by counting replicas, which can lose acknowledged writes. "
+            "Run deploy/dependencies, which installs 0.22 from bookworm-backports.")
+    endif()
 endif()
 
 # Every project target links this; warnings and sanitizers are set only here.
@@ -75,6 +81,10 @@ endfunction()
 
 add_subdirectory(base)
 add_subdirectory(proto)
+if(STRONGROOM_CLIENT_ONLY)
+    add_subdirectory(client/lib)
+    return()
+endif()
 add_subdirectory(storage)
 add_subdirectory(node)
 add_subdirectory(client)
