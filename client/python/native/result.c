@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Converts results to the named tuples of _types.py and the exceptions of errors.py.
+ */
+#include "native.h"
+
+static PyObject *record_type, *event_type, *make_error;
+static PyObject *name_done, *name_set_result, *name_set_exception;
+
+static PyObject *import_from(const char *module_name, const char *name)
+{
+    PyObject *module = PyImport_ImportModule(module_name);
+    PyObject *found = module == NULL ? NULL : PyObject_GetAttrString(module, name);
+    Py_XDECREF(module);
+    return found;
+}
+
+bool result_init(void)
+{
+    return (record_type = import_from("strongroom._types", "Record")) != NULL &&
+           (event_type = import_from("strongroom._types", "Event")) != NULL &&
+           (make_error = import_from("strongroom.errors", "_make")) != NULL &&
+           (name_done = PyUnicode_InternFromString("done")) != NULL &&
+           (name_set_result = PyUnicode_InternFromString("set_result")) != NULL &&
+           (name_set_exception = PyUnicode_InternFromString("set_exception")) != NULL;
+}
+
+static PyObject *bytes_of(struct strongroom_bytes bytes)
+{
+    return PyBytes_FromStringAndSize(bytes.data, (Py_ssize_t)bytes.size);
+}
+
+static PyObject *text_of(const char *text)
+{
+    return PyUnicode_DecodeUTF8(text, (Py_ssize_t)strlen(text), "replace");
+}
+
+/* Builds a named tuple without running Python code. Steals @fields, any of which may be NULL. */
+static PyObject *named_tuple(PyObject *type, PyObject **fields, Py_ssize_t count)
+{
+    PyObject *tuple = PyType_GenericAlloc((PyTypeObject *)type, count);
+    for (Py_ssize_t i = 0; i < count; i++) {
+        if (tuple != NULL && fields[i] != NULL) {
+            PyTuple_SET_ITEM(tuple, i, fields[i]);
+        } else {
+            Py_XDECREF(fields[i]);
+            Py_CLEAR(tuple);
+        }
+    }
+    return tuple;
+}
+
+static PyObject *record_of(const void *item)
+{
+    const struct strongroom_record *record = item;
+    PyObject *fields[] = {bytes_of(record->key),
+                          bytes_of(record->value),
+                          PyLong_FromLongLong(record->create_revision),
+                          PyLong_FromLongLong(record->mod_revision),
+                          PyLong_FromLongLong(record->version),
+                          PyLong_FromLongLong(record->lease)};
+    return named_tuple(record_type, fields, 6);
+}
+
+static PyObject *list_of(PyObject *(*convert)(const void *), const void *items, size_t size,
+                         size_t count)
+{
+    PyObject *list = PyList_New((Py_ssize_t)count);
+    for (size_t i = 0; list != NULL && i < count; i++) {
+        PyObject *item = convert((const char *)items + i * size);
+        if (item == NULL) {
+            Py_CLEAR(list);
+        } else {
+            PyList_SET_ITEM(list, (Py_ssize_t)i, item);
+        }
+    }
+    return list;
+}
+
+#define LIST_OF(kind, owner)                                                                       \
+    list_of(kind##_of, (owner)->kind##s, sizeof(*(owner)->kind##s), (owner)->kind##_count)
+
+static PyObject *event_of(const void *item)
+{
+    const struct strongroom_event *event = item;
+    PyObject *fields[] = {record_of(&event->record), PyBool_FromLong(event->is_delete),
+                          event->previous.version != 0 ? record_of(&event->previous)
+                                                       : Py_NewRef(Py_None)};
+    return named_tuple(event_type, fields, 3);
+}
+
+static PyObject *change_of(const void *item)
+{
+    const struct strongroom_change *change = item;
+    return Py_BuildValue("NNKKNNN", record_of(&change->record), PyBool_FromLong(change->is_delete),
+                         (unsigned long long)change->time_ms, (unsigned long long)change->size,
+                         text_of(change->author), text_of(change->on_behalf_of),
+                         text_of(change->purpose));
+}
+
+static PyObject *response_of(const void *item)
+{
+    const struct strongroom_response *response = item;
+    return Py_BuildValue("NLN", LIST_OF(record, response), (long long)response->count,
+                         PyBool_FromLong(response->more));
+}
+
+static PyObject *value_of(enum operation operation, const struct strongroom_result *result)
+{
+    const long long revision = result->revision;
+    switch (operation) {
+    case OP_GET:
+    case OP_LEADER:
+        return result->record_count > 0 ? record_of(result->records) : Py_NewRef(Py_None);
+    case OP_GET_RANGE:
+    case OP_LOOKUP:
+        return Py_BuildValue("NLNL", LIST_OF(record, result), (long long)result->count,
+                             PyBool_FromLong(result->more), revision);
+    case OP_DELETE:
+    case OP_BLOB_DELETE:
+    case OP_INDEXED_DELETE:
+        return PyLong_FromLongLong(result->count);
+    case OP_COMMIT:
+        return Py_BuildValue("NLN", PyBool_FromLong(result->succeeded), revision,
+                             LIST_OF(response, result));
+    case OP_HISTORY:
+        return Py_BuildValue("NN", LIST_OF(change, result),
+                             result->more ? bytes_of(result->page_token) : Py_NewRef(Py_None));
+    case OP_NEXT:
+        return result->event_count > 0 ? LIST_OF(event, result) : LIST_OF(record, result);
+    case OP_GRANT:
+    case OP_RENEW:
+        return Py_BuildValue("LL", (long long)result->lease, (long long)result->ttl_seconds);
+    case OP_CAMPAIGN:
+        return Py_BuildValue("LLy#", (long long)result->lock->token, (long long)result->lock->lease,
+                             result->lock->key, (Py_ssize_t)result->lock->key_size);
+    case OP_COUNTER_ADD:
+    case OP_JOURNAL_APPEND:
+        return PyLong_FromLongLong(result->number);
+    case OP_BLOB_OPEN:
+    case OP_BLOB_COMMIT:
+        return Py_BuildValue("LLy#", (long long)result->blob->size,
+                             (long long)result->blob->mod_revision, result->blob->digest,
+                             (Py_ssize_t)sizeof(result->blob->digest));
+    case OP_BLOB_READ:
+        return bytes_of(result->data);
+    case OP_ERASE:
+    case OP_ERASE_CANCEL:
+    case OP_ERASE_STATUS:
+        return Py_BuildValue("iKKK", (int)result->erasure->state,
+                             (unsigned long long)result->erasure->time_ms,
+                             (unsigned long long)result->erasure->due_ms,
+                             (unsigned long long)result->erasure->records);
+    default:
+        return PyLong_FromLongLong(revision);
+    }
+}
+
+PyObject *result_error(const struct strongroom_result *result)
+{
+    return PyObject_CallFunction(
+        make_error, "sNNNiy#L", strongroom_code_name(result->code), text_of(result->message),
+        text_of(result->hint), text_of(result->endpoint), result->grpc_code,
+        result->request_id.bytes, (Py_ssize_t)sizeof(result->request_id.bytes),
+        (long long)result->revision);
+}
+
+static PyObject *take_exception(void)
+{
+    PyObject *type, *value, *traceback;
+    PyErr_Fetch(&type, &value, &traceback);
+    PyErr_NormalizeException(&type, &value, &traceback);
+    Py_XDECREF(type);
+    Py_XDECREF(traceback);
+    return value;
+}
+
+void result_deliver(PyObject *future, enum operation operation,
+                    const struct strongroom_result *result)
+{
+    bool is_none =
+        result->code == STRONGROOM_END ||
+        (result->code == STRONGROOM_NOT_FOUND && (operation == OP_GET || operation == OP_LEADER));
+    bool is_error = result->code != STRONGROOM_OK && !is_none;
+    PyObject *returned = PyObject_CallMethodNoArgs(future, name_done);
+    if (returned == Py_False) {
+        PyObject *value = is_error  ? result_error(result)
+                          : is_none ? Py_NewRef(Py_None)
+                                    : value_of(operation, result);
+        if (value == NULL) { /* out of memory, or a signal handler has raised an exception */
+            value = take_exception();
+            is_error = true;
+        }
+        Py_DECREF(returned);
+        returned = PyObject_CallMethodOneArg(
+            future, is_error ? name_set_exception : name_set_result, value);
+        Py_DECREF(value);
+    }
+    if (returned == NULL) {
+        PyErr_WriteUnraisable(future);
+    }
+    Py_XDECREF(returned);
+}

@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Defines the values that calls take and return. native/result.c depends on the fields of Record and Event."""
+
+import dataclasses
+import datetime
+import enum
+from typing import NamedTuple, TypeAlias
+
+Data: TypeAlias = str | bytes  #: a str is encoded as UTF-8
+
+_EPOCH = datetime.datetime.fromtimestamp(0, datetime.UTC)
+_MILLISECOND = datetime.timedelta(milliseconds=1)
+
+
+def time_of(ms: int) -> datetime.datetime:
+    return _EPOCH + ms * _MILLISECOND
+
+
+def ms_of(time: datetime.datetime) -> int:
+    if time.utcoffset() is None:
+        raise ValueError("the time needs a time zone")
+    return max((time - _EPOCH) // _MILLISECOND, 0)
+
+
+class Record(NamedTuple):
+    key: bytes
+    value: bytes
+    create_revision: int
+    mod_revision: int
+    version: int  #: 1 on creation, and incremented by each put
+    lease: int  #: 0: none
+
+
+class Event(NamedTuple):
+    record: Record  #: of a deletion: only key and mod_revision
+    deleted: bool
+    previous: Record | None  #: only with previous=True
+
+
+class Change(NamedTuple):
+    """One version in the history of a key. The last three fields come from the audit log, and may be empty."""
+    record: Record
+    deleted: bool
+    time: datetime.datetime
+    size: int
+    author: str
+    on_behalf_of: str
+    purpose: str
+
+
+class Response(NamedTuple):
+    """The result of one operation of a transaction."""
+    records: list[Record]
+    total: int  #: keys in the range, ignoring the limit; or keys deleted
+    more: bool
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class TxnResult:
+    """It is true if all conditions held."""
+    succeeded: bool
+    revision: int
+    responses: list[Response]
+
+    def __bool__(self) -> bool:
+        return self.succeeded
+
+
+class Fence(NamedTuple):
+    """An acquired lock. A write with fence=... raises Expired unless the lock is still held."""
+    token: int  #: each later holder has a greater one
+    lease: int
+    key: bytes
+
+
+class BlobInfo(NamedTuple):
+    size: int
+    mod_revision: int
+    digest: bytes  #: the SHA-256 of the SHA-256 hashes of its chunks
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Index:
+    """Finds records by a second field. Store the secret, 32 or more random bytes, outside the cluster."""
+    name: Data
+    secret: Data = dataclasses.field(repr=False)
+
+
+class ErasureState(enum.IntEnum):
+    NONE = 0  #: none was requested, or it was canceled
+    HIDDEN = 1  #: in its grace period: it can still be canceled
+    DESTROYING = 2
+    COMPLETE = 3
+
+
+class Erasure(NamedTuple):
+    state: ErasureState
+    time: datetime.datetime | None  #: when the subject was hidden or deleted
+    due: datetime.datetime | None  #: when the grace period ends
+    records: int
+
+
+def erasure_of(state: int, time_ms: int, due_ms: int, records: int) -> Erasure:
+    return Erasure(ErasureState(state), time_of(time_ms) if time_ms else None, time_of(due_ms) if due_ms else None,
+                   records)

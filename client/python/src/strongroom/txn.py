@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Builds the conditions and operations of Client.transaction.
+
+    client.transaction([txn.version("plan") == 3], [txn.put("plan", text)], [txn.get("plan")])
+"""
+
+from typing import Generic, NewType, TypeVar
+
+from . import _native
+from ._types import Data
+
+# (kind, key, value, number, field or flags, relation), as add_step in native/call.c reads it.
+_Step = tuple[str, Data, Data, int, int, int]
+Condition = NewType("Condition", _Step)
+Operation = NewType("Operation", _Step)
+_T = TypeVar("_T", bound=int | Data)
+_ELSE = ("e", b"", b"", 0, 0, 0)
+
+
+class Field(Generic[_T]):
+    """A field of a record. Comparing it with ==, !=, <, or > makes a condition. A missing key's numbers are 0."""
+
+    def __init__(self, key: Data, field: int | None) -> None:
+        self._key, self._field = key, field
+
+    def _compare(self, relation: int, other: int | Data) -> Condition:
+        if self._field is None and not isinstance(other, int):
+            return Condition(("v", self._key, other, 0, 0, relation))
+        if self._field is not None and isinstance(other, int):
+            return Condition(("i", self._key, b"", other, self._field, relation))
+        raise TypeError("compare a value with str or bytes, and any other field with int")
+
+    def __eq__(self, other: _T) -> Condition:  # type: ignore[override]
+        return self._compare(0, other)
+
+    def __gt__(self, other: _T) -> Condition:
+        return self._compare(1, other)
+
+    def __lt__(self, other: _T) -> Condition:
+        return self._compare(2, other)
+
+    def __ne__(self, other: _T) -> Condition:  # type: ignore[override]
+        return self._compare(3, other)
+
+
+def version(key: Data) -> Field[int]:
+    return Field(key, 0)
+
+
+def create_revision(key: Data) -> Field[int]:
+    return Field(key, 1)
+
+
+def mod_revision(key: Data) -> Field[int]:
+    return Field(key, 2)
+
+
+def lease(key: Data) -> Field[int]:
+    return Field(key, 4)
+
+
+def value(key: Data) -> Field[Data]:
+    """A condition on the value of a missing key never holds."""
+    return Field(key, None)
+
+
+def get(key: Data, *, prefix: bool = False, limit: int = 0) -> Operation:
+    return Operation(("g", key, b"", limit, prefix * _native.PREFIX, 0))
+
+
+def put(key: Data, value: Data, *, lease: int = 0, previous: bool = False) -> Operation:
+    return Operation(("p", key, value, lease, previous * _native.PREVIOUS, 0))
+
+
+def delete(key: Data, *, prefix: bool = False, previous: bool = False) -> Operation:
+    return Operation(("d", key, b"", 0, prefix * _native.PREFIX | previous * _native.PREVIOUS, 0))
