@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// This file implements the calls of proto/erasure.proto that an application needs.
+
+package strongroom
+
+import (
+	"context"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// ErasureState is the progress of an erasure.
+type ErasureState int
+
+const (
+	ErasureNone       ErasureState = iota // none was requested, or it was canceled
+	ErasureHidden                         // in its grace period: it can still be canceled
+	ErasureDestroying                     // deleted; a member or a backup target may still have the key
+	ErasureComplete
+)
+
+// Erasure describes the last erasure of a subject.
+type Erasure struct {
+	State ErasureState
+	Due   time.Time // when the grace period ends; zero unless it is hidden
+}
+
+// Erase hides a subject, such as "person/4711/", at once. After the cluster's grace period, its records are deleted
+// and its key is destroyed. The audit log stores reason, so it must not identify the person.
+func (c *Client) Erase(ctx context.Context, subject, reason string) (Erasure, error) {
+	response, err := call(ctx, c.ActiveConnection(), methodErase, message{}.text(1, subject).text(2, reason))
+	if err != nil {
+		return Erasure{}, clientv3.ContextError(ctx, err)
+	}
+	if len(response.bytes[3]) == 0 {
+		return Erasure{State: ErasureDestroying}, nil
+	}
+	hidden, err := response.bytes[3][0].decode()
+	return Erasure{ErasureHidden, hidden.time(7)}, err
+}
+
+// CancelErasure makes a hidden subject visible again.
+func (c *Client) CancelErasure(ctx context.Context, subject, reason string) error {
+	_, err := call(ctx, c.ActiveConnection(), methodErasureCancel, message{}.text(1, subject).text(2, reason))
+	return clientv3.ContextError(ctx, err)
+}
+
+// Erasure returns the state of a subject's last erasure.
+func (c *Client) Erasure(ctx context.Context, subject string) (Erasure, error) {
+	response, err := call(ctx, c.ActiveConnection(), methodErasureQuery, message{}.text(1, subject))
+	return Erasure{ErasureState(response.numbers[2]), response.time(3)}, clientv3.ContextError(ctx, err)
+}

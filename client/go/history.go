@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// This file implements the calls of proto/history.proto.
+
+package strongroom
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+)
+
+// Change is one version in the history of a key.
+type Change struct {
+	Record  *mvccpb.KeyValue // of a deletion: only Key and ModRevision
+	Deleted bool
+	Time    time.Time
+	Size    int64 // of the value, also with WithKeysOnly
+	// From the audit log; empty if it has no entry, or if the caller may not read it.
+	Author, OnBehalfOf, Purpose string
+}
+
+// RevisionAt returns the revision that was current at a time, for clientv3.WithRev. If that is no longer retained, the
+// error wraps rpctypes.ErrCompacted and names the oldest available time.
+func (c *Client) RevisionAt(ctx context.Context, at time.Time) (int64, error) {
+	request := message{}.number(1, uint64(max(at.UnixMilli(), 0)))
+	response, err := call(ctx, c.ActiveConnection(), methodRevisionAt, request)
+	if status.Code(err) == codes.OutOfRange {
+		return 0, fmt.Errorf("%s: %w", status.Convert(err).Message(), rpctypes.ErrCompacted)
+	}
+	return int64(response.numbers[2]), clientv3.ContextError(ctx, err)
+}
+
+// GetAt is like Get, for the records as they were at a time.
+func (c *Client) GetAt(ctx context.Context, key string, at time.Time,
+	options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	revision, err := c.RevisionAt(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	return c.Get(ctx, key, append([]clientv3.OpOption{clientv3.WithRev(revision)}, options...)...)
+}
+
+// History yields the retained changes of each key, newest first. It ends after an error. The options are WithPrefix,
+// WithRange, WithFromKey, WithKeysOnly, and WithLimit, which sets the size of a page.
+func (c *Client) History(ctx context.Context, key string, options ...clientv3.OpOption) iter.Seq2[Change, error] {
+	op := clientv3.OpGet(key, options...)
+	return func(yield func(Change, error) bool) {
+		for token := ""; ; {
+			request := message{}.text(1, string(op.KeyBytes())).text(2, string(op.RangeBytes())).
+				number(3, uint64(op.Limit())).text(5, token)
+			if !op.IsKeysOnly() {
+				request = request.number(4, 1)
+			}
+			page, err := call(ctx, c.ActiveConnection(), methodHistory, request)
+			if err != nil {
+				yield(Change{}, clientv3.ContextError(ctx, err))
+				return
+			}
+			for _, version := range page.bytes[2] {
+				if change, err := decodeChange(version); !yield(change, err) || err != nil {
+					return
+				}
+			}
+			if token = page.text(3); token == "" {
+				return
+			}
+		}
+	}
+}
+
+func decodeChange(version message) (Change, error) {
+	f, err := version.decode()
+	if err != nil {
+		return Change{}, err
+	}
+	change := Change{&mvccpb.KeyValue{}, f.numbers[2] != 0, f.time(3), int64(f.numbers[4]), f.text(5), f.text(6), f.text(7)}
+	return change, proto.Unmarshal([]byte(f.text(1)), change.Record)
+}

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// This file gives each write a request ID, and retries it by the error table of docs/api.md (decision 0115).
+
+package strongroom
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	mathrand "math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// The cluster keeps request IDs for ten minutes. The margin covers the time in transit.
+const repeatWindow = 9 * time.Minute
+
+// ErrResponseLost means that a write took effect once, but its response was too large for the cluster to keep.
+var ErrResponseLost = errors.New("strongroom: the write took effect, but its response was not kept")
+
+// OutcomeUnknownError means that a write may have taken effect, or still may. Resolve it with [Repeat]. After any
+// other error but [ErrResponseLost], the write had no effect.
+type OutcomeUnknownError struct {
+	// Cause is the error of the last attempt. Unwrap hides it, or clientv3 might send the write again as a new one.
+	Cause    error
+	write    write
+	ctxError error
+}
+
+func (e *OutcomeUnknownError) Error() string {
+	return "strongroom: the outcome of the write is unknown: " + e.Cause.Error()
+}
+
+// Unwrap returns the context's error, if that ended the call.
+func (e *OutcomeUnknownError) Unwrap() error { return e.ctxError }
+
+// CanRepeat reports whether the cluster still recognizes the write. If not, only a read reveals the outcome.
+func (e *OutcomeUnknownError) CanRepeat() bool { return e.write.isRecognized() }
+
+// Repeat returns a context for making the same call again. That returns the original response, or the write takes
+// effect now. Use the context for that one call only.
+func Repeat(ctx context.Context, unknown *OutcomeUnknownError) context.Context {
+	return context.WithValue(ctx, repeatKey{}, unknown)
+}
+
+type repeatKey struct{}
+type idempotentKey struct{}
+
+// idempotent marks writes that are harmless to apply twice, and need no request ID.
+func idempotent(ctx context.Context) context.Context {
+	return context.WithValue(ctx, idempotentKey{}, true)
+}
+
+type write struct {
+	id      string // empty: the server does not support request IDs
+	created time.Time
+}
+
+// The monotonic clock stops while the machine is suspended, and the wall clock can jump backward, so both count.
+func (w write) isRecognized() bool {
+	return w.id != "" && time.Since(w.created) < repeatWindow && time.Since(w.created.Round(0)) < repeatWindow
+}
+
+// Interceptor retries writes on any node until their context ends, and each takes effect once. It does not retry on
+// etcd, which does not support request IDs. An Interceptor serves one client. Add
+// it with grpc.WithChainUnaryInterceptor(interceptor.Unary), or use [New].
+type Interceptor struct {
+	// AttemptTimeout limits the first attempt, and doubles for each that times out. The default is 2 seconds.
+	AttemptTimeout time.Duration
+
+	server atomic.Int32
+}
+
+const (
+	serverUnknown = iota
+	serverStrongroom
+	serverEtcd
+)
+
+// Unary is a grpc.UnaryClientInterceptor.
+func (i *Interceptor) Unary(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	send := func(ctx context.Context) error { return invoke(ctx, method, request, reply, conn, options...) }
+	if strings.HasPrefix(method, "/strongroom.v1.History/") || method == methodErasureQuery ||
+		ctx.Value(idempotentKey{}) != nil {
+		return i.retry(ctx, send, isTransient)
+	}
+	if !isWrite(method, request) {
+		return send(ctx)
+	}
+	if earlier, ok := ctx.Value(repeatKey{}).(*OutcomeUnknownError); ok {
+		if !earlier.CanRepeat() {
+			return earlier
+		}
+		return i.write(ctx, conn, send, earlier.write, true)
+	}
+	if i.server.Load() == serverUnknown {
+		if err := i.probe(ctx, conn); err != nil {
+			return err
+		}
+	}
+	var w write
+	if i.server.Load() == serverStrongroom {
+		var id [16]byte
+		rand.Read(id[:])
+		w = write{hex.EncodeToString(id[:]), time.Now()}
+	}
+	return i.write(ctx, conn, send, w, false)
+}
+
+// probe finds out whether the server is Strongroom. The call passes through clientv3's interceptor, which logs in
+// again if the token has expired.
+func (i *Interceptor) probe(ctx context.Context, conn *grpc.ClientConn) error {
+	_, err := call(ctx, conn, methodRevisionAt, message{}.number(1, 1<<62))
+	switch status.Code(err) {
+	case codes.OK:
+		i.server.Store(serverStrongroom)
+	case codes.Unimplemented:
+		i.server.Store(serverEtcd)
+	default:
+		return err
+	}
+	return nil
+}
+
+func (i *Interceptor) write(ctx context.Context, conn *grpc.ClientConn, send func(context.Context) error, w write,
+	isUnknown bool) error {
+	if w.id == "" {
+		err := send(ctx)
+		if err != nil && !isRejection(err) {
+			return &OutcomeUnknownError{err, w, ctx.Err()}
+		}
+		return err
+	}
+	err := i.retry(withMetadata(ctx, "strongroom-request-id", w.id), func(attempt context.Context) error {
+		if isUnknown && !w.isRecognized() {
+			return errors.New("the cluster may have discarded the request ID")
+		}
+		attempt, cancel := context.WithDeadline(attempt, w.created.Add(repeatWindow))
+		defer cancel()
+		err := send(attempt)
+		isUnknown = isUnknown || !(isRejection(err) || mentions(err, noEffect))
+		return err
+	}, func(err error) bool {
+		// If an earlier attempt may have arrived, clientv3 must not handle an expired token: it would get a new ID.
+		return isTransient(err) || isUnknown && mentions(err, staleToken) && i.probe(ctx, conn) == nil
+	})
+	switch code := status.Code(err); {
+	case code == codes.AlreadyExists && mentions(err, []string{"took effect"}):
+		return ErrResponseLost
+	case err == nil || !isUnknown || code == codes.NotFound || code == codes.OutOfRange:
+		return err // only the state machine returns these, after it has checked the ID
+	default:
+		return &OutcomeUnknownError{err, w, ctx.Err()}
+	}
+}
+
+// retry returns the error of the last attempt, or the context's if there was none.
+func (i *Interceptor) retry(ctx context.Context, send func(context.Context) error, again func(error) bool) error {
+	timeout := cmp.Or(i.AttemptTimeout, 2*time.Second)
+	err := status.FromContextError(ctx.Err()).Err()
+	for pause := 10 * time.Millisecond; ctx.Err() == nil; pause = min(2*pause, 500*time.Millisecond) {
+		attempt, cancel := context.WithTimeout(ctx, timeout)
+		err = send(attempt)
+		if attempt.Err() != nil {
+			timeout = min(2*timeout, time.Minute)
+		}
+		cancel()
+		if err == nil || !again(err) {
+			break
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause/2 + mathrand.N(pause/2)):
+		}
+	}
+	return err
+}
+
+var (
+	noEffect = []string{"etcdserver: no leader", "etcdserver: leader changed", "etcdserver: server stopped",
+		"after a storage failure", "state differs from", "not initialized yet", "unhealthy cluster",
+		"not supported for learner", "subject key changed", "has not applied its pattern",
+		"has not enabled authentication", "etcdserver: too many requests"}
+	staleToken = []string{"invalid auth token", "revision of auth store is old", "user name is empty"}
+)
+
+func mentions(err error, texts []string) bool {
+	message := status.Convert(err).Message()
+	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(message, text) })
+}
+
+// gRPC returns Canceled once the client is closed, so that is not transient.
+func isTransient(err error) bool {
+	return status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded || mentions(err, noEffect)
+}
+
+// isRejection reports whether the code shows that the attempt had no effect.
+func isRejection(err error) bool {
+	switch status.Code(err) {
+	case codes.InvalidArgument, codes.OutOfRange, codes.NotFound, codes.FailedPrecondition, codes.Aborted,
+		codes.PermissionDenied, codes.Unauthenticated, codes.Unimplemented, codes.DataLoss:
+		return true
+	case codes.ResourceExhausted: // unless it is the client's limit on the size of responses
+		return !mentions(err, []string{"received message larger than max"})
+	}
+	return false
+}
+
+func isWrite(method string, request any) bool {
+	switch request := request.(type) {
+	case *pb.PutRequest, *pb.DeleteRangeRequest, *pb.LeaseGrantRequest, *pb.LeaseRevokeRequest,
+		*pb.AuthUserAddRequest, *pb.AuthUserDeleteRequest, *pb.AuthUserChangePasswordRequest,
+		*pb.AuthUserGrantRoleRequest, *pb.AuthUserRevokeRoleRequest, *pb.AuthRoleAddRequest, *pb.AuthRoleDeleteRequest,
+		*pb.AuthRoleGrantPermissionRequest, *pb.AuthRoleRevokePermissionRequest:
+		return true
+	case *pb.TxnRequest:
+		return txnWrites(request)
+	}
+	return method == methodErase || method == methodErasureCancel
+}
+
+func txnWrites(txn *pb.TxnRequest) bool {
+	writes := func(op *pb.RequestOp) bool {
+		if nested := op.GetRequestTxn(); nested != nil {
+			return txnWrites(nested)
+		}
+		return op.GetRequestRange() == nil
+	}
+	return slices.ContainsFunc(txn.Success, writes) || slices.ContainsFunc(txn.Failure, writes)
+}

@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package strongroom
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+)
+
+var (
+	errLost   = status.Error(codes.Unavailable, "the connection was lost")
+	errSilent = errors.New("the server does not respond")
+)
+
+// scripted returns a client of a server that fails the first writes with script, and a function that returns the
+// request ID of each write that has arrived.
+func scripted(t *testing.T, probe error, script ...error) (*Client, func() []string) {
+	var mutex sync.Mutex
+	var ids []string
+	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) (err error) {
+		mutex.Lock()
+		if method, _ := grpc.MethodFromServerStream(stream); method == methodRevisionAt {
+			err = probe
+		} else if method == "/etcdserverpb.KV/Put" {
+			if len(ids) < len(script) {
+				err = script[len(ids)]
+			}
+			ids = append(ids, append(metadata.ValueFromIncomingContext(stream.Context(), "strongroom-request-id"), "")[0])
+		}
+		mutex.Unlock()
+		if err == errSilent {
+			<-stream.Context().Done()
+			return status.FromContextError(stream.Context().Err()).Err()
+		}
+		if err != nil {
+			return err
+		}
+		return stream.SendMsg(&emptypb.Empty{})
+	}))
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	go server.Serve(listener)
+	t.Cleanup(server.Stop)
+	client := must(NewWith(clientv3.Config{Endpoints: []string{listener.Addr().String()}, Logger: zap.NewNop()},
+		&Interceptor{AttemptTimeout: time.Second}))
+	t.Cleanup(func() { client.Close() })
+	return client, func() []string {
+		mutex.Lock()
+		defer mutex.Unlock()
+		return slices.Clone(ids)
+	}
+}
+
+func unknownOf(t *testing.T, err error) (unknown *OutcomeUnknownError) {
+	t.Helper()
+	equal(t, errors.As(err, &unknown), true)
+	return unknown
+}
+
+func TestEachWriteKeepsItsOwnID(t *testing.T) {
+	client, ids := scripted(t, nil, errLost, rpctypes.ErrGRPCInvalidAuthToken, errSilent, rpctypes.ErrGRPCNoLeader)
+	must(client.Put(t.Context(), "k", "v"))
+	equal(t, len(ids()) >= 5, true)
+	equal(t, len(slices.Compact(ids())), 1)
+	must(client.Put(t.Context(), "k", "v"))
+	equal(t, len(slices.Compact(ids())), 2)
+	equal(t, len(ids()[0]), 32)
+}
+
+func TestARejectionResolvesOnlyItsOwnAttempt(t *testing.T) {
+	denied := rpctypes.ErrGRPCPermissionDenied
+	client, ids := scripted(t, nil, rpctypes.ErrGRPCNoLeader, denied, errLost, denied, denied)
+	_, err := client.Put(t.Context(), "k", "v")
+	equal(t, err, rpctypes.ErrPermissionDenied)
+	_, err = client.Put(t.Context(), "k", "v")
+	_, err = client.Put(Repeat(t.Context(), unknownOf(t, err)), "k", "v")
+	unknown := unknownOf(t, err)
+	must(client.Put(Repeat(t.Context(), unknown), "k", "v"))
+	equal(t, len(slices.Compact(ids())), 2)
+
+	sent := len(ids())
+	unknown.write.created = time.Now().Add(-repeatWindow)
+	_, err = client.Put(Repeat(t.Context(), unknown), "k", "v")
+	equal(t, unknownOf(t, err).CanRepeat(), false)
+	equal(t, len(ids()), sent)
+}
+
+func TestCancellationLeavesTheOutcomeUnknown(t *testing.T) {
+	client, ids := scripted(t, nil, errSilent, errSilent, errSilent)
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		for len(ids()) == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		cancel()
+	}()
+	_, err := client.Put(ctx, "k", "v")
+	equal(t, unknownOf(t, err).CanRepeat() && errors.Is(err, context.Canceled), true)
+}
+
+func TestALostResponseIsReported(t *testing.T) {
+	client, _ := scripted(t, nil, errLost, status.Error(codes.AlreadyExists, "the request with this ID took effect"))
+	_, err := client.Put(t.Context(), "k", "v")
+	equal(t, err, ErrResponseLost)
+}
+
+func TestAWriteToEtcdIsSentOnce(t *testing.T) {
+	client, ids := scripted(t, status.Error(codes.Unimplemented, "unknown service"), errLost)
+	_, err := client.Put(t.Context(), "k", "v")
+	equal(t, unknownOf(t, err).CanRepeat(), false)
+	equal(t, slices.Equal(ids(), []string{""}), true)
+}
