@@ -19,7 +19,8 @@ from clusters import BUILD, NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_
 KB, MB = 1 << 10, 1 << 20
 RECORD = 2 * KB
 # The options of each group's clusters.
-GROUPS = {"small": {}, "large": {"backups": "on request"}, "cloud": {"delays_us": (2000, 500)}, "overload": {},
+GROUPS = {"small": {}, "python": {},
+          "large": {"backups": "on request"}, "cloud": {"delays_us": (2000, 500)}, "overload": {},
           "steady": {"backups": "scheduled"}, "steady-2k": {"backups": "scheduled"}}
 NOT_IN_ETCD = {"get-at"}
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
@@ -376,6 +377,8 @@ ROWS = {
     "get-at": row("small", "the command `get --at`", "ms", get_by_time),
     "blob-put": row("small", "blob upload in chunks of 1 MB, 1 client", "/s", blobs, verb="put"),
     "blob-get": row("small", "blob download in chunks of 1 MB, 1 client", "/s", blobs, verb="get"),
+    "python-get": row("python", "get of 256 B from Python, 64 tasks", "/s", python_calls, op="get"),
+    "python-put": row("python", "put of 256 B from Python, 64 tasks", "/s", python_calls, op="put"),
     "cloud-1": row("cloud", "put with cloud latency, 1 client", "/s", puts, size=RECORD, clients=1),
     "cloud": row("cloud", "put with cloud latency, 64 clients", "/s", puts, size=RECORD, clients=64),
     "size": row("large", "database size for 1.09 GB", "MB", database_size, once=True),

@@ -16,6 +16,8 @@ SOURCE = pathlib.Path(__file__).resolve().parents[1] / "peers"
 QUICKLY = ["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"]
 PROGRAMS = {
     "client": (".", ["build"], "./client"),
+    "writer": (".", ["build"], "./writer"),
+    "go-tests": ("../../client/go", ["test", "-c"], "."),
     "etcd": (".", ["build"], "go.etcd.io/etcd/server/v3"),
     "kubernetes": ("kubernetes", ["test", "-c", "-vet=off", *QUICKLY],
                    "k8s.io/apiserver/pkg/storage/etcd3"),

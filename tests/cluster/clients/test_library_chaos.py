@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that each write of 16 libstrongroom clients (library_load.c) is applied exactly once while faults are
-injected.
+injected, and likewise each write of the Python and Go clients.
 
 The environment variables of test_linearizability.py also apply here. A soak run takes five minutes.
 """
@@ -10,17 +10,22 @@ import contextlib
 import os
 import random
 import subprocess
+import sys
 import threading
 import time
+import warnings
 
+import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness import go
+from harness.cluster import ROOT, WAIT_TIMEOUT_S, wait_for
 from harness.faults.chaos import make_chaos_cluster  # noqa: F401
 from harness.faults.chaos import needs_network  # noqa: F401
 from harness.faults.chaos import one_fault  # noqa: F401
 from harness.faults.chaos import seed_of_run  # noqa: F401
 from harness.faults.chaos import shuffled_forever  # noqa: F401
+from harness.library import python
 from harness.library.client import PROGRAMS, REPEATABLE, SOAK, percentile, soak_only
 
 SECONDS = 60 * float(os.environ.get("STRONGROOM_CHAOS_MINUTES") or (5 if SOAK else 0.1))
@@ -30,12 +35,11 @@ WATCHERS = 6
 
 
 class Load(contextlib.AbstractContextManager):
-    def __init__(self, cluster, seed, flags):
+    def __init__(self, cluster, command):
         self.output = collections.defaultdict(list)  # first word of an output line: the remaining words
         self.written_ns = []
-        self.process = subprocess.Popen(
-            [PROGRAMS / "library_load", str(seed), str(PAUSE_MS), str(flags)], text=True,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=cluster.environment())
+        self.process = subprocess.Popen(command, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        env=cluster.environment())
         self.reader = threading.Thread(target=self._read)
         self.reader.start()
 
@@ -71,7 +75,7 @@ class Load(contextlib.AbstractContextManager):
 def run(cluster, seconds, flags=0, unknown_min=1):
     chooser = random.Random(seed_of_run())
     order = shuffled_forever(chooser, cluster.faults)
-    with Load(cluster, chooser.randrange(1 << 30), flags) as load:
+    with Load(cluster, [PROGRAMS / "library_load", *map(str, (chooser.randrange(1 << 30), PAUSE_MS, flags))]) as load:
         wait_for(lambda: all(map(load.done, KINDS)), "writes of each kind")
         started = time.monotonic()
         while time.monotonic() - started < seconds or len(load.output["unknown"]) < unknown_min:
@@ -89,12 +93,19 @@ def stored(cluster, prefix):
     return [[record.key.decode(), record.value.decode()] for record in found.kvs]
 
 
-def lost_and_duplicated(cluster, load):
+def version_of(cluster, key):
+    with cluster.wait_leader().channel() as channel:
+        return rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=key.encode()),
+                                                  timeout=WAIT_TIMEOUT_S).kvs[0].version
+
+
+def lost_and_duplicated(cluster, load, kinds=KINDS):
     """Counts lost and duplicated writes. Each number up to the stored one must belong to exactly one acknowledged
     write. A write without its own number was lost, and a number without a write is a duplicate."""
     lost = duplicated = 0
-    for kind in KINDS:
+    for kind in kinds:
         last = (len(stored(cluster, "journal/")) if kind == "journal"
+                else version_of(cluster, kind) if kind not in KINDS
                 else int(stored(cluster, kind)[0][1]))
         owned = len({number for number, _ in load.done(kind) if 1 <= number <= last})
         lost += len(load.done(kind)) - owned
@@ -102,10 +113,30 @@ def lost_and_duplicated(cluster, load):
     return lost, duplicated
 
 
+@pytest.fixture(scope="module")
+def other_writers():
+    """Maps the kinds of writes of the other languages to their commands."""
+    writers = {("python", "asyncio"): ["env", f"PYTHONPATH={python.package()}", sys.executable, "-u",
+                                       ROOT / "tests" / "harness" / "programs" / "python_writer.py"]}
+    try:
+        writers["go",] = [go.program("writer")]
+    except pytest.skip.Exception as skipped:
+        warnings.warn(f"NO GO CLIENT IN THE CHAOS TEST: {skipped}")
+    return writers
+
+
 @needs_network
-def test_library_writes_are_applied_once_under_faults(make_chaos_cluster, record_property):
+def test_library_writes_are_applied_once_under_faults(other_writers, make_chaos_cluster, record_property):
     cluster = make_chaos_cluster("abc")
-    load = run(cluster, SECONDS)
+    with contextlib.ExitStack() as stack:
+        others = {}
+        for kinds, command in other_writers.items():
+            others |= dict.fromkeys(kinds, stack.enter_context(Load(cluster, command)))
+        load = run(cluster, SECONDS)
+        wait_for(lambda: all([kind] in other.output["repeated"] for kind, other in others.items()), "repeats")
+    for kind, other in others.items():
+        record_property("figures", f"{kind} {len(other.done(kind))}, {other.output['repeated'].count([kind])} repeats")
+        assert lost_and_duplicated(cluster, other, [kind]) == (0, 0), kind
     lost, duplicated = lost_and_duplicated(cluster, load)
     late = [float(ms) for ms, in load.output["late"]]
     figures = (", ".join(f"{kind} {len(load.done(kind))}" for kind in KINDS) +
