@@ -35,31 +35,22 @@ static PyObject *text_of(const char *text)
     return PyUnicode_DecodeUTF8(text, (Py_ssize_t)strlen(text), "replace");
 }
 
-/* Builds a named tuple without running Python code. Steals @fields, any of which may be NULL. */
-static PyObject *named_tuple(PyObject *type, PyObject **fields, Py_ssize_t count)
+/* Builds a named tuple without running Python code. Steals @args, which is ((fields),) or NULL. */
+static PyObject *named_tuple(PyObject *type, PyObject *args)
 {
-    PyObject *tuple = PyType_GenericAlloc((PyTypeObject *)type, count);
-    for (Py_ssize_t i = 0; i < count; i++) {
-        if (tuple != NULL && fields[i] != NULL) {
-            PyTuple_SET_ITEM(tuple, i, fields[i]);
-        } else {
-            Py_XDECREF(fields[i]);
-            Py_CLEAR(tuple);
-        }
-    }
+    PyObject *tuple = args == NULL ? NULL : PyTuple_Type.tp_new((PyTypeObject *)type, args, NULL);
+    Py_XDECREF(args);
     return tuple;
 }
 
 static PyObject *record_of(const void *item)
 {
     const struct strongroom_record *record = item;
-    PyObject *fields[] = {bytes_of(record->key),
-                          bytes_of(record->value),
-                          PyLong_FromLongLong(record->create_revision),
-                          PyLong_FromLongLong(record->mod_revision),
-                          PyLong_FromLongLong(record->version),
-                          PyLong_FromLongLong(record->lease)};
-    return named_tuple(record_type, fields, 6);
+    return named_tuple(record_type,
+                       Py_BuildValue("((NNLLLL))", bytes_of(record->key), bytes_of(record->value),
+                                     (long long)record->create_revision,
+                                     (long long)record->mod_revision, (long long)record->version,
+                                     (long long)record->lease));
 }
 
 static PyObject *list_of(PyObject *(*convert)(const void *), const void *items, size_t size,
@@ -83,10 +74,10 @@ static PyObject *list_of(PyObject *(*convert)(const void *), const void *items, 
 static PyObject *event_of(const void *item)
 {
     const struct strongroom_event *event = item;
-    PyObject *fields[] = {record_of(&event->record), PyBool_FromLong(event->is_delete),
-                          event->previous.version != 0 ? record_of(&event->previous)
-                                                       : Py_NewRef(Py_None)};
-    return named_tuple(event_type, fields, 3);
+    PyObject *previous =
+        event->previous.version != 0 ? record_of(&event->previous) : Py_NewRef(Py_None);
+    return named_tuple(event_type, Py_BuildValue("((NNN))", record_of(&event->record),
+                                                 PyBool_FromLong(event->is_delete), previous));
 }
 
 static PyObject *change_of(const void *item)
