@@ -15,6 +15,7 @@ import time
 import typing
 
 from clusters import BUILD, NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_cache, read_into_cache, require, run
+from python_clients import python_calls
 
 KB, MB = 1 << 10, 1 << 20
 RECORD = 2 * KB
