@@ -175,7 +175,9 @@ static void match_set(void *arg, struct watch_set *set)
                                                 watcher->with_previous, search->err);
             match->size = (uint32_t)group->packed.size - match->offset;
         }
-        add_match(group, member, match);
+        if (match->size > 0) { /* a response without events would count as progress */
+            add_match(group, member, match);
+        }
     }
 }
 

@@ -105,14 +105,14 @@ static int list_key(struct page *page, struct sr_bytes key, int64_t revision, st
         struct sr_version version;
         size_t size = page->body->size;
         status = sr_view_get_any(view, key, revision, &version, err);
-        if (status == SR_OK && (page->left == 0 || page->work.left == 0)) {
-            return end_page(page, key, revision);
-        }
         if (status == SR_OK) {
             status = version.tombstone
                          ? check_deletion(page, key, &version, err)
                          : sr_view_check_erased(view, key, &version, version.mod_revision,
                                                 &page->work, err);
+        }
+        if (status == SR_OK && (page->left == 0 || page->work.left == 0)) {
+            return end_page(page, key, revision);
         }
         if (status == SR_OK) {
             status = pack_version(page, key, &version, err);

@@ -67,7 +67,7 @@ def test_each_option_is_completed():
         else:
             assert options(*words) == candidates(*words, "--"), words
     assert candidates("member", "add", "--z") == {"--zone"} and not candidates("member", "list", "--z")
-    assert candidates("role", "grant-permission", "carer", "") == {"read", "write", "readwrite"}
+    assert candidates("role", "grant-permission", "carer", "") == {"read", "write", "readwrite", "erase"}
 
 
 def test_each_option_that_the_code_reads_is_defined():
