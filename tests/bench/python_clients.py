@@ -9,7 +9,7 @@ import socket
 import subprocess
 import sys
 
-from clusters import BUILD, DELAYED_PEER, NEW, ROOT, require, run
+from clusters import BUILD, DELAYED_PEER, NEW, ROOT, Etcd, require, run
 
 OURS = "strongroom"
 OTHERS = {"aetcd": "1.0.0", "etcetra": "0.1.19", "etcd-client-py": "0.5.1"}
@@ -47,6 +47,8 @@ def without_tls(cluster, target):
 def python_calls(cluster, options, op):
     """The value is our rate. The note has the others, and each client's own CPU time for a call."""
     pythons = {library: interpreter(library) for library in (OURS, *OTHERS)}
+    if isinstance(cluster, Etcd):
+        del pythons["etcd-client-py"]  # it needs the proxy, which offers no ALPN, and etcd requires that
     leader, results = cluster.address(cluster.leader_first()[0]), {}
     for library, python in pythons.items():
         with without_tls(cluster, leader) if library == "etcd-client-py" else contextlib.nullcontext(leader) as address:
