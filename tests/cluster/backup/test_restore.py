@@ -77,7 +77,8 @@ def test_a_cluster_is_restored_from_its_backups(backed_up):
     backed_up.start()
     after = everything(node)
     assert after == (revision + BUMP, before[1])
-    assert "has been compacted" not in read_at(node, revision)
+    with node.channel() as channel:
+        assert rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=20).kvs
     assert "has been compacted" in read_at(node, revision + 1)
     cluster.put("after", "1")
     assert everything(node)[0] == revision + BUMP + 1

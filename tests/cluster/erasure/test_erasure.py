@@ -120,6 +120,7 @@ def test_only_the_erased_subject_is_unreadable_in_a_year_of_backups(deployment, 
     after.read_target(deployment.target)
     assert backups.items() <= listing(deployment.target).items(), "no backup has changed"
     cluster.strongroom("backup", "verify", "--from", deployment.url, "--recovery-key", deployment.key)
+    set_clock(deployment.nodes[0], 0)  # a year after the restore, its history would have expired
     for revision, state in states.items():
         done = restore_new_cluster(deployment, "--at", str(revision), "--bump", "0")
         assert "1 records of erased subjects, and 0" in done.stdout, done.stderr
