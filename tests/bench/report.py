@@ -71,7 +71,8 @@ def table(results, compared=("etcd", "before")):
         lines.append([f"{ROWS[name].title} (`{name}`)", *(figure_cell(name, result, system) for system in systems),
                       *(ratio_cell(ratios(name, result, other)) for other in others), cpu_cell(result, systems)]
                      + [ratio_cell(ratios(name, result, "before", "cpu_us"))] * ("before" in others))
-    about = dict.fromkeys(result["about"] for result in results.values())
+    runs = dict.fromkeys(result["about"] for result in results.values())
+    about = [run for run in runs if not any(other.endswith(", " + run) for other in runs)]  # some rows have no etcd
     return "\n".join([*about, "", *("| " + " | ".join(cells) + " |" for cells in lines)])
 
 
