@@ -55,7 +55,7 @@ def test_modeling_records(shell, tmp_path):
 
 
 def test_the_protocol_files_are_complete(shell):
-    shell("protoc -I $PREFIX/include/strongroom -o /dev/null $PREFIX/include/strongroom/proto/*.proto")
+    shell("protoc-c -I $PREFIX/include/strongroom -o /dev/null $PREFIX/include/strongroom/proto/*.proto")
 
 
 def test_static_link(shell):

@@ -79,7 +79,9 @@ TEST(a_waiter_learns_that_its_lease_has_expired)
     EXPECT(OK, acquire, db, T("door"), 3, INTO(waiting));
     WAIT_UNTIL(count_below("door/") == 2);
     EXPECT(OK, get, db, T("door/"), WITH(.flags = STRONGROOM_PREFIX));
-    EXPECT(OK, lease_revoke, db, last->records[last->records[0].lease == held].lease, NULL);
+    int64_t lease = last->records[last->records[0].lease == held].lease;
+    enum strongroom_code code = strongroom_lease_revoke(db, lease, NULL, NULL);
+    assert_true(code == STRONGROOM_OK || code == STRONGROOM_NOT_FOUND); /* it can expire first */
     WAIT_UNTIL(waiting.count == 1);
     assert_int_equal(waiting.code, STRONGROOM_EXPIRED);
 }
