@@ -362,6 +362,7 @@ static void waiting_calls_are_bounded(void **state)
     for (size_t i = 0; i < SR_CALLS_WAITING_MAX; i++) {
         calls[i] = call_put(world, "k", "v");
         expect_open(calls[i]);
+        calls[i]->call.started_ns += 3600 * SECOND_NS; /* a slow test must not look like overload */
     }
     expect_error(call_put(world, "k", "v"), SR_API_TOO_MANY_REQUESTS);
     call_cancel(world, calls[7]);
