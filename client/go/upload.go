@@ -63,7 +63,7 @@ func (c *Client) PutBlob(ctx context.Context, key string, data io.Reader) (BlobI
 	return m.info(revision), nil
 }
 
-// revoke also works after ctx has ended. If it fails, the lease expires.
+// revoke also works after ctx is done. If it fails, the lease expires.
 func (c *Client) revoke(ctx context.Context, lease clientv3.LeaseID) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()

@@ -49,7 +49,7 @@ struct queue {
 static struct queue syncs;
 static struct queue packets;
 /* Index 0 has the notifications, and 1 the listener. The sockets i and i ^ 1 form a connection.
- * A socket that has ended is not polled, and is closed when its queued bytes are delivered. */
+ * A socket at end of file is not polled, and is closed when its queued bytes are delivered. */
 static struct pollfd polled[SOCKETS_MAX];
 static int sockets[SOCKETS_MAX]; /* 0: unused */
 static struct sockaddr_in target;

@@ -118,7 +118,7 @@ def fan_out(cluster, options):
 
 
 def failover(cluster, options, number):
-    """The longest time without a successful put. Puts start every 2 ms, whether or not earlier ones have ended."""
+    """The longest time without a successful put. Puts start every 2 ms, even while earlier ones are pending."""
     keys = key_space(cluster, options, 256)
     time.sleep(options.settle)  # for the node that the previous pass restarted
     leader, *followers = cluster.leader_first()
