@@ -80,8 +80,10 @@ TEST(a_waiter_learns_that_its_lease_has_expired)
     WAIT_UNTIL(count_below("door/") == 2);
     EXPECT(OK, get, db, T("door/"), WITH(.flags = STRONGROOM_PREFIX));
     int64_t lease = last->records[last->records[0].lease == held].lease;
-    enum strongroom_code code = strongroom_lease_revoke(db, lease, NULL, NULL);
-    assert_true(code == STRONGROOM_OK || code == STRONGROOM_NOT_FOUND); /* it can expire first */
+    /* A revocation through db would stop the renewal, and could lose to the waiter's own. */
+    struct strongroom *other = open_with((struct strongroom_config){0});
+    assert_int_equal(strongroom_lease_revoke(other, lease, NULL, NULL), STRONGROOM_OK);
+    strongroom_close(other);
     WAIT_UNTIL(waiting.count == 1);
     assert_int_equal(waiting.code, STRONGROOM_EXPIRED);
 }
