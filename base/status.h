@@ -14,6 +14,7 @@
     X(EXISTS, "already exists")                                                                    \
     X(REJECTED, "rejected")            /* by the remote side, which gave a reason */               \
     X(REMOVED, "removed")              /* no longer a member: stop permanently */                  \
+    X(SUPERSEDED, "superseded")        /* the cluster has a successor: stop permanently */         \
     X(LIMIT, "limit reached")          /* see limits.h: retry later or request less */             \
     X(AGAIN, "try again")              /* no leader, or not yet applied */                         \
     X(TIMEOUT, "timed out")            /* the outcome is unknown */                                \

@@ -140,7 +140,7 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
     struct sr_consensus_member members[SR_MEMBERS_MAX];
     struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)};
     struct sr_consensus_options options = {
-        .cluster_id = node->dir.cluster_id,
+        .cluster_id = node->dir.current_cluster_id,
         .self = node->dir.member_id,
         .peer_listen = config->peer.listen,
         .peer_tls = &tls,

@@ -103,7 +103,7 @@ static void describe_node(struct sr_node *node)
         .stopping = &node->stopping,
         .is_restart_check_failing = &node->is_restart_check_failing,
         .certificates = node->certificates,
-        .cluster_id = node->dir.cluster_id,
+        .cluster_id = node->dir.current_cluster_id,
         .member_id = node->dir.member_id,
         .snapshot_sender = sr_snapshots_sender_metrics(node->snapshots),
         .snapshot_receiver = sr_snapshots_receiver_metrics(node->snapshots),
@@ -132,7 +132,7 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
 {
     const struct sr_config *config = node->config;
     *ret = (struct sr_api_env){
-        .cluster_id = node->dir.cluster_id,
+        .cluster_id = node->dir.current_cluster_id,
         .member_id = node->dir.member_id,
         .members = node->initial_members.members,
         .config = config,
@@ -183,7 +183,7 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
 {
     const struct sr_config *config = node->config;
     struct sr_probes_options probes = {
-        .cluster_id = node->dir.cluster_id,
+        .cluster_id = node->dir.current_cluster_id,
         .self = node->dir.member_id,
         .feature_level = config->cluster.max_feature_level,
         .tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)},

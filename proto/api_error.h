@@ -188,6 +188,14 @@ enum sr_grpc_code {
     X(TIME_COMPACTED, OUT_OF_RANGE, "strongroom: the history of that time has been compacted")     \
     X(ATTRIBUTION_REQUIRED, PERMISSION_DENIED,                                                     \
       "strongroom: a role requires the metadata on-behalf-of and purpose for these keys")          \
+    X(REGION_NO_STANDBY, FAILED_PRECONDITION, "strongroom: the region has no standby")             \
+    X(REGION_NOT_ALLOWED, FAILED_PRECONDITION, "strongroom: the region is not an allowed region")  \
+    X(MEMBER_IS_STANDBY, FAILED_PRECONDITION,                                                      \
+      "strongroom: only a switchover or a promotion makes a standby a voter")                      \
+    X(PROMOTION_PENDING, UNAVAILABLE,                                                              \
+      "strongroom: the node has not applied the promotion of its cluster yet")                     \
+    X(FAILOVER_DENIED, PERMISSION_DENIED,                                                          \
+      "strongroom: the certificate is not in cluster.failover_operators")                          \
     X(PAGE_TOKEN, INVALID_ARGUMENT, "strongroom: page_token: it is not from this request")         \
     X(COMPRESSION_INVALID, INTERNAL, "strongroom: invalid sizes of compressed values")
 

@@ -200,6 +200,9 @@
 #define SR_CONFIGURATION_BYTES_MAX 512
 /* etcd's limit on learners. Each costs the leader a full copy of its replication traffic. */
 #define SR_LEARNERS_MAX 1
+/* Promotions in a lineage. A member of an older predecessor is rejected as one of another cluster.
+ */
+#define SR_PROMOTIONS_MAX 8
 /* Client URLs of one member. */
 #define SR_CLIENT_URLS_MAX 16
 /* IDs of removed members that are kept in order to notify them of their removal. Older ones are

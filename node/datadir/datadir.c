@@ -220,6 +220,7 @@ int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, 
         sr_datadir_close(&dir);
         return status;
     }
+    dir.current_cluster_id = dir.cluster_id;
     *ret_dir = dir;
     return SR_OK;
 }

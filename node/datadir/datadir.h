@@ -36,7 +36,9 @@ struct sr_datadir {
     char log_path[PATH_MAX];
     char state_path[PATH_MAX];
     char cluster_name[64]; /* only for messages */
-    uint64_t cluster_id;
+    uint64_t
+        cluster_id; /* the original one, to which files, snapshots, and the audit log are bound */
+    uint64_t current_cluster_id; /* for peers, clients, and backups; differs after a promotion */
     uint64_t member_id;
     uint64_t compatible;            /* optional features of the format; unknown ones are kept */
     uint64_t incarnation;           /* random; identifies this instance of the directory */

@@ -102,7 +102,7 @@ static int connect_to(struct attempt *attempt, struct sr_err *err)
         return sr_err_set(err, SR_NOT_FOUND, "member %016" PRIx64 " is unknown", attempt->member);
     }
     struct sr_bulk_options bulk = {
-        .cluster_id = options->cluster_id,
+        .cluster_id = options->current_cluster_id,
         .self = options->member_id,
         .target = attempt->member,
         .target_name = source.name,

@@ -32,7 +32,8 @@ struct sr_snapshot_source {
 };
 
 struct sr_snapshot_receiver_options {
-    uint64_t cluster_id;
+    uint64_t cluster_id;         /* of the state */
+    uint64_t current_cluster_id; /* of the peers */
     uint64_t member_id;
     const struct sr_keyring *keyring; /* encrypts the staged data */
     struct sr_store *store;           /* this node's state: a snapshot must be ahead of it */

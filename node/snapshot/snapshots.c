@@ -81,6 +81,7 @@ void sr_snapshots_set_consensus(struct sr_snapshots *snapshots, struct sr_consen
     const struct sr_datadir *dir = snapshots->options.dir;
     struct sr_snapshot_receiver_options receiver = {
         .cluster_id = dir->cluster_id,
+        .current_cluster_id = dir->current_cluster_id,
         .member_id = dir->member_id,
         .keyring = dir->keyring,
         .store = snapshots->options.store,

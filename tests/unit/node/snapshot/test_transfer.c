@@ -297,6 +297,7 @@ static void start_receiver(struct world *world)
     world->target_tls = (struct sr_tls_files){
         .certificate = file(world, 3, "node-2.crt"), file(world, 4, "node-2.key"), world->files[2]};
     struct sr_snapshot_receiver_options options = {.cluster_id = FIXTURE_CLUSTER,
+                                                   .current_cluster_id = FIXTURE_CLUSTER,
                                                    .member_id = TARGET_ID,
                                                    .keyring = world->target.keyring,
                                                    .store = world->target.store,
