@@ -53,13 +53,18 @@ encryption:
 
 # This section must be the same on all nodes; the order of the members does not matter. Cluster and
 # member IDs are derived from the names, so a node cannot be started on another cluster's data by
-# mistake. Names and zones have 1 to 63 characters of a-z, 0-9, and '-'.
+# mistake. Names, zones, and regions have 1 to 63 characters of a-z, 0-9, and '-'.
 cluster:
   name: records # required
   # 1 to 9 members. Three members in three zones tolerate the loss of one zone. Required.
   members:
     - name: n1 # also a DNS name in the SAN of its certificate
       zone: a
+      # Optional, but required for all members if one is a standby.
+      # region: eu-central-1
+      # voter, or standby: a copy in another region that does not vote (docs/operations/standby.md).
+      # This is the role at the bootstrap. Do not change it later, not even after a switchover.
+      role: voter
       peer_address: n1.zone-a.example:2380 # where the other members connect
       client_urls: # up to 16; MemberList returns them to clients
         - https://n1.zone-a.example:2379
@@ -294,7 +299,7 @@ log:
 #   # the private keys is enough to restore, without any node. Required.
 #   recovery_keys:
 #     - /etc/strongroom/recovery.pub
-#   # A target in another region, or without a region, is rejected. Default: any region.
+#   # A target or a standby in another region, or without a region, is rejected. Default: any region.
 #   allowed_regions: [eu-central-1, eu-west-3]
 #   # When full backups are made: at up to 24 ascending times of day in UTC, or at an interval of 1s to
 #   # 7d. The default is five a day. A missed backup is made as soon as a node is available.

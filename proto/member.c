@@ -91,6 +91,8 @@ bool sr_is_member(const Strongroom__MemberInfo *member, bool vacant)
     if (member->id == 0 || !is_name_or_vacant(member->name, vacant) ||
         !is_name_or_vacant(member->zone, vacant) || !sr_is_address(member->peer_address) ||
         member->n_client_urls > SR_CLIENT_URLS_MAX ||
+        !is_name_or_vacant(member->region, !member->standby) ||
+        (member->standby && member->voter) ||
         (member->token_hash.len != 0 && member->token_hash.len != SR_TOKEN_HASH_BYTES)) {
         return false;
     }

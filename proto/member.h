@@ -30,7 +30,7 @@ bool sr_is_client_url(const char *text);
 const char *sr_peer_url_address(const char *text);
 
 /* Returns whether @member is valid for the membership. If @vacant, the name and zone may be empty,
- * as in a member slot that no node has claimed yet. */
+ * as in a member slot that no node has claimed yet. A standby has a region, and is not a voter. */
 bool sr_is_member(const Strongroom__MemberInfo *member, bool vacant);
 
 /* "NOSPACE" or "CORRUPT", as in etcd; "UNKNOWN" for an alarm that this version does not know. */

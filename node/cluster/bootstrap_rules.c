@@ -45,7 +45,8 @@ const char *sr_bootstrap_saw_member(struct sr_bootstrap_rules *rules, size_t mem
         return "it knows an existing cluster";
     }
     if (response->config_id != rules->config_id) {
-        return "its cluster.name or the names in its cluster.members differ from this node's";
+        return "its cluster.name or the names or roles in its cluster.members differ from this "
+               "node's";
     }
     rules->round[member] = response->incarnation;
     return response->incarnation == 0 ? "its cluster.bootstrap_delay has not elapsed" : NULL;

@@ -111,7 +111,6 @@ static void init_membership(struct sr_controller *controller, uint64_t now_ms)
     Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
     for (size_t i = 0; i < initial_members->n_members; i++) {
         members[i] = *initial_members->members[i];
-        members[i].voter = true;
         members[i].feature_level = feature_level_of(controller, members[i].id);
         members[i].incarnation = incarnation_of(controller, members[i].id);
         pointers[i] = &members[i];
@@ -126,6 +125,7 @@ static void init_membership(struct sr_controller *controller, uint64_t now_ms)
 static bool is_published(const Strongroom__MemberInfo *own, const Strongroom__MemberInfo *stored)
 {
     bool same = strcmp(own->name, stored->name) == 0 && strcmp(own->zone, stored->zone) == 0 &&
+                (own->region[0] == 0 || strcmp(own->region, stored->region) == 0) &&
                 own->feature_level == stored->feature_level && stored->token_hash.len == 0 &&
                 (own->incarnation == 0 || stored->incarnation != 0) &&
                 own->n_client_urls == stored->n_client_urls;
@@ -148,6 +148,7 @@ static void publish_member(struct sr_controller *controller, uint64_t now_ms,
     Strongroom__MemberInfo own = *configured;
     own.feature_level = controller->options.feature_level;
     own.token_hash = (ProtobufCBinaryData){0};
+    own.standby = false; /* a member does not publish its role */
     own.incarnation = incarnation_of(controller, own.id);
     if (!is_published(&own, stored)) {
         change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH;

@@ -3,7 +3,7 @@
  * Performs each node's periodic cluster maintenance, once a second:
  *
  *   bootstrap      the first leader stores the initial members in the membership
- *   publishing     each node keeps its zone, client URLs, and feature level in the membership
+ *   publishing     each node keeps its zone, region, URLs, and feature level in the membership
  *   backup secret  generated, and rotated after a member is removed (backup_secret.h)
  *   disk space     each node raises and clears its own NOSPACE alarm
  *   consistency    the leader compares the members' state hashes at one index, and raises the
@@ -52,8 +52,8 @@ struct sr_controller_env {
 
 struct sr_controller_options {
     uint64_t self;
-    /* The members in the configuration file, sorted by ID, each with its name, zone, address, and
-     * client URLs. Borrowed. */
+    /* The members in the configuration file, sorted by ID, each with its name, zone, region, role,
+     * address, and client URLs. Borrowed. */
     const Strongroom__Membership *initial_members;
     struct sr_store *store;
     unsigned feature_level; /* of this node */

@@ -163,10 +163,12 @@ static void describe_initial_members(struct sr_controller_loop *loop)
         to->id = from->id;
         to->name = from->name;
         to->zone = from->zone;
+        to->region = sr_config_region(from);
         to->peer_address = from->peer_address;
         to->client_urls = from->client_urls;
         to->n_client_urls = from->client_urls_count;
-        to->voter = true;
+        to->voter = !from->standby;
+        to->standby = from->standby;
         loop->pointers[i] = to;
     }
     qsort(loop->pointers, loop->initial_members.n_members, sizeof(loop->pointers[0]), compare_ids);

@@ -42,6 +42,7 @@ void sr_initial_members_to_options(const struct sr_config *config,
         members[i] = (struct sr_consensus_member){.id = sorted[i]->id,
                                                   .name = sorted[i]->name,
                                                   .zone = sorted[i]->zone,
+                                                  .standby = sorted[i]->standby,
                                                   .peer_address = sorted[i]->peer_address};
     }
     ret->override_count = config->peer.address_overrides_count;
@@ -65,6 +66,8 @@ void sr_initial_members_describe(const struct sr_config *config, struct sr_initi
             .id = member->id,
             .name = member->name,
             .zone = member->zone,
+            .region = member->region,
+            .standby = member->standby,
             .peer_url = ret->peer_urls[i],
             .client_urls = (const char *const *)member->client_urls,
             .client_url_count = member->client_urls_count,

@@ -23,6 +23,8 @@ struct sr_initial_member {
     uint64_t id;
     const char *name;
     const char *zone;
+    const char *region; /* NULL: none */
+    bool standby;
     const char *peer_url;
     const char *const *client_urls;
     size_t client_url_count;

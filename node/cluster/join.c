@@ -84,6 +84,7 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
     struct sr_frame frame;
     request.name = self->name;
     request.zone = self->zone;
+    request.region = sr_config_region(self);
     request.peer_address = self->peer_address;
     request.client_urls = self->client_urls;
     request.n_client_urls = self->client_urls_count;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Finds a member slot by its token or, without a token, by the node's address. The node's name,
- * zone, and address must then match those that the operator set.
+ * zone, region, and address must then match those that the operator set.
  */
 #include "node/cluster/join_match.h"
 
@@ -67,6 +67,11 @@ static int check_slot(const Strongroom__MemberInfo *slot, const Strongroom__Join
     if (slot->zone[0] != '\0' && strcmp(slot->zone, request->zone) != 0) {
         return sr_err_set(err, SR_REJECTED, "zone mismatch: the member slot is in zone \"%.63s\"",
                           slot->zone);
+    }
+    if (slot->region[0] != '\0' && request->region[0] != '\0' &&
+        strcmp(slot->region, request->region) != 0) {
+        return sr_err_set(err, SR_REJECTED,
+                          "region mismatch: the member slot is in region \"%.63s\"", slot->region);
     }
     if (strcmp(slot->peer_address, request->peer_address) != 0) {
         return sr_err_set(err, SR_REJECTED, "address mismatch: the member slot is for %.200s",

@@ -204,6 +204,7 @@ static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
     own.id = slot->id;
     own.name = message->name;
     own.zone = message->zone;
+    own.region = message->region;
     own.peer_address = slot->peer_address;
     own.client_urls = message->client_urls;
     own.n_client_urls = message->n_client_urls;

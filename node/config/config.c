@@ -39,29 +39,33 @@ static void append_name(struct sr_buf *text, const char *name)
 
 static int compare_names(const void *a, const void *b)
 {
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
+    return strcmp((*(const struct sr_config_member *const *)a)->name,
+                  (*(const struct sr_config_member *const *)b)->name);
 }
 
 static void derive_ids(struct sr_config *config)
 {
-    const char *names[SR_MEMBERS_MAX];
+    const struct sr_config_member *sorted[SR_MEMBERS_MAX];
     unsigned count = config->cluster.members_count;
     sr_check(count <= SR_MEMBERS_MAX);
     struct sr_buf text = {0};
     for (unsigned i = 0; i < count; i++) {
         struct sr_config_member *member = &config->cluster.members[i];
-        names[i] = member->name;
+        sorted[i] = member;
         sr_buf_clear(&text);
         append_name(&text, config->cluster.name);
         append_name(&text, member->name);
         member->id = id_of(&text);
     }
     /* Sorted, because the order in the file must not matter. */
-    qsort(names, count, sizeof(names[0]), compare_names);
+    qsort(sorted, count, sizeof(sorted[0]), compare_names);
     sr_buf_clear(&text);
     append_name(&text, config->cluster.name);
     for (unsigned i = 0; i < count; i++) {
-        append_name(&text, names[i]);
+        append_name(&text, sorted[i]->name);
+        if (sorted[i]->standby) { /* the roles determine the first entry of the Raft log */
+            append_name(&text, "(standby)");
+        }
     }
     config->cluster.id = id_of(&text);
     sr_buf_close(&text);
@@ -108,6 +112,7 @@ static void free_member(struct sr_config_member *member)
     sr_free(member->client_urls);
     sr_free(member->name);
     sr_free(member->zone);
+    sr_free(member->region);
     sr_free(member->peer_address);
 }
 
@@ -142,6 +147,23 @@ const struct sr_config_member *sr_config_self(const struct sr_config *config)
         }
     }
     sr_check_failed("a valid configuration has its own node", __FILE__, __LINE__);
+}
+
+char *sr_config_region(const struct sr_config_member *member)
+{
+    static char none[] = "";
+    return member->region != NULL ? member->region : none;
+}
+
+bool sr_config_allows_region(const struct sr_config *config, const char *region)
+{
+    unsigned count = config->backup == NULL ? 0 : config->backup->allowed_regions_count;
+    for (unsigned i = 0; i < count; i++) {
+        if (strcmp(region, config->backup->allowed_regions[i]) == 0) {
+            return true;
+        }
+    }
+    return count == 0;
 }
 
 struct sr_master_key_source sr_config_master_key(const struct sr_config *config)

@@ -26,8 +26,10 @@ struct sr_config_tls {
 };
 
 struct sr_config_member {
-    char *name; /* [a-z0-9-], at most 63; also the DNS name in its peer certificate */
-    char *zone; /* same syntax as name */
+    char *name;   /* [a-z0-9-], at most 63; also the DNS name in its peer certificate */
+    char *zone;   /* same syntax as name */
+    char *region; /* likewise; NULL: none. See sr_config_region */
+    bool standby; /* its role at the bootstrap; afterward, the membership has the role */
     char *peer_address;
     char **client_urls; /* https://host:port */
     unsigned client_urls_count;
@@ -73,8 +75,8 @@ struct sr_config {
         unsigned bootstrap_delay_ms;
         uint64_t clock_confirmed_ms; /* since 1970 (base/clock.h); 0: none */
         unsigned max_feature_level;
-        /* A hash of name and the members' names; with joined, the cluster ID. Otherwise only the
-         * data directory knows the cluster ID (node/datadir/datadir.h). */
+        /* A hash of name and the members' names and roles; with joined, the cluster ID. Otherwise
+         * only the data directory knows the cluster ID (node/datadir/datadir.h). */
         uint64_t id;
     } cluster;
     struct {
@@ -173,5 +175,9 @@ unsigned sr_config_client_threads(const struct sr_config *config, unsigned max);
 struct sr_master_key_source sr_config_master_key(const struct sr_config *config);
 /* Returns this node's entry in cluster.members. */
 const struct sr_config_member *sr_config_self(const struct sr_config *config);
+/* Returns the region of @member as the membership has it: "" if there is none. */
+char *sr_config_region(const struct sr_config_member *member);
+/* Whether backup.allowed_regions permits a standby in @region. True if there is no such list. */
+bool sr_config_allows_region(const struct sr_config *config, const char *region);
 
 #endif

@@ -84,6 +84,10 @@ static void merge_self(struct sr_config_member *own, const struct sr_config_memb
         own->zone = fresh->zone;
         sr_settings_add(&changes->applied, "cluster.members.zone");
     }
+    if (strcmp(sr_config_region(own), sr_config_region(fresh)) != 0) {
+        own->region = fresh->region;
+        sr_settings_add(&changes->applied, "cluster.members.region");
+    }
     bool same = own->client_urls_count == fresh->client_urls_count;
     for (unsigned i = 0; same && i < own->client_urls_count; i++) {
         same = strcmp(own->client_urls[i], fresh->client_urls[i]) == 0;

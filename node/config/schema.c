@@ -90,6 +90,7 @@ static const char *pattern(const char *text)
 /* Each list is in the order of its enum, or has the word for false first. */
 static const char *const crl_actions[] = {"reject", "warn", NULL};
 static const char *const requirements[] = {"required", "optional", NULL};
+static const char *const roles[] = {"voter", "standby", NULL};
 static const char *const log_levels[] = {"debug", "info", "warn", "error", NULL};
 static const char *const log_formats[] = {"logfmt", "json", NULL};
 static const char *const lock_modes[] = {"none", "governance", "compliance", NULL};
@@ -110,6 +111,8 @@ static const struct sr_config_key tls_keys[] = {
 static const struct sr_config_key member_keys[] = {
     TEXT("name", name, .check = name, REQUIRED),
     TEXT("zone", zone, .check = name, REQUIRED),
+    TEXT("region", region, .check = name),
+    CHOICE("role", standby, roles),
     TEXT("peer_address", peer_address, .check = address, REQUIRED),
     LIST("client_urls", client_urls, OF(url), 1, SR_CLIENT_URLS_MAX, REQUIRED),
     {0}};

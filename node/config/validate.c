@@ -90,6 +90,31 @@ static int check_cluster(const struct sr_config_source *source, const struct sr_
     return SR_OK;
 }
 
+static int check_standbys(const struct sr_config_source *source, const struct sr_config *config,
+                          struct sr_err *err)
+{
+    char path[SR_CONFIG_PATH_MAX];
+    unsigned standbys = 0;
+    for (unsigned i = 0; i < config->cluster.members_count; i++) {
+        standbys += config->cluster.members[i].standby;
+    }
+    if (standbys == config->cluster.members_count && config->cluster.join == NULL) {
+        return sr_config_reject(source, err, "cluster.members", "needs at least one voter");
+    }
+    for (unsigned i = 0; standbys > 0 && i < config->cluster.members_count; i++) {
+        const struct sr_config_member *member = &config->cluster.members[i];
+        (void)snprintf(path, sizeof(path), "cluster.members[%u].region", i);
+        if (member->region == NULL) {
+            return sr_config_reject(source, err, path, "required when a member is a standby");
+        }
+        if (member->standby && !sr_config_allows_region(config, member->region)) {
+            return sr_config_reject(source, err, path, "\"%s\" is not in backup.allowed_regions",
+                                    member->region);
+        }
+    }
+    return SR_OK;
+}
+
 static int check_ports(const struct sr_config_source *source, const struct sr_config *config,
                        struct sr_err *err)
 {
@@ -138,7 +163,8 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
                        struct sr_err *err)
 {
     if (check_master_key(source, config, err) || check_cluster(source, config, err) ||
-        check_ports(source, config, err) || check_subjects(source, config, err) ||
+        check_standbys(source, config, err) || check_ports(source, config, err) ||
+        check_subjects(source, config, err) ||
         (config->backup != NULL && sr_config_validate_backup(source, config->backup, err))) {
         return SR_INVALID;
     }

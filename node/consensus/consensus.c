@@ -76,12 +76,15 @@ static int start_core(struct sr_consensus *consensus, const struct sr_consensus_
                       struct sr_err *err)
 {
     uint64_t ids[SR_MEMBERS_MAX];
+    bool standbys[SR_MEMBERS_MAX];
     for (size_t i = 0; i < options->member_count; i++) {
         ids[i] = options->members[i].id;
+        standbys[i] = options->members[i].standby;
     }
     struct sr_core_options core = {
         .self = options->self,
         .members = ids,
+        .standbys = standbys,
         .member_count = options->member_count,
         .joins = options->joins,
         .rollback_timeout_ms = options->rollback_timeout_ms,

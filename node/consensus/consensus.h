@@ -31,6 +31,7 @@ struct sr_consensus_member {
     const char *name;
     const char *zone;
     const char *peer_address;
+    bool standby; /* no voter in the first configuration */
 };
 
 /* A member's peer address, as overridden by the operator. */

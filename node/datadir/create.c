@@ -35,6 +35,7 @@ static void describe_self(const struct sr_create *create, Strongroom__MemberInfo
     ret->id = create->member_id;
     ret->name = own->name;
     ret->zone = own->zone;
+    ret->region = sr_config_region(own);
     ret->peer_address = own->peer_address;
     ret->client_urls = own->client_urls;
     ret->n_client_urls = own->client_urls_count;

@@ -138,6 +138,8 @@ static void copy_member(struct sr_config_member *to, const Strongroom__MemberInf
     to->id = from->id;
     to->name = sr_strdup(from->name);
     to->zone = sr_strdup(from->zone);
+    to->region = from->region[0] == 0 ? NULL : sr_strdup(from->region);
+    to->standby = from->standby;
     to->peer_address = sr_strdup(from->peer_address);
     to->client_urls_count = (unsigned)from->n_client_urls;
     to->client_urls = sr_calloc(from->n_client_urls + 1, sizeof(char *));
@@ -168,6 +170,7 @@ int sr_joined_apply(struct sr_config *config, const Strongroom__JoinReply *joine
     }
     members[0] = *own; /* from the configuration: its addresses may have changed since */
     members[0].id = joined->member_id;
+    members[0].standby = find_member(joined, joined->member_id)->standby;
     sr_config_set_members(config, members, (unsigned)(kept + 1));
     config->cluster.id = joined->cluster_id;
     config->cluster.joined = true;

@@ -22,6 +22,7 @@ STRONGROOM = BUILD / "client" / "strongroom"
 
 # A sanitized or busy machine is slow; these only bound how long a failing test takes.
 WAIT_TIMEOUT_S = 60
+STANDBY_ZONES = "xyz"
 
 
 def wait_for(condition, what, timeout=WAIT_TIMEOUT_S):
@@ -115,11 +116,13 @@ def to_yaml(value, indent=0):
 class Node:
     """One strongroomd. Its directory has config.yaml, master.key, data/ and log."""
 
-    def __init__(self, cluster, name, zone):
+    def __init__(self, cluster, name, zone, region=None, standby=False):
         self.cluster = cluster
         self.join = None  # cluster.join, for a node that is not an initial member
         self.name = name
         self.zone = zone
+        self.region = region
+        self.standby = standby  # the role in its configuration
         self.address = cluster.network.address(zone) if cluster.network else "127.0.0.1"
         self.prefix = cluster.network.prefix(zone) if cluster.network else []  # command prefix
         self.environment = {}  # added to os.environ
@@ -190,7 +193,8 @@ class Node:
         """Returns the cluster section: all initial members, or only this node and its join settings."""
         nodes = [self] if self.join else [node for node in self.cluster.nodes if not node.join]
         members = [{"name": node.name, "zone": node.zone, "peer_address": node.peer_address,
-                    "client_urls": [node.endpoint]} for node in nodes]
+                    "client_urls": [node.endpoint], **({"region": node.region} if node.region else {}),
+                    **({"role": "standby"} if node.standby else {})} for node in nodes]
         config = {"name": self.cluster.name, "members": members}
         if self.bootstrap_delay_ms is not None:
             config["bootstrap_delay"] = f"{self.bootstrap_delay_ms}ms"
@@ -259,10 +263,13 @@ class Node:
 
 class Cluster:
     """Has size nodes in distinct zones, or one node for each element of zones, which may repeat. With a network
-    (faults/network.py) each zone is a separate host; otherwise all nodes use the loopback address."""
+    (faults/network.py) each zone is a separate host; otherwise all nodes use the loopback address.
+
+    With standbys, those nodes (self.primary) are in the region "primary". The standbys s1, s2, ... (self.secondary) are
+    in the region "secondary" and the zones x, y, and z, which a network must then have too."""
 
     def __init__(self, directory, size=0, name="test", election_timeout_ms=300, storage=None,
-                 zones=None, network=None, auth=None, client=None):
+                 zones=None, network=None, auth=None, client=None, standbys=0):
         self.top_level = {}  # settings outside the sections
         self.raft = {}
         self.client = client or {}
@@ -277,7 +284,10 @@ class Cluster:
         self.caller = "app"  # the client certificate that channels and etcdctl use
         self.nodes = []
         for i, zone in enumerate(zones or "abcdefghi"[:size]):
-            self.nodes.append(Node(self, f"n{i + 1}", zone))
+            self.nodes.append(Node(self, f"n{i + 1}", zone, "primary" if standbys else None))
+        self.primary = list(self.nodes)
+        self.secondary = [Node(self, f"s{i + 1}", STANDBY_ZONES[i], "secondary", True) for i in range(standbys)]
+        self.nodes += self.secondary
         for node in self.nodes:
             node.write_config()
 
@@ -298,10 +308,10 @@ class Cluster:
             node.kill()
             node.config_path.write_text(text)
 
-    def new_node(self, name, zone, token_file=None):
+    def new_node(self, name, zone, token_file=None, region=None, standby=False):
         """Creates a node that is configured to join through the running nodes. It is neither added as a member nor
         started."""
-        node = Node(self, name, zone)
+        node = Node(self, name, zone, region, standby)
         node.join = {"peers": [other.peer_address for other in self.nodes if other.is_running()]}
         if token_file is not None:
             node.join["token_file"] = token_file
@@ -356,12 +366,16 @@ class Cluster:
             except grpc.RpcError:
                 return False
 
+    def is_standby(self, node):
+        """Whether the running node is a standby, according to its own membership."""
+        return bool(node.region) and self.members([node])["members"].get(node.name, {}).get("role") == "standby"
+
     def wait_ready(self):
-        """Waits until every running node knows the leader and serves linearizable reads."""
+        """Waits until every running node knows the leader and, unless it is a standby, serves linearizable reads."""
         leader = self.wait_leader()
         for node in self.nodes:
             if node.is_running():
-                wait_for(lambda node=node: self.can_read(node), f"{node.name} to serve")
+                wait_for(lambda node=node: self.can_read(node) or self.is_standby(node), f"{node.name} to serve")
         return leader
 
     def followers(self):
@@ -439,9 +453,9 @@ class Cluster:
             assert node.process is None or node.is_running(), f"{node.name} died:\n{node.log()}"
 
     def still_serves(self):
-        """Asserts that a write through each running node can be read from all of them."""
+        """Asserts that a write through each running node can be read from all of them, except for standbys."""
         self.check_alive()
-        running = [node for node in self.nodes if node.is_running()]
+        running = [node for node in self.nodes if node.is_running() and not self.is_standby(node)]
         channels = [node.channel() for node in running]
         stubs = [rpc_pb2_grpc.KVStub(channel) for channel in channels]
         for stub in stubs:

@@ -40,7 +40,9 @@ def etcdctl_add(cluster, node, *options):
 def add(cluster, node, *options):
     """Adds the node as a member with strongroom."""
     return cluster.strongroom("member", "add", node.name, "--zone", node.zone, "--peer-address",
-                              node.peer_address, "--client-url", node.endpoint, *options)
+                              node.peer_address, "--client-url", node.endpoint,
+                              *(["--region", node.region] if node.region else []),
+                              *(["--standby"] if node.standby else []), *options)
 
 
 def wait_settled(cluster):

@@ -90,6 +90,10 @@ static int save_token(const struct command_context *ctx, const char *token, stru
 static int add_member(struct command_context *ctx)
 {
     struct sr_err err = {0};
+    if (option_is_set(ctx, "--standby") &&
+        (!option_is_set(ctx, "--region") || option_is_set(ctx, "--learner"))) {
+        return command_usage(ctx, "--standby needs --region, and excludes --learner");
+    }
     command_remote(ctx);
     if (check_token_file(ctx, &err) != SR_OK) {
         return sr_remote_fail(&ctx->remote, &err);
@@ -98,6 +102,7 @@ static int add_member(struct command_context *ctx)
     char *client_urls[CLIENT_URLS_MAX + 1];
     request.name = ctx->args[0];
     request.zone = option_at(ctx, "--zone", 0);
+    request.region = option_at(ctx, "--region", 0);
     request.peer_address = option_at(ctx, "--peer-address", 0);
     request.client_urls = client_urls;
     while ((client_urls[request.n_client_urls] =
@@ -105,6 +110,7 @@ static int add_member(struct command_context *ctx)
         request.n_client_urls++;
     }
     request.learner = option_is_set(ctx, "--learner");
+    request.standby = option_is_set(ctx, "--standby");
     request.force = option_is_set(ctx, "--force");
     const Strongroom__V1__MemberAddResponse *response =
         (const Strongroom__V1__MemberAddResponse *)sr_remote_call(
@@ -128,7 +134,7 @@ static int add_member(struct command_context *ctx)
     if (save_token(ctx, response->token, &err) != SR_OK) {
         return sr_remote_fail(&ctx->remote, &err);
     }
-    if (!option_is_set(ctx, "--learner")) {
+    if (!request.learner && !request.standby) {
         warn_of_zones(&ctx->remote, response->member);
     }
     return EXIT_DONE;
@@ -225,6 +231,8 @@ const struct command member_commands[] = {
             OPTION("--client-url URL", "a URL at which clients reach it; repeatable",
                    .max_count = CLIENT_URLS_MAX),
             OPTION("--learner", "keep it a learner until `member promote`"),
+            OPTION("--region REGION", "the region of the member", .max_count = 1),
+            OPTION("--standby", "make it a standby, which never votes; needs --region"),
             OPTION("--token-file FILE",
                    "write the token to this new file with mode 0600, instead of printing it",
                    .key = "--file")),

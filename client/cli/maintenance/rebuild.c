@@ -170,6 +170,9 @@ static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild,
     request.client_urls = self->client_urls;
     request.n_client_urls = self->client_urls_count;
     request.learner = old != NULL && old->desired_role == STRONGROOM__V1__ROLE__LEARNER;
+    request.standby =
+        old == NULL ? self->standby : old->desired_role == STRONGROOM__V1__ROLE__STANDBY;
+    request.region = old == NULL ? sr_config_region(self) : old->region;
     request.force = rebuild->force;
     const Strongroom__V1__MemberAddResponse *response =
         (const Strongroom__V1__MemberAddResponse *)sr_remote_call(

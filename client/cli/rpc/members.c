@@ -136,13 +136,16 @@ const char *member_name(const Member *member)
 const char *member_role(const Member *member)
 {
     bool to_vote = member->desired_role == STRONGROOM__V1__ROLE__VOTER;
+    bool to_stand_by = member->desired_role == STRONGROOM__V1__ROLE__STANDBY;
     switch (member->role) {
     case STRONGROOM__V1__ROLE__VOTER:
-        return "voter";
+        return to_stand_by ? "standby-to-be" : "voter";
     case STRONGROOM__V1__ROLE__LEARNER:
         return to_vote ? "voter-to-be" : "learner";
+    case STRONGROOM__V1__ROLE__STANDBY:
+        return "standby";
     default:
-        return to_vote ? "(voter)" : "(learner)";
+        return to_vote ? "(voter)" : to_stand_by ? "(standby)" : "(learner)";
     }
 }
 
@@ -260,6 +263,8 @@ static const char *role_name(Strongroom__V1__Role role)
         return "voter";
     case STRONGROOM__V1__ROLE__LEARNER:
         return "learner";
+    case STRONGROOM__V1__ROLE__STANDBY:
+        return "standby";
     default:
         return "none";
     }
@@ -280,6 +285,7 @@ static void print_member(struct sr_json *json, const Member *member, bool has_pr
     output_json_id(json, "id", member->id);
     sr_json_text(json, "name", member->name);
     sr_json_text(json, "zone", member->zone);
+    sr_json_text(json, "region", member->region);
     sr_json_text(json, "peer_address", member->peer_address);
     sr_json_begin(json, "client_urls", '[');
     for (size_t i = 0; i < member->n_client_urls; i++) {

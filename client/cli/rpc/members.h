@@ -25,8 +25,8 @@ void members_exclude_endpoint(struct sr_remote *remote, const Members *members,
                               const Member *member);
 /* Removes @member from the cluster, and prints the result. */
 int members_remove(struct sr_remote *remote, const Member *member, bool force, struct sr_err *err);
-/* Returns "voter", "learner", or "voter-to-be". The role is in parentheses if the member is not in
- * the Raft configuration. */
+/* Returns "voter", "learner", "standby", "voter-to-be", or "standby-to-be". The role is in
+ * parentheses if the member is not in the Raft configuration. */
 const char *member_role(const Member *member);
 /* Returns its name, or "(not joined)" for a member slot without a node. */
 const char *member_name(const Member *member);

@@ -17,6 +17,7 @@
 #include "node/cluster/join_token.h"
 #include "node/cluster/member_health.h"
 #include "node/cluster/restart_lock.h"
+#include "node/config/config.h"
 #include "node/net/certificates.h"
 #include "node/peer/peers.h"
 #include "proto/level.h"
@@ -43,10 +44,13 @@ static void describe_member(const Strongroom__MemberInfo *from, Strongroom__V1__
     to->id = from->id;
     to->name = from->name;
     to->zone = from->zone;
+    to->region = from->region;
     to->peer_address = from->peer_address;
     to->client_urls = from->client_urls;
     to->n_client_urls = from->n_client_urls;
-    to->desired_role = from->voter ? STRONGROOM__V1__ROLE__VOTER : STRONGROOM__V1__ROLE__LEARNER;
+    to->desired_role = from->voter     ? STRONGROOM__V1__ROLE__VOTER
+                       : from->standby ? STRONGROOM__V1__ROLE__STANDBY
+                                       : STRONGROOM__V1__ROLE__LEARNER;
     to->started = from->feature_level != 0;
     to->feature_level = from->feature_level;
 }
@@ -100,13 +104,13 @@ static void add_warnings(struct view *view, const struct sr_certificates *certif
     view->response.n_warnings = used;
 }
 
-static Strongroom__V1__Role role_of(enum sr_role role)
+static Strongroom__V1__Role role_of(enum sr_role role, bool is_standby)
 {
     switch (role) {
     case SR_ROLE_VOTER:
         return STRONGROOM__V1__ROLE__VOTER;
     case SR_ROLE_LEARNER:
-        return STRONGROOM__V1__ROLE__LEARNER;
+        return is_standby ? STRONGROOM__V1__ROLE__STANDBY : STRONGROOM__V1__ROLE__LEARNER;
     default:
         return STRONGROOM__V1__ROLE__NONE;
     }
@@ -126,7 +130,7 @@ static void add_progress(struct view *view, const struct sr_api *api,
         Strongroom__V1__Member *member = &view->members[i];
         const struct sr_member_progress *one = api_progress_find(progress, count, member->id);
         if (one != NULL) {
-            member->role = role_of(one->role);
+            member->role = role_of(one->role, membership->members[i]->standby);
             member->up = one->up;
             member->caught_up = one->caught_up && member->id != membership->restarting;
             member->rolled_back = one->rolled_back;
@@ -253,7 +257,9 @@ static void propose_add(struct sr_api *api, struct sr_call *call,
     member.peer_address = request->peer_address;
     member.client_urls = request->client_urls;
     member.n_client_urls = request->n_client_urls;
-    member.voter = !request->learner;
+    member.region = request->region;
+    member.standby = request->standby;
+    member.voter = !request->learner && !request->standby;
     char token[SR_TOKEN_TEXT_BYTES + 1];
     uint8_t hash[SR_TOKEN_HASH_BYTES];
     sr_token_make(api_state(api, &api_cluster_admin_service), member.id, token);
@@ -264,10 +270,12 @@ static void propose_add(struct sr_api *api, struct sr_call *call,
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD;
     change.add = &member;
     change.forced = request->force;
-    if (!is_complete(&member)) {
+    if (!is_complete(&member) || (request->learner && request->standby)) {
         sr_call_fail_api(call, SR_API_MEMBER_INVALID);
-    } else if (request->learner || api_change_validate(api, call, membership, SR_ACTION_ADD,
-                                                       member.id, member.zone, request->force)) {
+    } else if (member.standby && !sr_config_allows_region(api->env->config, member.region)) {
+        sr_call_fail_api(call, SR_API_REGION_NOT_ALLOWED);
+    } else if (!member.voter || api_change_validate(api, call, membership, SR_ACTION_ADD, member.id,
+                                                    member.zone, request->force)) {
         api_change(api, call, membership, &change,
                    &(struct api_change){.finish = reply_added, .member = member.id});
     }

@@ -268,6 +268,9 @@ static enum sr_api_error check_promotion(const struct sr_api *api,
     if (member->voter) {
         return SR_API_NOT_A_LEARNER;
     }
+    if (member->standby) {
+        return SR_API_MEMBER_IS_STANDBY;
+    }
     if (api->env->progress == NULL) {
         return SR_API_NONE;
     }

@@ -20,7 +20,9 @@ static Strongroom__MemberInfo *initial_member(const struct sr_initial_member *fr
     for (size_t i = 0; i < from->client_url_count; i++) {
         member->client_urls[i] = sr_strdup(from->client_urls[i]);
     }
-    member->voter = true;
+    member->region = sr_strdup(from->region == NULL ? "" : from->region);
+    member->voter = !from->standby;
+    member->standby = from->standby;
     member->feature_level = 1;
     return member;
 }

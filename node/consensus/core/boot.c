@@ -22,7 +22,8 @@ static void configuration_of(const struct sr_core_options *options,
     for (size_t i = 0; i < options->member_count; i++) {
         char address[24];
         sr_core_address(options->members[i], address);
-        sr_check(raft_configuration_add(ret_conf, options->members[i], address, RAFT_VOTER) == 0);
+        int role = options->standbys != NULL && options->standbys[i] ? RAFT_STANDBY : RAFT_VOTER;
+        sr_check(raft_configuration_add(ret_conf, options->members[i], address, role) == 0);
     }
 }
 

@@ -62,6 +62,7 @@ static void init_options(struct sr_core *core, const struct sr_core_options *opt
 {
     core->options = *options;
     core->options.members = NULL;
+    core->options.standbys = NULL;
     core->metrics = options->metrics;
     core->env = options->env;
     core->batches.group_commit.delay_ns = options->commit_delay_ms * UINT64_C(1000000);
@@ -78,7 +79,7 @@ static void init_options(struct sr_core *core, const struct sr_core_options *opt
     core->entry_pointers = sr_calloc(SR_INFLIGHT_ENTRIES_MAX, sizeof(void *));
     core->chunks = sr_calloc(SR_BATCH_COMMANDS_MAX, sizeof(*core->chunks));
     core->lengths = sr_calloc(SR_BATCH_COMMANDS_MAX, sizeof(*core->lengths));
-    sr_core_members_init(core, options->members, options->member_count);
+    sr_core_members_init(core, options);
 }
 
 /* Generates the initial ID for requests to peers. It is random, so that a response to a previous

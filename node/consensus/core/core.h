@@ -126,6 +126,7 @@ struct sr_core_options {
     /* IDs in ascending order; copied. They form the first configuration of an empty log, and are
      * this node's peers until sr_core_set_members is called. */
     const uint64_t *members;
+    const bool *standbys; /* which of them are no voters in that configuration; NULL: none */
     size_t member_count;
     bool joins;                   /* an empty log stays empty until the leader sends entries */
     unsigned rollback_timeout_ms; /* see rollback.c; 0: never */

@@ -25,6 +25,8 @@ struct sr_consensus_info {
     /* Age of the oldest pending write to this node's disk; 0: none is pending. If the consensus
      * loop is also blocked on the disk, no leader is reported. */
     uint64_t disk_stall_ms;
+    /* Time since the last message of a leader, or else since the start; 0 on the leader. */
+    uint64_t leader_silence_ms;
     bool is_unverified; /* the rollback check prevents it from campaigning */
     bool rolled_back;   /* its log has lost entries */
 };

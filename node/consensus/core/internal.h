@@ -40,7 +40,7 @@ bool sr_core_is_voter(const struct sr_core *core, uint64_t member);
 unsigned sr_core_voters(const struct raft_configuration *conf);
 /* Finds @member among the desired members. NULL: not found. */
 const struct sr_core_member *sr_core_desired(const struct sr_core *core, uint64_t member);
-void sr_core_members_init(struct sr_core *core, const uint64_t *ids, size_t count);
+void sr_core_members_init(struct sr_core *core, const struct sr_core_options *options);
 /* Creates and frees peers. Must not be called while libraft is running a step. */
 void sr_core_members_update(struct sr_core *core);
 void sr_core_members_step(struct sr_core *core);

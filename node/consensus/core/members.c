@@ -157,12 +157,13 @@ void sr_core_members_update(struct sr_core *core)
     make_peers(core, &core->raft.configuration_committed);
 }
 
-void sr_core_members_init(struct sr_core *core, const uint64_t *ids, size_t count)
+void sr_core_members_init(struct sr_core *core, const struct sr_core_options *options)
 {
-    sr_check(count <= SR_MEMBERS_MAX);
-    core->members.desired_count = count;
-    for (size_t i = 0; i < count; i++) {
-        core->members.desired[i] = (struct sr_core_member){.id = ids[i], .voter = true};
+    sr_check(options->member_count <= SR_MEMBERS_MAX);
+    core->members.desired_count = options->member_count;
+    for (size_t i = 0; i < options->member_count; i++) {
+        core->members.desired[i] = (struct sr_core_member){
+            .id = options->members[i], .voter = options->standbys == NULL || !options->standbys[i]};
     }
 }
 

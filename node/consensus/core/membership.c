@@ -25,6 +25,8 @@
  *   6. Before a third voter is added, all entries are committed. Otherwise the leader and the new
  *      voter could commit them without the other voter, the only one that the leader's rollback
  *      check would query. Proposals pause until then.
+ *   7. A member that remains in the membership loses its vote only after the desired voters have
+ *      theirs. Otherwise a switchover to lagging standbys would leave the leader as the only voter.
  */
 #include <inttypes.h>
 
@@ -117,6 +119,30 @@ static bool should_vote(const struct sr_core_member *desired)
     return desired != NULL && desired->voter;
 }
 
+/* Rule 7: whether a majority of the desired voters vote, and all others are unresponsive. */
+static bool has_successors(struct sr_core *core)
+{
+    unsigned desired = 0;
+    unsigned voting = 0;
+    for (size_t i = 0; i < core->members.desired_count; i++) {
+        const struct sr_core_member *member = &core->members.desired[i];
+        bool votes = sr_core_is_voter(core, member->id);
+        if (member->voter && !votes && can_acknowledge(core, member->id)) {
+            return false;
+        }
+        desired += member->voter;
+        voting += member->voter && votes;
+    }
+    return voting > desired / 2;
+}
+
+/* Whether the vote of @member is no longer wanted, and no longer needed. */
+static bool can_retire(struct sr_core *core, uint64_t member)
+{
+    const struct sr_core_member *desired = sr_core_desired(core, member);
+    return desired == NULL || (!desired->voter && has_successors(core));
+}
+
 /* Finds a voter that the membership lists as a learner, or not at all. */
 static struct step demote(struct sr_core *core, bool responding)
 {
@@ -124,7 +150,7 @@ static struct step demote(struct sr_core *core, bool responding)
     for (unsigned i = 0; i < conf->n; i++) {
         const struct raft_server *server = &conf->servers[i];
         const struct sr_core_member *desired = sr_core_desired(core, server->id);
-        if (server->role == RAFT_VOTER && !should_vote(desired) &&
+        if (server->role == RAFT_VOTER && can_retire(core, server->id) &&
             server->id != core->options.self &&
             sr_core_is_responsive(core, server->id) == responding &&
             would_have_quorum(core, server->id, false)) {
@@ -185,7 +211,7 @@ static struct step next_step(struct sr_core *core)
     if (step.kind == NOTHING) {
         step = demote(core, true);
     }
-    if (step.kind == NOTHING && !should_vote(sr_core_desired(core, core->options.self))) {
+    if (step.kind == NOTHING && can_retire(core, core->options.self)) {
         step.kind = TRANSFER;
     }
     return step;

@@ -22,6 +22,7 @@ struct sr_member_progress {
     bool caught_up;          /* it has nearly all of the log, and is not impaired (decision 0074) */
     bool rolled_back;        /* its log has lost entries: it has no vote until it has caught up */
     uint64_t match_index;    /* its log is known to match up to here */
+    uint64_t lag_ms;         /* the age of the oldest committed entry that it lacks; 0: none */
     uint64_t snapshot_bytes; /* received so far of a snapshot */
     uint64_t snapshot_total; /* 0: no snapshot transfer in progress */
 };

@@ -24,6 +24,7 @@ struct membership_builder {
     uint64_t removed[SR_REMOVED_MAX];
     Strongroom__MemberInfo *leaving[SR_MEMBERS_MAX];
     Strongroom__MemberInfo member; /* the new version of the member that changes */
+    Strongroom__MemberInfo switched[SR_MEMBERS_MAX]; /* those of a switchover */
     Strongroom__AlarmInfo alarm;
     uint64_t index;
     bool changed;
@@ -189,6 +190,20 @@ static size_t count_voters(const Strongroom__Membership *membership)
     return count;
 }
 
+static bool is_learner(const Strongroom__MemberInfo *member)
+{
+    return !member->voter && !member->standby;
+}
+
+static size_t count_learners(const Strongroom__Membership *membership)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        count += is_learner(membership->members[i]);
+    }
+    return count;
+}
+
 /* ---- Members ---- */
 
 /* Copies the member @id to builder->member for editing. */
@@ -274,7 +289,7 @@ static enum sr_api_error apply_add(struct membership_builder *builder,
     if (membership->n_members == SR_MEMBERS_MAX) {
         return SR_API_TOO_MANY_MEMBERS;
     }
-    if (!member->voter && membership->n_members - count_voters(membership) >= SR_LEARNERS_MAX) {
+    if (is_learner(member) && count_learners(membership) >= SR_LEARNERS_MAX) {
         return SR_API_TOO_MANY_LEARNERS;
     }
     insert_member(builder, member);
@@ -362,9 +377,36 @@ static enum sr_api_error apply_promote(struct membership_builder *builder, uint6
     if (builder->member.voter) {
         return SR_API_NOT_A_LEARNER;
     }
+    if (builder->member.standby) {
+        return SR_API_MEMBER_IS_STANDBY;
+    }
     builder->member.voter = true;
     builder->changed = true;
     return SR_API_NONE;
+}
+
+/* Makes the standbys of @region voters, and the voters of other regions standbys (decision 0118).
+ */
+static enum sr_api_error apply_switchover(struct membership_builder *builder, const char *region)
+{
+    bool has_standby = false;
+    for (size_t i = 0; i < builder->membership.n_members; i++) {
+        Strongroom__MemberInfo *member = &builder->switched[i];
+        *member = *builder->members[i];
+        if (is_learner(member)) {
+            continue;
+        }
+        if (member->region[0] == 0) {
+            return SR_API_MEMBER_INVALID; /* it could not become a standby */
+        }
+        bool votes = strcmp(member->region, region) == 0;
+        has_standby = has_standby || (votes && member->standby);
+        builder->changed = builder->changed || votes != member->voter;
+        member->voter = votes;
+        member->standby = !votes;
+        builder->members[i] = member;
+    }
+    return has_standby || !builder->changed ? SR_API_NONE : SR_API_REGION_NO_STANDBY;
 }
 
 static bool same_urls(const Strongroom__MemberInfo *a, const Strongroom__MemberInfo *b)
@@ -390,7 +432,8 @@ static bool is_other_directory(const Strongroom__MemberInfo *member,
 }
 
 /* Applies the attributes that a node reports about itself. Its name never changes, because its
- * certificate has the same name. */
+ * certificate has the same name. Neither does the region of a standby, which was checked against
+ * the allowed regions when it was added. A report without a region keeps the stored one. */
 static enum sr_api_error apply_attributes(struct membership_builder *builder,
                                           const Strongroom__MemberInfo *reported)
 {
@@ -405,13 +448,19 @@ static enum sr_api_error apply_attributes(struct membership_builder *builder,
     if (is_other_directory(member, reported)) {
         return SR_API_MEMBER_CLAIMED;
     }
+    char *region = reported->region[0] != 0 ? reported->region : member->region;
+    bool is_moved = strcmp(member->region, region) != 0;
+    if (is_moved && member->standby) {
+        return SR_API_REGION_NOT_ALLOWED;
+    }
     bool is_first_publish = member->incarnation == 0 && reported->incarnation != 0;
-    builder->changed = is_first_publish || strcmp(member->name, reported->name) != 0 ||
+    builder->changed = is_first_publish || is_moved || strcmp(member->name, reported->name) != 0 ||
                        strcmp(member->zone, reported->zone) != 0 ||
                        member->feature_level != reported->feature_level ||
                        member->token_hash.len > 0 || !same_urls(member, reported);
     member->name = reported->name;
     member->zone = reported->zone;
+    member->region = region;
     member->n_client_urls = reported->n_client_urls;
     member->client_urls = reported->client_urls;
     member->feature_level = reported->feature_level;
@@ -468,6 +517,8 @@ static enum sr_api_error apply_to_builder(struct membership_builder *builder,
         return apply_update(builder, command->update);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:
         return apply_promote(builder, command->promote);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_SWITCHOVER:
+        return apply_switchover(builder, command->switchover);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH:
         return apply_publish(builder, command->publish);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM:

@@ -56,7 +56,7 @@ def test_members_with_different_lists_do_not_bootstrap(new):
     first.write_config()
     first.start()
     second.start()
-    wait_unready(first, "n2 (its cluster.name or the names in its cluster.members differ")
+    wait_unready(first, "n2 (its cluster.name or the names or roles in its cluster.members differ")
     assert second.stop() == 0
     second.write_config()
     second.start()

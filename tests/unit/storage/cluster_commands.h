@@ -120,6 +120,13 @@ static inline Strongroom__Command *promote_member(uint64_t id)
     return command;
 }
 
+static inline Strongroom__Command *switchover(const char *region)
+{
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_SWITCHOVER);
+    command->cluster->switchover = text_of(region);
+    return command;
+}
+
 static inline Strongroom__Command *update_member(uint64_t id, const char *address)
 {
     Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE);
@@ -177,8 +184,10 @@ static inline const char *membership_text(struct fixture *fixture)
         const Strongroom__MemberInfo *one = record->members[i];
         ADD("%s %u %s/%s %c%u%s", i == 0 ? "" : ",", (unsigned)one->id,
             one->name[0] == 0 ? "?" : one->name, one->zone[0] == 0 ? "?" : one->zone,
-            one->voter ? 'V' : 'L', (unsigned)one->feature_level,
-            one->token_hash.len > 0 ? " token" : "");
+            one->voter     ? 'V'
+            : one->standby ? 'S'
+                           : 'L',
+            (unsigned)one->feature_level, one->token_hash.len > 0 ? " token" : "");
     }
     for (size_t i = 0; i < record->n_removed; i++) {
         ADD("%s %u", i == 0 ? "; removed" : "", (unsigned)record->removed[i]);

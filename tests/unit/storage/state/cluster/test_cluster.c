@@ -206,6 +206,60 @@ static void promotion_is_for_learners(void **state)
     apply_fails(fixture, promote_member(4), SR_API_NOT_A_LEARNER);
 }
 
+static Strongroom__MemberInfo *in_region(uint64_t id, const char *region, bool standby)
+{
+    Strongroom__MemberInfo *record = member(id, "a", !standby, 0);
+    record->region = text_of(region);
+    record->standby = standby;
+    return record;
+}
+
+static Strongroom__Command *publish_region(uint64_t id, const char *region)
+{
+    Strongroom__MemberInfo *record = in_region(id, region, false);
+    record->feature_level = 2;
+    return publish_member(record);
+}
+
+static void a_standby_is_not_a_learner(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, init_voters(1));
+    apply_fails(fixture, add_member(in_region(2, "", true)), SR_API_MEMBER_INVALID);
+    apply_fails(fixture, add_member(in_region(2, "Not a region", false)), SR_API_MEMBER_INVALID);
+    Strongroom__MemberInfo *both = in_region(2, "west", true);
+    both->voter = true;
+    apply_fails(fixture, add_member(both), SR_API_MEMBER_INVALID);
+    applied(fixture, add_member(in_region(2, "west", true)));
+    applied(fixture, add_member(unjoined_member(3, false)));
+    applied(fixture, add_member(in_region(4, "west", true)));
+    apply_fails(fixture, add_member(unjoined_member(5, false)), SR_API_TOO_MANY_LEARNERS);
+    apply_fails(fixture, promote_member(2), SR_API_MEMBER_IS_STANDBY);
+    apply_fails(fixture, publish_region(2, "north"), SR_API_REGION_NOT_ALLOWED);
+    applied(fixture, publish_region(2, ""));
+    assert_membership(fixture, "epoch 5: 1 n1/a V2, 2 n2/a S2, 3 ?/? L0, 4 n4/a S0");
+}
+
+static void a_switchover_swaps_the_roles_of_two_regions(void **state)
+{
+    struct fixture *fixture = *state;
+    Strongroom__MemberInfo *members[] = {in_region(1, "", false), in_region(2, "east", false),
+                                         in_region(3, "west", true), in_region(4, "north", true),
+                                         member(5, "a", false, 0)};
+    applied(fixture, init_members(5, members));
+    apply_fails(fixture, switchover("west"), SR_API_MEMBER_INVALID); /* n1 has no region */
+    applied(fixture, publish_region(1, "east"));
+    apply_fails(fixture, switchover("south"), SR_API_REGION_NO_STANDBY);
+    apply_fails(fixture, switchover(""), SR_API_REGION_NO_STANDBY);
+    for (int i = 0; i < 2; i++) {
+        applied(fixture, switchover("west"));
+        assert_membership(fixture,
+                          "epoch 3: 1 n1/a S2, 2 n2/a S0, 3 n3/a V0, 4 n4/a S0, 5 n5/a L0");
+    }
+    applied(fixture, switchover("east"));
+    assert_membership(fixture, "epoch 4: 1 n1/a V2, 2 n2/a V0, 3 n3/a S0, 4 n4/a S0, 5 n5/a L0");
+}
+
 static void an_address_is_changed(void **state)
 {
     struct fixture *fixture = *state;
@@ -609,6 +663,8 @@ int main(void)
         commands_test(the_counts_are_bounded),
         commands_test(the_last_voter_cannot_be_removed),
         commands_test(promotion_is_for_learners),
+        commands_test(a_standby_is_not_a_learner),
+        commands_test(a_switchover_swaps_the_roles_of_two_regions),
         commands_test(an_address_is_changed),
         commands_test(a_member_publishes_its_attributes),
         commands_test(the_incarnation_of_a_member_never_changes),
