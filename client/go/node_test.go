@@ -127,6 +127,21 @@ func TestBlobs(t *testing.T) {
 	equal(t, count(ctx, client, "scan"), 0)
 }
 
+// A promotion can lose an acknowledged chunk and keep the marker.
+func TestUploadWithLostChunk(t *testing.T) {
+	client, ctx := connect(t)
+	_, err := client.PutBlob(ctx, "scan", io.MultiReader(bytes.NewReader(make([]byte, chunkSize)),
+		readerFunc(func([]byte) (int, error) {
+			for count(ctx, client, "scan/") < 2 {
+				time.Sleep(time.Millisecond)
+			}
+			keys := must(client.Get(ctx, "scan/", clientv3.WithPrefix(), clientv3.WithKeysOnly())).Kvs
+			must(client.Delete(ctx, string(keys[1].Key)))
+			return 0, io.EOF
+		})))
+	equal(t, err, ErrUploadExpired)
+}
+
 func TestErasure(t *testing.T) {
 	client, ctx := connect(t)
 	must(client.PutBlob(ctx, "person/1/letter", strings.NewReader("Dear patient")))

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -51,16 +52,21 @@ func (c *Client) PutBlob(ctx context.Context, key string, data io.Reader) (BlobI
 		}
 		return BlobInfo{}, err
 	}
-	if err := c.putChunks(ctx, key, m, data); err != nil {
+	last, err := c.putChunks(ctx, key, m, data)
+	if err != nil {
 		return BlobInfo{}, err
 	}
-	revision, err := c.ifExists(ctx, marker, clientv3.OpPut(key, string(m.encode())),
+	complete := []clientv3.Cmp{exists(marker)}
+	if last.revision != 0 {
+		complete = append(complete, clientv3.Compare(clientv3.ModRevision(last.key), ">", last.revision-1))
+	}
+	header, err := c.writeIf(ctx, complete, clientv3.OpPut(key, string(m.encode())),
 		clientv3.OpDelete(key+blobInfix, clientv3.WithRange(marker+"0")),
 		clientv3.OpDelete(clientv3.GetPrefixRangeEnd(marker), clientv3.WithRange(clientv3.GetPrefixRangeEnd(key+blobInfix))))
 	if err != nil {
 		return BlobInfo{}, err
 	}
-	return m.info(revision), nil
+	return m.info(header.Revision), nil
 }
 
 // revoke also works after ctx is done. If it fails, the lease expires.
@@ -70,22 +76,48 @@ func (c *Client) revoke(ctx context.Context, lease clientv3.LeaseID) {
 	c.Revoke(idempotent(ctx), lease)
 }
 
-func (c *Client) ifExists(ctx context.Context, marker string, ops ...clientv3.Op) (int64, error) {
-	response, err := c.Txn(ctx).If(clientv3.Compare(clientv3.Version(marker), ">", 0)).Then(ops...).Commit()
+func exists(marker string) clientv3.Cmp {
+	return clientv3.Compare(clientv3.Version(marker), ">", 0)
+}
+
+func (c *Client) writeIf(ctx context.Context, conditions []clientv3.Cmp, ops ...clientv3.Op) (*pb.ResponseHeader, error) {
+	response, err := c.Txn(ctx).If(conditions...).Then(ops...).Commit()
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	if !response.Succeeded {
-		return 0, ErrUploadExpired
+		return nil, ErrUploadExpired
 	}
-	return response.Header.Revision, nil
+	return response.Header, nil
+}
+
+// lastChunk is the chunk with the highest revision. A promotion can lose the end of the log, but a cluster that has this
+// chunk has all that the same cluster acknowledged before it.
+type lastChunk struct {
+	mutex     sync.Mutex
+	key       string
+	revision  int64
+	clusterID uint64
+}
+
+func (last *lastChunk) add(key string, header *pb.ResponseHeader) error {
+	last.mutex.Lock()
+	defer last.mutex.Unlock()
+	if last.revision != 0 && header.ClusterId != last.clusterID {
+		return ErrUploadExpired
+	}
+	if header.Revision > last.revision {
+		last.key, last.revision, last.clusterID = key, header.Revision, header.ClusterId
+	}
+	return nil
 }
 
 // putChunks adds the chunks to m, and returns when all are acknowledged.
-func (c *Client) putChunks(ctx context.Context, key string, m *manifest, data io.Reader) error {
+func (c *Client) putChunks(ctx context.Context, key string, m *manifest, data io.Reader) (*lastChunk, error) {
 	ctx, fail := context.WithCancelCause(idempotent(ctx))
 	defer fail(nil)
 	var running sync.WaitGroup
+	last := new(lastChunk)
 	slots, buffer, marker := make(chan struct{}, chunksInFlight), make([]byte, m.chunkSize), m.marker(key)
 	for isLast := false; !isLast && ctx.Err() == nil; {
 		size, err := fill(data, buffer)
@@ -95,10 +127,15 @@ func (c *Client) putChunks(ctx context.Context, key string, m *manifest, data io
 		} else if size > 0 && m.size == uint64(m.chunkSize)*chunksMax {
 			fail(errors.New("strongroom: a blob has at most 32 GiB"))
 		} else if size > 0 {
-			put := clientv3.OpPut(m.chunkKey(key, m.add(buffer[:size])), string(buffer[:size]))
+			chunkKey := m.chunkKey(key, m.add(buffer[:size]))
+			put := clientv3.OpPut(chunkKey, string(buffer[:size]))
 			slots <- struct{}{}
 			running.Go(func() {
-				if _, err := c.ifExists(ctx, marker, put); err != nil {
+				header, err := c.writeIf(ctx, []clientv3.Cmp{exists(marker)}, put)
+				if err == nil {
+					err = last.add(chunkKey, header)
+				}
+				if err != nil {
 					fail(err)
 				}
 				<-slots
@@ -106,7 +143,7 @@ func (c *Client) putChunks(ctx context.Context, key string, m *manifest, data io
 		}
 	}
 	running.Wait()
-	return context.Cause(ctx)
+	return last, context.Cause(ctx)
 }
 
 // fill is like io.ReadFull, but does not confuse the end with a source that fails with io.ErrUnexpectedEOF, such as

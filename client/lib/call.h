@@ -43,6 +43,7 @@ enum call_trait {
     CALL_LOGIN = 1 << 8,
     CALL_PROBE = 1 << 9,   /* bound to one node and never retried */
     CALL_URGENT = 1 << 10, /* bypasses the queue and does not wait for a login */
+    CALL_STALE = 1 << 11,  /* a serializable read */
 
     CALL_READ = CALL_REPEATABLE | CALL_NEEDS_LEADER,
     CALL_WRITE = CALL_CHANGES | CALL_HAS_ID | CALL_TO_LEADER | CALL_NEEDS_LEADER,

@@ -65,10 +65,10 @@ static struct strongroom *new_client(void)
     if (client == NULL) {
         return NULL;
     }
-    struct sr_list *lists[] = {&client->active,           &client->sendable,    &client->delayed,
-                               &client->background_calls, &client->completions, &client->spare,
-                               &client->keepalives,       &client->waiters,     &client->renewals,
-                               &client->contenders};
+    struct sr_list *lists[] = {
+        &client->active,      &client->sendable,  &client->delayed,    &client->background_calls,
+        &client->completions, &client->spare,     &client->keepalives, &client->waiters,
+        &client->lease_calls, &client->contenders};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         sr_list_init(lists[i]);
     }

@@ -19,7 +19,8 @@
 #include "client/lib/login.h"
 #include "client/lib/net/credentials.h"
 
-#define CLIENT_ENDPOINTS_MAX 48 /* those of the config, and those that members advertise */
+#define CLIENT_ENDPOINTS_MAX    48 /* those of the config, and those that members advertise */
+#define CLIENT_PREDECESSORS_MAX 16
 
 /* See replacement.c. */
 struct replacement {
@@ -30,6 +31,15 @@ struct replacement {
     bool is_replaced;      /* and not followed: calls fail */
     uint64_t previous_id;  /* of the cluster that the client has left */
     char message[CALL_MESSAGE_BYTES];
+
+    strongroom_done *on_promoted; /* NULL: a successor counts as a replacement */
+    void *promoted_arg;
+    uint64_t promotions;                            /* counts those that the client has followed */
+    uint64_t promoted_ms;                           /* when it followed the last one */
+    uint64_t successor_id;                          /* verified, and not followed yet; 0: none */
+    uint64_t predecessors[CLIENT_PREDECESSORS_MAX]; /* a ring */
+    size_t predecessor_count;
+    size_t lock_checks; /* held locks that are being verified after a promotion */
 };
 
 struct strongroom {
@@ -47,6 +57,7 @@ struct strongroom {
     bool only_endpoints;
     bool is_plain; /* http:// */
     char zone[256];
+    char region[256];
     char on_behalf_of[256], purpose[256], correlation_id[256]; /* of config->caller */
     struct credentials credentials;
     struct login login;
@@ -57,6 +68,7 @@ struct strongroom {
     uint64_t cluster_id; /* 0: no node has responded yet */
     uint64_t term;       /* the greatest that had a leader */
     int64_t revision;    /* the highest that any node has reported */
+    bool has_results;    /* a node has responded to more than probes and logins */
     struct replacement replacement;
     uint64_t alert_since_ms; /* calls are failing or slow, so nodes are probed often */
     uint64_t alert_until_ms;
@@ -75,7 +87,7 @@ struct strongroom {
     size_t stream_count;
     struct sr_list contenders; /* asynchronous updates that have met a conflict (records.c) */
     struct sr_list keepalives;
-    struct sr_list renewals; /* calls that will start a keepalive for an existing lease */
+    struct sr_list lease_calls; /* the application's renewals and revocations (lease.c) */
     size_t keepalive_count;
     size_t revoke_count; /* of leases that are revoked in the background */
 

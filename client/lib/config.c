@@ -88,6 +88,7 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
         TEXT(user, "USER", client->login.user),
         TEXT(password, "PASSWORD", client->login.password),
         TEXT(zone, "ZONE", client->zone),
+        TEXT(region, "REGION", client->region),
         {"caller", caller.on_behalf_of != NULL ? caller.on_behalf_of : "", client->on_behalf_of,
          sizeof(client->on_behalf_of)},
         {"caller", caller.purpose != NULL ? caller.purpose : "", client->purpose,
@@ -118,6 +119,8 @@ int client_configure(struct strongroom *client, const struct strongroom_config *
     client->calls_max = config->calls_max != 0 ? config->calls_max : 16384;
     client->replacement.on_follow = config->on_replaced;
     client->replacement.arg = config->on_replaced_arg;
+    client->replacement.on_promoted = config->on_promoted;
+    client->replacement.promoted_arg = config->on_promoted_arg;
     client->only_endpoints = config->only_endpoints;
     int status =
         parse_endpoints(client, setting(config, config->endpoints, "STRONGROOM_ENDPOINTS"), err);

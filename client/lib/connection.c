@@ -78,6 +78,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream_id, c
     }
     record_progress(endpoint, call);
     call->attempt.has_data = true;
+    endpoint->client->has_results |= !call_has(call, CALL_PROBE | CALL_LOGIN);
     if (call->response_buf.size + size > GRPC_MESSAGE_BYTES_MAX) {
         call_fail(call, STRONGROOM_LIMIT, "the response is larger than 256 MiB");
     } else if (!sr_buf_try_append(call->input, data, size)) {

@@ -26,9 +26,11 @@ struct node {
     bool is_probed;
     bool is_etcd;
     bool is_learner;
+    bool is_standby;
     bool is_leader;
     bool is_leaderless;
     bool is_in_zone;
+    bool is_in_region;
     uint64_t id;
     uint64_t term; /* 0: not reported */
     int64_t revision;
@@ -56,14 +58,15 @@ struct connection {
 struct endpoint {
     struct strongroom *client;
     struct address address;
-    bool is_configured;  /* by the config: it is never removed */
-    bool is_unlisted;    /* no member advertises it any more */
+    bool is_configured; /* by the config: it is never removed */
+    bool is_unlisted;   /* no member advertises it any more */
+    bool was_member; /* of the client's cluster, and is not known to belong to an unrelated one */
     unsigned tiebreaker; /* random, so that clients spread over equally ranked nodes */
     enum endpoint_state state;
     uint64_t due_ms;           /* when the backoff ends or this state times out */
     unsigned failures;         /* in a row */
     char failure[256];         /* the last one */
-    uint64_t other_cluster_id; /* not 0: that failure was a response of this cluster */
+    uint64_t other_cluster_id; /* not 0: the last response came from this other cluster */
     struct lookup *lookup;
     const struct addrinfo *untried;
     int polled_fd; /* -1: none */

@@ -18,8 +18,8 @@ static const struct method method_renew = {"/etcdserverpb.Lease/LeaseKeepAlive",
 struct keepalive {
     struct sr_list link;
     int64_t lease;
-    struct call *call; /* its deadline is the lease's expiry */
-    struct sr_list waiters;
+    struct call *call;      /* its deadline is the lease's expiry */
+    struct sr_list waiters; /* of strongroom_lease_wait and keepalive_await_verification */
 };
 
 static struct keepalive *find_keepalive(struct strongroom *client, int64_t lease)
@@ -115,6 +115,9 @@ bool keepalive_start(struct call *call, int64_t lease, int64_t ttl_seconds, uint
     client->keepalive_count++;
     background->cleanup = free_keepalive;
     sleep_until_due(background, ttl_seconds, sent_ms);
+    if (sent_ms <= client->replacement.promoted_ms) { /* the predecessor may have responded */
+        call_finish(background);
+    }
     return true;
 }
 
@@ -122,6 +125,40 @@ void keepalive_stop(struct strongroom *client, int64_t lease)
 {
     struct keepalive *keepalive = find_keepalive(client, lease);
     call_drop(keepalive == NULL ? NULL : keepalive->call);
+}
+
+void keepalive_fail(struct strongroom *client, int64_t lease, const char *reason)
+{
+    struct keepalive *keepalive = find_keepalive(client, lease);
+    if (keepalive != NULL) {
+        call_fail(keepalive->call, STRONGROOM_EXPIRED, "%s", reason);
+        call_drop(keepalive->call);
+    }
+}
+
+void keepalive_await_verification(struct call *call, int64_t lease, call_step *then)
+{
+    struct keepalive *keepalive = find_keepalive(call->client, lease);
+    if (keepalive != NULL) {
+        call_park(call, &keepalive->waiters, CALL_NEVER, then);
+    } else {
+        call_fail(call, STRONGROOM_EXPIRED, "this client does not keep the lease alive");
+    }
+}
+
+void keepalive_verify_all(struct strongroom *client)
+{
+    sr_list_each (at, &client->keepalives) {
+        struct keepalive *keepalive = sr_container(at, struct keepalive, link);
+        if (keepalive->call->state == CALL_PARKED) {
+            call_finish(keepalive->call);
+        }
+        sr_list_each (waiter, &keepalive->waiters) {
+            if (call_of(waiter)->is_background) {
+                call_finish(call_of(waiter));
+            }
+        }
+    }
 }
 
 void keepalive_stop_all(struct strongroom *client)

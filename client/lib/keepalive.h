@@ -12,6 +12,13 @@ bool keepalive_start(struct call *call, int64_t lease, int64_t ttl_seconds, uint
 /* Stops renewing @lease, if it is being renewed, and notifies its waiters. */
 void keepalive_stop(struct strongroom *client, int64_t lease);
 void keepalive_stop_all(struct strongroom *client);
+/* Like keepalive_stop, and reports @reason to the waiters. */
+void keepalive_fail(struct strongroom *client, int64_t lease, const char *reason);
+/* Parks the background @call until the next keepalive_verify_all. It fails with EXPIRED when the
+ * client no longer keeps @lease alive. */
+void keepalive_await_verification(struct call *call, int64_t lease, call_step *then);
+/* Renews all leases now, because a promotion may have lost them. */
+void keepalive_verify_all(struct strongroom *client);
 /* As strongroom_lease_left_ms. */
 int64_t keepalive_left_ms(struct strongroom *client, int64_t lease);
 /* Renew @lease once. @then begins with keepalive_read_response. */

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/lib/replacement.h"
 #include "client/lib/routing.h"
 #include "proto/strongroom.pb-c.h"
 
@@ -81,6 +82,7 @@ static bool check_header(struct endpoint *endpoint, const Etcdserverpb__Response
     if (header != NULL && (client->cluster_id == 0 || client->cluster_id == header->cluster_id)) {
         client->cluster_id = header->cluster_id;
         endpoint->other_cluster_id = 0;
+        endpoint->was_member = true;
         endpoint->node.id = header->member_id;
         update_revision(endpoint, header->revision);
         return true;
@@ -121,13 +123,32 @@ static void end_probe(struct endpoint *endpoint)
     endpoint->failures = 0;
 }
 
+static bool is_foreign(const struct strongroom *client, const Etcdserverpb__ResponseHeader *header)
+{
+    return header != NULL && client->cluster_id != 0 && header->cluster_id != client->cluster_id;
+}
+
+/* Keeps the connection to a node of another cluster that is or may be a successor. Its node is not
+ * verified, so it receives only probes and logins. */
+static void keep_foreign(struct endpoint *endpoint, uint64_t cluster_id)
+{
+    if (endpoint->node.id != 0) { /* the connection may have calls */
+        endpoint_fail(endpoint, "its cluster ID has changed");
+    } else {
+        end_probe(endpoint);
+    }
+    endpoint->other_cluster_id = cluster_id;
+}
+
 /* ---- Members ---- */
 
-/* An unhealthy node's member list may be stale, so it can add endpoints but not remove them. */
+/* The member list of a standby or an unhealthy node may be stale, so it can add endpoints but not
+ * remove them. */
 static void mark_all_unlisted(const struct endpoint *reporter)
 {
     const struct strongroom *client = reporter->client;
-    for (size_t i = 0; i < client->endpoint_count && routing_is_healthy(reporter); i++) {
+    bool is_current = routing_is_healthy(reporter) && !reporter->node.is_standby;
+    for (size_t i = 0; i < client->endpoint_count && is_current; i++) {
         client->endpoints[i]->is_unlisted = !client->endpoints[i]->is_configured;
     }
 }
@@ -145,6 +166,7 @@ static void add_member_endpoints(struct strongroom *client, uint64_t id, char *c
                         address.is_plain == client->is_plain;
         struct endpoint *endpoint = is_valid ? endpoint_add(client, &address) : NULL;
         if (endpoint != NULL) {
+            endpoint->was_member |= endpoint->other_cluster_id == 0;
             endpoint->is_unlisted = false;
         }
     }
@@ -154,6 +176,12 @@ static void on_member_list(struct call *call)
 {
     struct endpoint *endpoint = responding_endpoint(call);
     const Etcdserverpb__MemberListResponse *list = call_is_ok(call) ? call->response : NULL;
+    /* Only MemberStatus lists the predecessors, and the node has rejected the token for that. */
+    if (endpoint != NULL && list != NULL && is_foreign(call->client, list->header) &&
+        endpoint->was_member && call->client->replacement.on_promoted != NULL) {
+        keep_foreign(endpoint, list->header->cluster_id);
+        return;
+    }
     if (endpoint == NULL || (list != NULL && !check_header(endpoint, list->header))) {
         return;
     }
@@ -199,23 +227,42 @@ static void on_status(struct call *call)
     list_members_if_due(call, endpoint);
 }
 
+static void update_role(struct endpoint *endpoint, const Strongroom__V1__Member *member)
+{
+    const struct strongroom *client = endpoint->client;
+    struct node *node = &endpoint->node;
+    node->is_in_zone = client->zone[0] != 0 && strcmp(member->zone, client->zone) == 0;
+    node->is_in_region = client->region[0] != 0 && strcmp(member->region, client->region) == 0;
+    node->is_learner = member->role != STRONGROOM__V1__ROLE__VOTER;
+    /* During a switchover, a member serves calls for as long as it votes. */
+    node->is_standby = node->is_learner && member->desired_role == STRONGROOM__V1__ROLE__STANDBY;
+}
+
 static void apply_member_status(struct endpoint *endpoint,
                                 const Strongroom__V1__MemberStatusResponse *status)
 {
     struct strongroom *client = endpoint->client;
+    if (is_foreign(client, status->header) &&
+        replacement_check_lineage(endpoint, status->header->cluster_id, status->predecessors,
+                                  status->n_predecessors)) {
+        keep_foreign(endpoint, status->header->cluster_id);
+        return;
+    }
+    endpoint->was_member = false;
     if (!check_header(endpoint, status->header)) {
         return;
     }
+    replacement_add_predecessors(client, status->predecessors, status->n_predecessors);
     update_leader(endpoint, status->leader, status->header->raft_term);
     end_probe(endpoint);
+    for (size_t i = 0; i < status->n_members; i++) {
+        if (status->members[i]->id == endpoint->node.id) {
+            update_role(endpoint, status->members[i]);
+        }
+    }
     mark_all_unlisted(endpoint);
     for (size_t i = 0; i < status->n_members; i++) {
         const Strongroom__V1__Member *member = status->members[i];
-        if (member->id == endpoint->node.id) {
-            endpoint->node.is_in_zone =
-                client->zone[0] != 0 && strcmp(member->zone, client->zone) == 0;
-            endpoint->node.is_learner = member->role != STRONGROOM__V1__ROLE__VOTER;
-        }
         add_member_endpoints(client, member->id, member->client_urls, member->n_client_urls);
     }
 }
@@ -250,7 +297,8 @@ static uint64_t period_ms(struct endpoint *endpoint)
     }
     bool is_idle = !routing_has_calls_except(endpoint, CALL_STREAM) &&
                    routing_is_healthy(endpoint) && client->now_ms >= endpoint->node.avoid_until_ms;
-    if (!is_idle) {
+    /* The calls may be waiting for a switchover to make this node a voter. */
+    if (!is_idle || (endpoint->node.is_standby && !sr_list_is_empty(&client->delayed))) {
         return INTERVAL_BUSY_MS;
     }
     bool has_streams = !sr_list_is_empty(&endpoint->connection.calls);

@@ -5,7 +5,11 @@
  * has a leader. Both must last for a while, so that one wrong endpoint and an election are not
  * mistaken for it. A surviving minority of the old cluster has no leader.
  *
+ * A successor needs no such wait, because it lists the client's cluster as a predecessor (decision
+ * 0123). The client leaves even a predecessor that still serves, since its writes will be lost.
+ *
  * Calls, streams, and caches remember the generation in which they began, and fail in a later one.
+ * Following a successor keeps the generation.
  */
 #include "client/lib/replacement.h"
 
@@ -13,6 +17,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/lib/keepalive.h"
+#include "client/lib/loop.h"
 #include "client/lib/routing.h"
 
 #define CONFIRM_MS 3000
@@ -30,6 +36,137 @@ static bool is_cluster_alive(const struct strongroom *client)
     return false;
 }
 
+static bool contains(const uint64_t *ids, size_t count, uint64_t id)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (ids[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_predecessor(const struct strongroom *client, uint64_t id)
+{
+    return contains(client->replacement.predecessors, CLIENT_PREDECESSORS_MAX, id);
+}
+
+void replacement_add_predecessors(struct strongroom *client, const uint64_t *ids, size_t count)
+{
+    struct replacement *replacement = &client->replacement;
+    for (size_t i = 0; i < count; i++) {
+        if (!is_predecessor(client, ids[i])) {
+            replacement->predecessors[replacement->predecessor_count++ % CLIENT_PREDECESSORS_MAX] =
+                ids[i];
+        }
+    }
+}
+
+/* ---- Leaving a cluster ---- */
+
+static void end_generation(struct strongroom *client)
+{
+    struct replacement *replacement = &client->replacement;
+    replacement->generation++;
+    replacement->is_replaced = true;
+    call_drop(client->login.call);
+    sr_list_each (at, &client->active) {
+        struct call *call = sr_container(at, struct call, active);
+        if (!call_has(call, CALL_PROBE)) {
+            call_fail(call, STRONGROOM_REPLACED, "%s", replacement->message);
+        }
+    }
+}
+
+/* Queues a completion for @done. Returns false if out of memory: the next tick tries again. */
+static bool notify(struct strongroom *client, strongroom_done *done, void *arg, const char *hint)
+{
+    struct call *notice = call_new(client, NULL);
+    if (notice == NULL) {
+        return false;
+    }
+    notice->is_background = false;
+    notice->done = done;
+    notice->arg = arg;
+    notice->result.hint = hint;
+    client->call_count++;
+    call_finish(notice);
+    call_fail(notice, STRONGROOM_REPLACED, "%s", client->replacement.message);
+    return true;
+}
+
+/* Closes the connections to the old cluster, which requeues their calls, and probes all others. */
+static void bind_to(struct strongroom *client, uint64_t cluster_id)
+{
+    struct replacement *replacement = &client->replacement;
+    replacement->previous_id = client->cluster_id;
+    replacement->is_replaced = false;
+    replacement->suspected_ms = 0;
+    replacement->successor_id = 0;
+    client->cluster_id = cluster_id;
+    client->term = 0;
+    client->revision = 0;
+    for (size_t i = 0; i < client->endpoint_count; i++) {
+        struct endpoint *endpoint = client->endpoints[i];
+        endpoint->failures = 0;
+        endpoint->was_member = false;
+        endpoint->other_cluster_id = 0;
+        endpoint->node.probed_ms = 0;
+        if (endpoint->node.id != 0 || endpoint->state == ENDPOINT_IDLE) {
+            endpoint_fail(endpoint, "the client is connecting to the new cluster");
+        }
+    }
+}
+
+/* ---- A successor ---- */
+
+bool replacement_check_lineage(const struct endpoint *endpoint, uint64_t id,
+                               const uint64_t *predecessors, size_t count)
+{
+    struct strongroom *client = endpoint->client;
+    struct replacement *replacement = &client->replacement;
+    if (client->is_plain || is_predecessor(client, id) ||
+        !contains(predecessors, count, client->cluster_id)) {
+        return false;
+    }
+    if (replacement->successor_id == 0) {
+        replacement->successor_id = id;
+        snprintf(replacement->message, sizeof(replacement->message),
+                 "cluster %" PRIx64 " was replaced by a promotion: %s belongs to its successor, "
+                 "%" PRIx64 ", which may lack the last writes",
+                 client->cluster_id, endpoint->address.url, id);
+        loop_use_fast_tick(client);
+    }
+    return true;
+}
+
+static void leave_for_successor(struct strongroom *client)
+{
+    struct replacement *replacement = &client->replacement;
+    bool is_followed = false;
+    if (replacement->on_promoted != NULL) {
+        is_followed = notify(client, replacement->on_promoted, replacement->promoted_arg,
+                             "check your last writes, and read and watch the keys again");
+    } else if (!client->has_results) {
+        is_followed = true;
+    } else {
+        if (!replacement->is_replaced) {
+            end_generation(client);
+        }
+        is_followed = replacement->on_follow != NULL &&
+                      notify(client, replacement->on_follow, replacement->arg, NULL);
+    }
+    if (is_followed) {
+        replacement_add_predecessors(client, &client->cluster_id, 1);
+        replacement->promotions++;
+        replacement->promoted_ms = client->now_ms;
+        bind_to(client, replacement->successor_id);
+        keepalive_verify_all(client);
+    }
+}
+
+/* ---- An unrelated cluster ---- */
+
 /* Only a configured endpoint is trusted, as by a new client. The previous cluster never is. */
 static bool may_follow(const struct endpoint *endpoint)
 {
@@ -43,62 +180,41 @@ static const struct endpoint *find_other_cluster(const struct strongroom *client
     const struct endpoint *found = NULL;
     for (size_t i = 0; i < client->endpoint_count; i++) {
         const struct endpoint *endpoint = client->endpoints[i];
-        if (endpoint->other_cluster_id != 0 && (found == NULL || may_follow(endpoint))) {
+        if (endpoint->other_cluster_id != 0 &&
+            !is_predecessor(client, endpoint->other_cluster_id) &&
+            (found == NULL || may_follow(endpoint))) {
             found = endpoint;
         }
     }
     return found;
 }
 
-static void end_generation(struct strongroom *client, const struct endpoint *other)
+static void leave_for_other(struct strongroom *client, const struct endpoint *other)
 {
     struct replacement *replacement = &client->replacement;
-    snprintf(replacement->message, sizeof(replacement->message),
-             "cluster %" PRIx64 " was replaced: %s belongs to another cluster, %" PRIx64,
-             client->cluster_id, other->address.url, other->other_cluster_id);
-    replacement->generation++;
-    replacement->is_replaced = true;
-    call_drop(client->login.call);
-    sr_list_each (at, &client->active) {
-        struct call *call = sr_container(at, struct call, active);
-        if (!call_has(call, CALL_PROBE)) {
-            call_fail(call, STRONGROOM_REPLACED, "%s", replacement->message);
-        }
+    if (!replacement->is_replaced) {
+        snprintf(replacement->message, sizeof(replacement->message),
+                 "cluster %" PRIx64 " was replaced: %s belongs to another cluster, %" PRIx64,
+                 client->cluster_id, other->address.url, other->other_cluster_id);
+        end_generation(client);
     }
-}
-
-static void follow(struct strongroom *client, uint64_t cluster_id)
-{
-    struct replacement *replacement = &client->replacement;
-    struct call *notice = call_new(client, NULL);
-    if (notice == NULL) {
-        return; /* the next tick tries again */
+    if (!may_follow(other) || !notify(client, replacement->on_follow, replacement->arg, NULL)) {
+        return;
     }
-    notice->is_background = false;
-    notice->done = replacement->on_follow;
-    notice->arg = replacement->arg;
-    client->call_count++;
-    call_finish(notice);
-    call_fail(notice, STRONGROOM_REPLACED, "%s", replacement->message);
-
-    replacement->previous_id = client->cluster_id;
-    replacement->is_replaced = false;
-    replacement->suspected_ms = 0;
-    client->cluster_id = cluster_id;
-    client->term = 0;
-    client->revision = 0;
+    bind_to(client, other->other_cluster_id);
     login_reset(client);
     for (size_t i = 0; i < client->endpoint_count; i++) {
-        struct endpoint *endpoint = client->endpoints[i];
-        endpoint->failures = 0;
-        endpoint->is_unlisted = !endpoint->is_configured;
-        endpoint_fail(endpoint, "the client is connecting to the new cluster");
+        client->endpoints[i]->is_unlisted = !client->endpoints[i]->is_configured;
     }
 }
 
 void replacement_tick(struct strongroom *client)
 {
     struct replacement *replacement = &client->replacement;
+    if (replacement->successor_id != 0 && !client->is_shut_down) {
+        leave_for_successor(client);
+        return;
+    }
     const struct endpoint *other = find_other_cluster(client);
     bool is_alive = is_cluster_alive(client);
     replacement->is_replaced &= !is_alive;
@@ -109,13 +225,7 @@ void replacement_tick(struct strongroom *client)
     if (replacement->suspected_ms == 0) {
         replacement->suspected_ms = client->now_ms;
     }
-    if (client->now_ms - replacement->suspected_ms < CONFIRM_MS) {
-        return;
-    }
-    if (!replacement->is_replaced) {
-        end_generation(client, other);
-    }
-    if (may_follow(other)) {
-        follow(client, other->other_cluster_id);
+    if (client->now_ms - replacement->suspected_ms >= CONFIRM_MS) {
+        leave_for_other(client, other);
     }
 }

@@ -117,6 +117,7 @@ static unsigned classify_error(const struct call *call, enum sr_api_error error)
     case SR_API_UNHEALTHY:
     case SR_API_QUARANTINED:
     case SR_API_STORE_FAILED:
+    case SR_API_PROMOTION_PENDING:
         return NO_EFFECT | RETRYABLE | AVOID_NODE;
     case SR_API_LEADER_CHANGED:
         return RETRYABLE | (is_etcd ? 0 : NO_EFFECT);
@@ -172,7 +173,9 @@ void retry_rejected(struct call *call)
     }
     call->outcome_unknown &= (retry_flags & DEFINITIVE) == 0;
     endpoint->node.is_leaderless |= error == SR_API_NO_LEADER;
-    if ((retry_flags & AVOID_NODE) != 0) {
+    /* Without a valid token, the next probe resets is_leaderless. */
+    if ((retry_flags & AVOID_NODE) != 0 ||
+        (error == SR_API_NO_LEADER && call_has(call, CALL_LOGIN))) {
         routing_avoid(endpoint);
     }
     if (login_should_retry(call, error) ||

@@ -62,16 +62,31 @@ bool routing_is_healthy(const struct endpoint *endpoint)
     return is_usable(endpoint) && !is_partitioned(endpoint);
 }
 
+/* A standby is far away, and rejects most calls. */
+static bool may_use_standby(const struct endpoint *endpoint, const struct call *call)
+{
+    if (call_has(call, CALL_STALE)) {
+        return endpoint->node.is_in_region;
+    }
+    if (call_has(call, CALL_RAW)) {
+        return call->client->only_endpoints;
+    }
+    return call_has(call, CALL_LOGIN) || !call_has(call, CALL_NEEDS_LEADER);
+}
+
 /* Ranks an endpoint; higher is better. Each criterion takes precedence over all later ones. */
 static unsigned rank(const struct endpoint *endpoint, const struct call *call)
 {
     const struct node *node = &endpoint->node;
     const bool reasons[] = {
-        node->id != 0, /* verified to belong to our cluster */
+        /* A successor reveals itself only after a login. Other calls need a verified node. */
+        node->id != 0 || (endpoint->was_member && call->client->replacement.on_promoted != NULL),
         !is_partitioned(endpoint),
-        !node->is_learner,
+        !node->is_learner || (node->is_standby && call_has(call, CALL_STALE)),
         !is_avoided(endpoint),
+        node->id != 0, /* verified to belong to our cluster */
         !endpoint->is_unlisted,
+        node->is_in_region && call_has(call, CALL_STALE),
         node->is_leader && call_has(call, CALL_TO_LEADER),
         node->is_in_zone,
         /* A follower would have to contact the leader. Streams and stale reads are spread out. */
@@ -92,6 +107,7 @@ static struct endpoint *choose(const struct call *call)
         bool is_unverified =
             endpoint->node.id == 0 && call->client->cluster_id != 0 && !call_has(call, CALL_LOGIN);
         if (is_usable(endpoint) && !is_unverified &&
+            (!endpoint->node.is_standby || may_use_standby(endpoint, call)) &&
             (best == NULL || rank(endpoint, call) > rank(best, call))) {
             best = endpoint;
         }
@@ -108,7 +124,8 @@ static const char *describe_problem(const struct endpoint *endpoint)
            : endpoint->node.is_stuck                                ? "lagging"
            : is_partitioned(endpoint)                               ? "no leader"
            : !connection_has_capacity(endpoint)                     ? "too many concurrent calls"
-                                                                    : NULL;
+           : endpoint->node.is_standby ? "a standby, for stale reads from its region only"
+                                       : NULL;
 }
 
 void routing_fail(struct call *call, enum strongroom_code code, const char *what)
@@ -182,6 +199,7 @@ void routing_send(struct strongroom *client)
         struct endpoint *endpoint = choose(call);
         bool needs_token = client->login.is_awaited && !call_has(call, CALL_URGENT);
         bool may_be_replaced = client->replacement.suspected_ms != 0 && !call_has(call, CALL_LOGIN);
+        bool may_be_fenced = call->fence != NULL && client->replacement.lock_checks > 0;
         if (client->replacement.is_replaced && !call_has(call, CALL_LOGIN)) {
             call_fail(call, STRONGROOM_REPLACED, "%s", client->replacement.message);
         } else if (client->now_ms >= call->deadline_ms) {
@@ -193,7 +211,7 @@ void routing_send(struct strongroom *client)
             routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
         } else if (needs_token && client->login.rejection[0] != 0) {
             call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.rejection);
-        } else if (endpoint == NULL || needs_token || may_be_replaced) {
+        } else if (endpoint == NULL || needs_token || may_be_replaced || may_be_fenced) {
             routing_delay(call, 1);
         } else if (connection_has_capacity(endpoint)) {
             send_to(endpoint, call);

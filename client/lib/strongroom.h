@@ -41,6 +41,20 @@
  * also fail with REPLACED, unless the old cluster returns. With config->on_replaced, new calls go
  * to the new cluster instead, if it is at one of config->endpoints. You must then reopen streams
  * and caches, and reacquire locks.
+ *
+ * Promotion. `strongroom cluster promote` turns the standbys of a cluster into its successor, which
+ * has a new ID and may lack the last writes. The client learns the standbys' addresses, and
+ * recognizes a successor as soon as one of them reports it over TLS, even if the predecessor still
+ * serves. It never uses the predecessor again. Without config->on_promoted, that is a replacement.
+ * With it, the client moves to the successor, and:
+ * - Calls continue there, and each write still takes effect once. A blocking call may return before
+ *   on_promoted has run.
+ * - Streams fail with COMPACTED and revision 0, and caches reload.
+ * - Leases are renewed and locks are verified at once. If one was among the lost writes,
+ *   strongroom_lease_wait returns EXPIRED. Calls with a fence wait for the verification.
+ * - An upload that may have lost a chunk fails with EXPIRED.
+ * A client that has not received any result yet follows a successor without the option. A planned
+ * switchover keeps the cluster's ID, and needs no option.
  */
 #ifndef STRONGROOM_H
 #define STRONGROOM_H

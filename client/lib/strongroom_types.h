@@ -82,15 +82,20 @@ struct strongroom_config {
     uint32_t calls_max;  /* calls in flight, beyond which they fail with LIMIT; default 16,384 */
     bool own_loop;       /* start no thread: the application polls strongroom_fd */
     bool only_endpoints; /* do not discover other members */
-    /* Read NULL fields above from STRONGROOM_ENDPOINTS, _CACERT, _CERT, _KEY, _USER, _PASSWORD, and
-     * _ZONE. */
+    /* Read NULL fields from STRONGROOM_ENDPOINTS, _CACERT, _CERT, _KEY, _USER, _PASSWORD, _ZONE,
+     * and _REGION. */
     bool from_environment;
     /* If set, the client follows a cluster that replaces this one, and runs this as a completion
      * with the code REPLACED each time. See "Replacement". */
     strongroom_done *on_replaced;
     void *on_replaced_arg;
     const struct strongroom_caller *caller; /* for the calls without options->caller; copied */
-    uint64_t reserved[5];
+    const char *region; /* the client's region: STALE reads prefer its members, even standbys */
+    /* If set, the client follows a promoted cluster that continues this one, and runs this as a
+     * completion with the code REPLACED each time. See "Promotion". */
+    strongroom_done *on_promoted;
+    void *on_promoted_arg;
+    uint64_t reserved[2];
 };
 
 /* Identifies one write. You may store it or pass it to another process whose certificate has the

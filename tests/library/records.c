@@ -80,12 +80,32 @@ TEST(a_waiter_learns_that_its_lease_has_expired)
     WAIT_UNTIL(count_below("door/") == 2);
     EXPECT(OK, get, db, T("door/"), WITH(.flags = STRONGROOM_PREFIX));
     int64_t lease = last->records[last->records[0].lease == held].lease;
-    /* A revocation through db would stop the renewal, and could lose to the waiter's own. */
+    /* A revocation through db would stop the renewal. */
     struct strongroom *other = open_with((struct strongroom_config){0});
     assert_int_equal(strongroom_lease_revoke(other, lease, NULL, NULL), STRONGROOM_OK);
     strongroom_close(other);
     WAIT_UNTIL(waiting.count == 1);
     assert_int_equal(waiting.code, STRONGROOM_EXPIRED);
+}
+
+/* The waiter's revocation could overtake the application's, which would fail with NOT_FOUND. Here
+ * the application's is never sent, so a lease that still exists shows that there was no other. */
+TEST(a_waiter_does_not_revoke_a_lease_that_the_application_is_revoking)
+{
+    struct outcome waiting = {0};
+    struct outcome revoking = {0};
+    struct strongroom *other = open_with((struct strongroom_config){.own_loop = true});
+    EXPECT(OK, acquire, db, T("door"), 600, NULL);
+    int64_t held = last->lease;
+    EXPECT(OK, acquire, other, T("door"), 600, INTO(waiting));
+    WAIT_UNTIL((strongroom_dispatch(other), count_below("door/") == 2));
+    EXPECT(OK, get, db, T("door/"), WITH(.flags = STRONGROOM_PREFIX));
+    int64_t lease = last->records[last->records[0].lease == held].lease;
+
+    EXPECT(OK, lease_revoke, other, lease, INTO(revoking));
+    strongroom_close(other); /* cancels both calls, and waits for background revocations */
+    assert_true(waiting.count == 1 && revoking.count == 1);
+    EXPECT(OK, lease_info, db, lease, NULL);
 }
 
 TEST(a_closed_client_leaves_the_lock_queue)
@@ -206,6 +226,7 @@ int main(void)
         RUN(a_keepalive_in_flight_does_not_keep_a_revoked_lease),
         RUN(a_lock_is_granted_in_order_and_fences),
         RUN(a_waiter_learns_that_its_lease_has_expired),
+        RUN(a_waiter_does_not_revoke_a_lease_that_the_application_is_revoking),
         RUN(a_closed_client_leaves_the_lock_queue),
         RUN(an_election_is_observed),
         RUN(threads_lose_no_change),

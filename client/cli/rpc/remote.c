@@ -198,6 +198,7 @@ struct strongroom_config sr_remote_config(const struct sr_remote *remote)
                                       .user = remote->settings[SETTING_USER],
                                       .password = remote->password,
                                       .zone = getenv("STRONGROOM_ZONE"),
+                                      .region = getenv("STRONGROOM_REGION"),
                                       .timeout_ms = remote->timeout_ms,
                                       .own_loop = true,
                                       .caller = &remote->caller};
@@ -367,6 +368,13 @@ struct call {
     bool outcome_unknown; /* at any endpoint */
 };
 
+/* Administrative calls address a node, whichever cluster it belongs to by now. */
+static void ignore_promotion(void *arg, const struct strongroom_result *result)
+{
+    (void)arg;
+    (void)result;
+}
+
 /* The caller frees the result. A client is replaced after a failure, because it would back off. */
 static const struct strongroom_result *call_endpoint(struct call *call, const char *url)
 {
@@ -377,6 +385,7 @@ static const struct strongroom_result *call_endpoint(struct call *call, const ch
         struct strongroom_config config = sr_remote_config(remote);
         config.endpoints = url;
         config.only_endpoints = true;
+        config.on_promoted = ignore_promotion;
         config.silence_ms = remote->timeout_ms;
         strongroom_close(remote->client);
         sr_free(remote->client_url);

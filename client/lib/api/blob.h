@@ -41,6 +41,9 @@ struct strongroom_blob {
     struct strongroom_bytes unsent; /* of the current write */
     uint32_t timeout_ms;            /* of the current call, and so of the chunks that it starts */
     unsigned chunks_in_flight;
+    uint64_t cluster_id;          /* that has acknowledged the chunks */
+    int64_t last_revision;        /* the highest of a chunk; 0: none is acknowledged */
+    uint32_t last_number;         /* of that chunk */
     enum strongroom_code failure; /* the first one */
     char message[CALL_MESSAGE_BYTES];
 };

@@ -2,7 +2,8 @@
  *
  * Uploads blobs. Each chunk is a background call, and the application's call is parked while the
  * window is full. Every chunk and the commit require the upload marker. The cluster deletes the
- * marker and the chunks together, so a commit cannot publish a blob that lacks a chunk.
+ * marker and the chunks together, so a commit cannot publish a blob that lacks a chunk. A promotion
+ * can lose the end of the log, so the commit also requires the chunk that was written last.
  */
 #include <openssl/rand.h>
 #include <stdio.h>
@@ -35,18 +36,14 @@ static bool is_healthy(struct call *call)
     return call_is_ok(call);
 }
 
-static void send_if_marked(struct call *call, Etcdserverpb__RequestOp **ops, size_t count,
-                           unsigned traits, call_step *then)
+static Etcdserverpb__Compare *if_marked(Etcdserverpb__Compare *compare,
+                                        const struct strongroom_blob *blob)
 {
-    const struct strongroom_blob *blob = call->task;
-    struct operation txn;
-    Etcdserverpb__Compare marked;
-    Etcdserverpb__Compare *condition = condition_make(
-        &marked, STRONGROOM_VERSION_OF, binary_of(blob->keys.marker), STRONGROOM_GREATER, 0);
-    kv_send(call, operation_if(&txn, &condition, 1, ops, count), traits, then);
+    return condition_make(compare, STRONGROOM_VERSION_OF, binary_of(blob->keys.marker),
+                          STRONGROOM_GREATER, 0);
 }
 
-/* Reads the response to send_if_marked. False: the call has failed. */
+/* Reads the response to a transaction with if_marked. False: the call has failed. */
 static bool was_marked(struct call *call)
 {
     if (kv_read_response(call) && !call->result.succeeded) {
@@ -110,10 +107,34 @@ enum strongroom_code strongroom_blob_create(struct strongroom *client, struct st
 
 /* ---- Chunks ---- */
 
+struct chunk_write {
+    struct strongroom_blob *blob;
+    uint32_t number;
+};
+
+static void note_chunk(struct call *background)
+{
+    const struct chunk_write *write = background->task;
+    struct strongroom_blob *blob = write->blob;
+    const Etcdserverpb__ResponseHeader *header =
+        ((const Etcdserverpb__TxnResponse *)background->response)->header;
+    if (header == NULL) {
+        call_fail(background, STRONGROOM_PROTOCOL, "the response has no header");
+    } else if (blob->last_revision != 0 && header->cluster_id != blob->cluster_id) {
+        call_fail(background, STRONGROOM_EXPIRED, "a promotion may have lost a chunk");
+    } else if (header->revision > blob->last_revision) {
+        blob->cluster_id = header->cluster_id;
+        blob->last_revision = header->revision;
+        blob->last_number = write->number;
+    }
+}
+
 static void on_chunk_stored(struct call *background)
 {
-    struct strongroom_blob *blob = background->task;
-    (void)was_marked(background);
+    struct strongroom_blob *blob = ((struct chunk_write *)background->task)->blob;
+    if (was_marked(background)) {
+        note_chunk(background);
+    }
     note_failure(blob, background);
     blob->chunks_in_flight--;
     if (blob->call != NULL && blob->call->state == CALL_PARKED) {
@@ -135,11 +156,16 @@ static void send_chunk(struct call *call, struct strongroom_bytes chunk)
         return;
     }
     struct call *background =
-        sr_buf_try_reserve(&blob->manifest, sizeof(hash)) ? call_new(call->client, blob) : NULL;
-    if (background == NULL) {
+        sr_buf_try_reserve(&blob->manifest, sizeof(hash)) ? call_new(call->client, NULL) : NULL;
+    struct chunk_write *write =
+        background == NULL ? NULL : call_alloc(background, &background->scratch, sizeof(*write));
+    if (write == NULL) {
+        call_drop(background);
         call_fail_no_memory(call);
         return;
     }
+    *write = (struct chunk_write){blob, number};
+    background->task = write;
     sr_buf_append(&blob->manifest, hash, sizeof(hash));
     blob->header.size += chunk.size;
     blob->chunks_in_flight++;
@@ -149,10 +175,13 @@ static void send_chunk(struct call *call, struct strongroom_bytes chunk)
     background->deadline_ms = blob->timeout_ms == STRONGROOM_FOREVER
                                   ? CALL_NEVER
                                   : call->client->now_ms + blob->timeout_ms;
-    struct operation put;
+    struct operation put, txn;
+    Etcdserverpb__Compare marked;
+    Etcdserverpb__Compare *condition = if_marked(&marked, blob);
     Etcdserverpb__RequestOp *op =
         operation_put(&put, binary_of(blob_chunk_key(&blob->keys, number)), binary_of(chunk), NULL);
-    send_if_marked(background, &op, 1, CALL_LEASED_WRITE, on_chunk_stored);
+    kv_send(background, operation_if(&txn, &condition, 1, &op, 1), CALL_LEASED_WRITE,
+            on_chunk_stored);
 }
 
 /* Moves unsent bytes into the current chunk, or sends a full chunk. */
@@ -253,14 +282,20 @@ static void send_commit(struct call *call)
     /* Everything under the blob's key except this upload's chunks. '0' follows '/'. */
     struct key_range before = {binary_of(parts), bound(call, marker.size)};
     struct key_range after = {bound(call, marker.size - 1), bound(call, parts.size - 1)};
-    struct operation all[3];
+    struct operation all[4];
+    Etcdserverpb__Compare compares[2];
+    Etcdserverpb__Compare *conditions[] = {
+        if_marked(&compares[0], blob),
+        condition_make(&compares[1], STRONGROOM_MOD_REVISION_OF,
+                       binary_of(blob_chunk_key(&blob->keys, blob->last_number)),
+                       STRONGROOM_GREATER, blob->last_revision - 1)};
     blob_header_encode(&blob->header, blob->manifest.data);
     Etcdserverpb__RequestOp *ops[] = {operation_put(&all[0], binary_of(blob->keys.manifest),
                                                     binary_of(bytes_in(&blob->manifest)), NULL),
                                       operation_delete(&all[1], before, NULL),
                                       operation_delete(&all[2], after, NULL)};
     if (is_healthy(call)) {
-        send_if_marked(call, ops, 3, CALL_WRITE, on_committed);
+        kv_send(call, operation_if(&all[3], conditions, 2, ops, 3), CALL_WRITE, on_committed);
     }
 }
 

@@ -205,7 +205,8 @@ static bool may_be_stale(const struct call *call, const struct strongroom_cache 
 {
     const struct replacement *replacement = &call->client->replacement;
     return (call->flags & STRONGROOM_STALE) != 0 && replacement->suspected_ms == 0 &&
-           cache->stream->generation == replacement->generation;
+           cache->stream->generation == replacement->generation &&
+           cache->stream->promotions == replacement->promotions;
 }
 
 static void try_read(struct call *call)

@@ -51,7 +51,7 @@ struct strongroom_bytes kv_key_below(struct call *call, struct strongroom_bytes 
 
 unsigned kv_read_traits(uint32_t flags)
 {
-    return (flags & STRONGROOM_STALE) != 0 ? CALL_REPEATABLE : CALL_READ;
+    return (flags & STRONGROOM_STALE) != 0 ? CALL_REPEATABLE | CALL_STALE : CALL_READ;
 }
 
 void kv_send(struct call *call, Etcdserverpb__RequestOp *op, unsigned traits, call_step *then)

@@ -67,26 +67,52 @@ enum strongroom_code strongroom_lease_grant(struct strongroom *client, int64_t t
     return call_run(client, call, ret);
 }
 
-struct renewal {
+/* A renewal or a revocation that the application has started. */
+struct lease_call {
     struct sr_list link;
     struct call *call;
     int64_t lease;
+    bool is_revocation;
 };
 
-static void end_renewal(struct call *call)
+static void untrack(struct call *call)
 {
-    sr_list_remove(&((struct renewal *)call->task)->link);
+    sr_list_remove(&((struct lease_call *)call->task)->link);
     sr_free(call->task);
 }
 
-/* Stops the keepalive of @lease and prevents in-flight renewals from starting another. */
-static void stop_renewing(struct strongroom *client, int64_t lease)
+/* Adds @call, which may be NULL, to client.lease_calls. False: there is no call, or it has failed.
+ */
+static bool track(struct call *call, int64_t lease, bool is_revocation)
 {
-    keepalive_stop(client, lease);
-    sr_list_each (at, &client->renewals) {
-        struct renewal *renewal = sr_container(at, struct renewal, link);
-        renewal->call->flags |= renewal->lease == lease ? STRONGROOM_NO_RENEWAL : 0;
+    struct lease_call *tracked = call == NULL ? NULL : sr_try_alloc(sizeof(*tracked));
+    if (tracked != NULL) {
+        *tracked =
+            (struct lease_call){.call = call, .lease = lease, .is_revocation = is_revocation};
+        sr_list_init(&tracked->link);
+        sr_list_append(&call->client->lease_calls, &tracked->link);
+        call->task = tracked;
+        call->cleanup = untrack;
+    } else if (call != NULL) {
+        call_fail_no_memory(call);
     }
+    return tracked != NULL;
+}
+
+/* Stops the keepalive of @lease and prevents in-flight renewals from starting another. Returns
+ * whether the application is revoking it. */
+static bool stop_renewing(struct strongroom *client, int64_t lease)
+{
+    bool is_being_revoked = false;
+    keepalive_stop(client, lease);
+    sr_list_each (at, &client->lease_calls) {
+        struct lease_call *tracked = sr_container(at, struct lease_call, link);
+        if (tracked->lease == lease) {
+            tracked->call->flags |= STRONGROOM_NO_RENEWAL;
+            is_being_revoked |= tracked->is_revocation;
+        }
+    }
+    return is_being_revoked;
 }
 
 static void on_first_renewal(struct call *call)
@@ -103,16 +129,8 @@ enum strongroom_code strongroom_lease_renew(struct strongroom *client, int64_t l
                                             const struct strongroom_result **ret)
 {
     struct call *call = call_begin(client, &options);
-    struct renewal *renewal = call == NULL ? NULL : sr_try_alloc(sizeof(*renewal));
-    if (renewal != NULL) {
-        *renewal = (struct renewal){.call = call, .lease = lease};
-        sr_list_init(&renewal->link);
-        sr_list_append(&client->renewals, &renewal->link);
-        call->task = renewal;
-        call->cleanup = end_renewal;
+    if (track(call, lease, false)) {
         keepalive_renew(call, lease, on_first_renewal);
-    } else if (call != NULL) {
-        call_fail_no_memory(call);
     }
     return call_run(client, call, ret);
 }
@@ -131,12 +149,23 @@ static void on_abandoned(struct call *call)
 
 void lease_abandon(struct strongroom *client, int64_t lease)
 {
-    stop_renewing(client, lease);
+    if (stop_renewing(client, lease)) {
+        return; /* a second revocation could overtake that one, which would fail with NOT_FOUND */
+    }
     struct call *call = client->revoke_count < ABANDONED_MAX ? call_new(client, NULL) : NULL;
     if (call != NULL) {
         client->revoke_count++;
         call->deadline_ms = client->now_ms + ABANDON_MS;
         send_revoke(call, lease, CALL_LEASED_WRITE, on_abandoned);
+    }
+}
+
+void lease_give_up(struct call *call, int64_t lease, const char *reason)
+{
+    keepalive_fail(call->client, lease, reason);
+    if (!stop_renewing(call->client, lease)) {
+        call->deadline_ms = call->client->now_ms + ABANDON_MS;
+        send_revoke(call, lease, CALL_LEASED_WRITE, NULL);
     }
 }
 
@@ -154,9 +183,9 @@ enum strongroom_code strongroom_lease_revoke(struct strongroom *client, int64_t 
 {
     struct call *call = call_begin(client, &options);
     if (client != NULL) {
-        stop_renewing(client, lease);
+        (void)stop_renewing(client, lease);
     }
-    if (call != NULL) {
+    if (track(call, lease, true)) {
         send_revoke(call, lease, CALL_WRITE, on_revoked);
     }
     return call_run(client, call, ret);

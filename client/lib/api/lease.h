@@ -13,5 +13,7 @@ void lease_grant(struct call *call, int64_t ttl_seconds, call_step *then);
 bool lease_read_grant(struct call *call);
 /* Stop keeping @lease alive, and try to revoke it in the background. */
 void lease_abandon(struct strongroom *client, int64_t lease);
+/* The same, but reports @reason to its waiters, and revokes it with the held background @call. */
+void lease_give_up(struct call *call, int64_t lease, const char *reason);
 
 #endif

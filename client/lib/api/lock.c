@@ -31,6 +31,15 @@ struct queue {
     struct strongroom_bytes value;
     int64_t seen;        /* -1: the observer does not wait */
     uint64_t blocked_ms; /* when a predecessor was last known to exist; 0: never */
+    uint64_t promotions; /* when the last read was started */
+};
+
+/* The state of a background call that verifies a held lock after each promotion. */
+struct guard {
+    struct key_range keys;
+    int64_t token;
+    int64_t lease;
+    bool is_checking; /* counted in replacement.lock_checks */
 };
 
 static void leave_queue(struct call *call)
@@ -92,11 +101,10 @@ static void await_change(struct call *call)
 }
 
 /* Reads the oldest key or, if @before > 0, the newest key created before that revision. */
-static void read_by_age(struct call *call, int64_t before, call_step *then)
+static void read_by_age(struct call *call, struct key_range keys, int64_t before, call_step *then)
 {
     struct operation get;
-    operation_get(&get, ((struct queue *)call->task)->keys,
-                  &(struct strongroom_options){.limit = 1});
+    operation_get(&get, keys, &(struct strongroom_options){.limit = 1});
     get.get.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE;
     get.get.sort_order = before > 0 ? ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND
                                     : ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND;
@@ -104,7 +112,90 @@ static void read_by_age(struct call *call, int64_t before, call_step *then)
     kv_send(call, &get.op, CALL_READ, then);
 }
 
+/* ---- Holders ----
+ *
+ * A promotion may have lost the holder's key, or the release of an earlier holder. A fence does not
+ * detect the latter, so the holder then gives up its lease. */
+
+static void set_checking(struct call *call, bool is_checking)
+{
+    struct guard *guard = call->task;
+    call->client->replacement.lock_checks -= guard->is_checking;
+    call->client->replacement.lock_checks += is_checking;
+    guard->is_checking = is_checking;
+}
+
+static void end_guard(struct call *call)
+{
+    set_checking(call, false);
+}
+
+static call_step verify_lock;
+
+static void on_holder(struct call *call)
+{
+    const struct guard *guard = call->task;
+    if (kv_read_response(call) && call->result.record_count == 1 &&
+        call->result.records[0].create_revision == guard->token) {
+        set_checking(call, false);
+        call->deadline_ms = CALL_NEVER;
+        keepalive_await_verification(call, guard->lease, verify_lock);
+    } else {
+        lease_give_up(call, guard->lease, "the promoted cluster did not confirm its lock");
+    }
+}
+
+static void verify_lock(struct call *call)
+{
+    const struct guard *guard = call->task;
+    if (call_is_ok(call)) {
+        set_checking(call, true);
+        call->deadline_ms =
+            call->client->now_ms + (uint64_t)keepalive_left_ms(call->client, guard->lease);
+        read_by_age(call, guard->keys, 0, on_holder);
+    }
+}
+
+/* Starts the guard of the lock that @call has acquired. False: @call has failed. */
+static bool start_guard(struct call *call)
+{
+    static const struct strongroom_options below = {.flags = STRONGROOM_PREFIX};
+    const struct queue *queue = call->task;
+    struct call *background = call_new(call->client, NULL);
+    struct guard *guard =
+        background == NULL ? NULL : call_alloc(background, &background->scratch, sizeof(*guard));
+    if (guard != NULL) {
+        *guard = (struct guard){.token = queue->lock.token, .lease = queue->lock.lease};
+        background->caller = call_copy_caller(background, &background->scratch, call->caller);
+    }
+    if (guard == NULL || !call_is_ok(background) ||
+        !kv_keys(background, &background->scratch, queue->prefix, &below, &guard->keys)) {
+        call_drop(background);
+        call_fail_no_memory(call);
+        return false;
+    }
+    background->task = guard;
+    background->cleanup = end_guard;
+    keepalive_await_verification(background, guard->lease, verify_lock);
+    if (background->state == CALL_HELD) {
+        call_drop(background);
+    }
+    return true;
+}
+
 /* ---- Candidates ---- */
+
+static void on_acquired(struct call *call)
+{
+    struct queue *queue = call->task;
+    const struct replacement *replacement = &call->client->replacement;
+    if (queue->promotions != replacement->promotions) { /* the old cluster may have responded */
+        queue->check(call);
+    } else if (replacement->on_promoted == NULL || start_guard(call)) {
+        call->result = (struct strongroom_result){
+            .revision = call->result.revision, .lease = queue->lock.lease, .lock = &queue->lock};
+    }
+}
 
 static void on_predecessor(struct call *call)
 {
@@ -117,8 +208,7 @@ static void on_predecessor(struct call *call)
     if (!call_is_ok(call) || left_ms == 0) {
         call_fail(call, STRONGROOM_EXPIRED, "the lease expired while waiting for the lock");
     } else if (call->result.record_count == 0) {
-        call->result = (struct strongroom_result){
-            .revision = call->result.revision, .lease = queue->lock.lease, .lock = &queue->lock};
+        on_acquired(call);
     } else if (call->result.records[0].lease == 0) {
         call->result.hint = "choose a name with no records below it, such as locks/NAME";
         call_fail(call, STRONGROOM_INVALID,
@@ -135,7 +225,9 @@ static void on_predecessor(struct call *call)
 
 static void check_predecessor(struct call *call)
 {
-    read_by_age(call, ((struct queue *)call->task)->lock.token, on_predecessor);
+    struct queue *queue = call->task;
+    queue->promotions = call->client->replacement.promotions;
+    read_by_age(call, queue->keys, queue->lock.token, on_predecessor);
 }
 
 static void on_joined(struct call *call)
@@ -245,7 +337,7 @@ static void on_leader(struct call *call)
 
 static void check_leader(struct call *call)
 {
-    read_by_age(call, 0, on_leader);
+    read_by_age(call, ((struct queue *)call->task)->keys, 0, on_leader);
 }
 
 enum strongroom_code strongroom_observe(struct strongroom *client, struct strongroom_bytes name,

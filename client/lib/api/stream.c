@@ -32,6 +32,7 @@ void *stream_new(struct call *call, const struct stream_kind *kind)
     stream->kind = kind;
     stream->client = client;
     stream->generation = call->generation;
+    stream->promotions = client->replacement.promotions;
     stream->flags = call->flags & STRONGROOM_FAIL_FAST;
     sr_arena_init(&stream->arena, ARENA_BYTES_MAX);
     sr_arena_init(&stream->caller_arena, ARENA_BYTES_MAX);
@@ -180,14 +181,27 @@ static void release_input(struct strongroom_stream *stream)
     }
 }
 
+/* Drops what has arrived from a cluster that the client has left. */
+static void check_cluster(struct strongroom_stream *stream, const struct call *reader)
+{
+    const struct replacement *replacement = &stream->client->replacement;
+    if (stream->generation != replacement->generation && stream->end != STRONGROOM_CANCELLED) {
+        stream_end(stream, STRONGROOM_REPLACED, replacement->message);
+    } else if (stream->promotions == replacement->promotions || stream->end != STRONGROOM_OK) {
+        return;
+    } else if (reader != NULL && reader->is_opening && !reader->is_background) {
+        stream->promotions = replacement->promotions;
+        stream_restart(stream);
+    } else {
+        stream_end(stream, STRONGROOM_COMPACTED, replacement->message);
+    }
+}
+
 static void pump(struct strongroom_stream *stream)
 {
     struct sr_bytes packed;
     struct call *reader = reader_of(stream);
-    const struct replacement *replacement = &stream->client->replacement;
-    if (stream->generation != replacement->generation && stream->end != STRONGROOM_CANCELLED) {
-        stream_end(stream, STRONGROOM_REPLACED, replacement->message); /* drops what has arrived */
-    }
+    check_cluster(stream, reader);
     if (reader != NULL) {
         memcpy(reader->url, stream->url, sizeof(reader->url));
     }

@@ -28,6 +28,7 @@ struct strongroom_stream {
     struct strongroom *client;
     struct sr_arena arena; /* for the kind */
     uint64_t generation;   /* see struct call */
+    uint64_t promotions;   /* that the client had followed when the stream began */
     uint32_t flags;
     const struct strongroom_caller *caller; /* in `caller_arena`, or NULL */
     struct sr_arena caller_arena;

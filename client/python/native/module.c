@@ -63,13 +63,29 @@ static struct strongroom *client_of(PyObject *self)
     return connection->forks == native_forks ? connection->client : NULL;
 }
 
+static void on_promoted(void *arg, const struct strongroom_result *result)
+{
+    PyGILState_STATE gil = PyGILState_Ensure();
+    PyObject *callback = Py_XNewRef(((struct connection *)arg)->on_promoted);
+    PyObject *returned =
+        callback == NULL ? NULL : PyObject_CallFunction(callback, "s", result->message);
+    if (PyErr_Occurred()) {
+        PyErr_WriteUnraisable(callback);
+    }
+    Py_XDECREF(returned);
+    Py_XDECREF(callback);
+    PyGILState_Release(gil);
+}
+
 static PyObject *connection_new(PyTypeObject *type, PyObject *args, PyObject *Py_UNUSED(keywords))
 {
     struct strongroom_config config = {0};
     int own_loop, only_endpoints, from_environment;
-    if (!PyArg_ParseTuple(args, "pzzzzzzzIpp", &own_loop, &config.endpoints, &config.ca,
+    PyObject *callback;
+    if (!PyArg_ParseTuple(args, "pzzzzzzzzIppO", &own_loop, &config.endpoints, &config.ca,
                           &config.certificate, &config.private_key, &config.user, &config.password,
-                          &config.zone, &config.timeout_ms, &only_endpoints, &from_environment)) {
+                          &config.zone, &config.region, &config.timeout_ms, &only_endpoints,
+                          &from_environment, &callback)) {
         return NULL;
     }
     config.own_loop = own_loop;
@@ -80,8 +96,14 @@ static PyObject *connection_new(PyTypeObject *type, PyObject *args, PyObject *Py
         return NULL;
     }
     connection->forks = native_forks;
+    if (callback != Py_None) {
+        connection->on_promoted = Py_NewRef(callback);
+        config.on_promoted = on_promoted;
+        config.on_promoted_arg = connection;
+    }
     const struct strongroom_result *result;
     if (strongroom_open(&config, &connection->client, &result) != STRONGROOM_OK) {
+        Py_CLEAR(connection->on_promoted);
         Py_CLEAR(connection);
         PyObject *error = result_error(result);
         if (error != NULL) {
@@ -100,6 +122,7 @@ static PyObject *connection_close(PyObject *self, PyObject *Py_UNUSED(none))
     PyThreadState *thread = PyEval_SaveThread();
     strongroom_close(client);
     PyEval_RestoreThread(thread);
+    Py_CLEAR(((struct connection *)self)->on_promoted);
     Py_RETURN_NONE;
 }
 

@@ -27,6 +27,7 @@ struct connection {
     PyObject ob_base;
     struct strongroom *client; /* NULL: closed */
     unsigned forks;            /* native_forks when it was opened */
+    PyObject *on_promoted;     /* a callable, or NULL */
     Py_ssize_t pending;        /* calls that have not completed */
 };
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * A libstrongroom client controlled by client.py. Each input line is a call in JSON, and each
- * output line is its result. It holds at most one stream, one cache, and one lock.
+ * output line is its result. It holds at most one stream, one cache, one lock, and one upload.
  */
 #include <jansson.h>
 #include <malloc.h>
@@ -18,6 +18,7 @@ static struct strongroom *client;
 static struct strongroom_stream *stream;
 static struct strongroom_cache *cache;
 static struct strongroom_lock lock;
+static struct strongroom_blob *blob;
 static json_t *request;
 static atomic_int replacements;
 
@@ -63,6 +64,9 @@ static void open_client(const struct strongroom_result **ret)
         .only_endpoints = number("only_endpoints"),
         .on_replaced = number("follows") ? on_replaced : NULL,
         .on_replaced_arg = &replacements,
+        .region = text("region"),
+        .on_promoted = number("follows_successor") ? on_replaced : NULL,
+        .on_promoted_arg = &replacements,
     };
     strongroom_open(&config, &client, ret);
 }
@@ -102,6 +106,13 @@ static void call(const struct strongroom_options *options, const struct strongro
         }
     } else if (is("release")) {
         strongroom_release(client, &lock, options, ret);
+    } else if (is("blob_create")) {
+        strongroom_blob_close(blob);
+        strongroom_blob_create(client, key, number("ttl"), &blob, options, ret);
+    } else if (is("blob_write")) {
+        strongroom_blob_write(blob, bytes("value"), options, ret);
+    } else if (is("blob_commit")) {
+        strongroom_blob_commit(blob, options, ret);
     } else if (is("members")) {
         strongroom_get_members(client, options, ret);
     } else {
@@ -196,6 +207,7 @@ int main(void)
     }
     strongroom_stream_close(stream);
     strongroom_cache_close(cache);
+    strongroom_blob_close(blob);
     strongroom_close(client);
     return 0;
 }

@@ -9,7 +9,7 @@ import contextvars
 import os
 import threading
 import weakref
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, ClassVar, Self, TypeAlias
 
 from . import _native
@@ -69,11 +69,14 @@ class _Driver:
 
     def __init__(self, endpoints: str | Sequence[str] | None = None, *, ca: Path | None = None,
                  certificate: Path | None = None, private_key: Path | None = None, user: str | None = None,
-                 password: str | None = None, zone: str | None = None, timeout: float = 10,
-                 only_endpoints: bool = False) -> None:
+                 password: str | None = None, zone: str | None = None, region: str | None = None,
+                 timeout: float = 10, only_endpoints: bool = False,
+                 on_promoted: Callable[[str], object] | None = None) -> None:
         """Connects in the background. Without endpoints, missing settings come from the STRONGROOM_* variables.
 
-        timeout is the default for each call, in seconds, including its retries.
+        timeout is the default for each call, in seconds, including its retries. Stale reads prefer the members in
+        region, even standbys. With on_promoted, the client follows a promoted cluster and passes a message to that
+        function, on the library's thread or the event loop. The function must not wait for a call or close the client.
         """
         if not 0.001 <= timeout < 4e6:
             raise ValueError("timeout must be from 0.001 to 4,000,000 seconds")
@@ -82,7 +85,8 @@ class _Driver:
                                         for path in (ca, certificate, private_key))
         joined = endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints)
         self._connection = _native.Connection(self._own_loop, joined, ca, certificate, private_key, user, password,
-                                              zone, int(timeout * 1000), only_endpoints, endpoints is None)
+                                              zone, region, int(timeout * 1000), only_endpoints, endpoints is None,
+                                              on_promoted)
         self._start = self._connection.call
         _open.add(self._connection)
         weakref.finalize(self, _close_collected, self._connection, self._loop).atexit = False

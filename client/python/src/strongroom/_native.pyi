@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+from collections.abc import Callable
 from typing import Any, TypeVar
 
 _Future = TypeVar("_Future")
@@ -10,8 +11,9 @@ class Handle:
 class Connection:
     """Owns a client of libstrongroom. Its owner must close it, but not from a completion."""
     def __init__(self, own_loop: bool, endpoints: str | None, ca: str | None, certificate: str | None,
-                 private_key: str | None, user: str | None, password: str | None, zone: str | None, timeout_ms: int,
-                 only_endpoints: bool, from_environment: bool, /) -> None: ...
+                 private_key: str | None, user: str | None, password: str | None, zone: str | None, region: str | None,
+                 timeout_ms: int, only_endpoints: bool, from_environment: bool,
+                 on_promoted: Callable[[str], object] | None, /) -> None: ...
     def call(self, future: _Future, caller: tuple[str | None, ...] | None, operation: int, key: str | bytes = ...,
              value: str | bytes = ..., flags: int = ..., timeout: float | None = ..., revision: int = ...,
              lease: int = ..., fence: tuple[int, int, bytes] | None = ..., repeat: bytes | None = ...,

@@ -92,7 +92,7 @@ class Protocol(Error):
 
 
 class Replaced(Error):
-    """A restored or new cluster has replaced this one. Discard what you have read, and open a new client."""
+    """A restored, promoted, or new cluster has replaced this one. Discard what you have read, and open a new client."""
     code = "REPLACED"
 
 
