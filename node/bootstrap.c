@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Probes the other initial members in rounds, gives their responses to the bootstrap rules, and
- * persists each change of the state before it reports or acts on it.
+ * persists each change of the state before it reports or acts on it. If one of them runs in a
+ * cluster that was not bootstrapped, this node requests the slot that a restore may have reserved
+ * for it.
  */
 #include "node/bootstrap.h"
 
@@ -16,7 +18,9 @@
 #include "node/cluster/bootstrap_port.h"
 #include "node/cluster/bootstrap_rules.h"
 #include "node/cluster/initial_members.h"
+#include "node/cluster/join.h"
 #include "node/datadir/datadir.h"
+#include "node/datadir/destination.h"
 #include "node/peer/bulk.h"
 #include "node/seal/sealed.h"
 #include "node/systemd.h"
@@ -25,6 +29,7 @@
 #define PAUSE_MS_MIN 10
 #define PAUSE_MS_MAX 1000
 #define GRACE_MS     5000
+#define REJOIN_MS    10000 /* after a rejected join request */
 #define REMIND_MS    60000
 #define TEXT_BYTES   2048
 
@@ -39,6 +44,8 @@ struct bootstrap {
     struct sr_bootstrap_port *port;
     struct sr_admin *admin;
     uint64_t reported_ms;
+    bool has_joined;                  /* DIR/joined exists */
+    uint64_t join_ms[SR_MEMBERS_MAX]; /* the earliest time of the next join request to each */
     uint64_t excluded_ms;  /* from then on, the cluster that it has seen is reported as an error */
     pthread_mutex_t mutex; /* the admin port's thread reads status */
     char status[TEXT_BYTES]; /* why the node waits */
@@ -170,8 +177,30 @@ static void add_missing(char missing[TEXT_BYTES], const char *name, const char *
 
 /* ---- Rounds ---- */
 
+/* Requests a reserved slot from @member. Fails only if the disk does. */
+static int join(struct bootstrap *bootstrap, size_t position, const struct sr_bulk_options *member,
+                struct sr_err *err)
+{
+    struct sr_err cause = {0};
+    if (now_ms() < bootstrap->join_ms[position]) {
+        return SR_OK;
+    }
+    int status = sr_join_reserved(bootstrap->config, *member, &cause);
+    bootstrap->has_joined = status == SR_OK;
+    if (status == SR_AGAIN) {
+        bootstrap->excluded_ms = now_ms() + GRACE_MS; /* the member may still be starting */
+    } else if (status == SR_REJECTED) {
+        bootstrap->join_ms[position] = now_ms() + REJOIN_MS;
+    } else if (status != SR_OK) {
+        *err = cause;
+        return status;
+    }
+    return SR_OK;
+}
+
 /* Probes the member at @position, and adds it to @missing unless it can bootstrap. */
-static void probe(struct bootstrap *bootstrap, size_t position, char missing[TEXT_BYTES])
+static int probe(struct bootstrap *bootstrap, size_t position, char missing[TEXT_BYTES],
+                 struct sr_err *ret_err)
 {
     const struct sr_config_member *member = bootstrap->members[position];
     struct sr_tls_files tls = tls_of(bootstrap, SR_PORT_PEER);
@@ -192,6 +221,7 @@ static void probe(struct bootstrap *bootstrap, size_t position, char missing[TEX
     struct sr_bulk *bulk = NULL;
     struct sr_err err = {0};
     const char *reason = err.text;
+    bool may_be_restored = false;
     if (sr_bulk_connect(&options, &bulk, &err) == SR_OK) {
         const Strongroom__Hello *response = sr_bulk_hello(bulk);
         bool is_other =
@@ -200,12 +230,14 @@ static void probe(struct bootstrap *bootstrap, size_t position, char missing[TEX
                           : sr_bootstrap_saw_member(&bootstrap->rules, position, response);
         if (response->cluster_id != 0 && response->config_id == 0) {
             bootstrap->excluded_ms = 0; /* a running member would have listed this node */
+            may_be_restored = response->n_initial_incarnations == 0;
         }
     }
     if (reason != NULL) {
         add_missing(missing, member->name, reason);
     }
     sr_bulk_close(bulk);
+    return may_be_restored ? join(bootstrap, position, &options, ret_err) : SR_OK;
 }
 
 static int persist(struct bootstrap *bootstrap, struct sr_err *err)
@@ -235,16 +267,17 @@ static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err
     }
     int status = persist(bootstrap, err);
     for (size_t i = 0; i < rules->member_count && status == SR_OK; i++) {
-        if (i != rules->self && !is_complete(&rules->state)) {
-            probe(bootstrap, i, missing);
-            status = persist(bootstrap, err);
+        if (i != rules->self && !is_complete(&rules->state) && !bootstrap->has_joined) {
+            status = probe(bootstrap, i, missing, err);
+            status = status == SR_OK ? persist(bootstrap, err) : status;
         }
     }
     if (status == SR_OK && may_create && !*bootstrap->stop) {
         sr_bootstrap_end_round(rules);
         status = persist(bootstrap, err);
     }
-    if (status != SR_OK || is_complete(&rules->state) || *bootstrap->stop) {
+    if (status != SR_OK || is_complete(&rules->state) || bootstrap->has_joined ||
+        *bootstrap->stop) {
         return status;
     }
     if (rules->state.cluster_id != 0 && now_ms() >= bootstrap->excluded_ms) {
@@ -263,7 +296,7 @@ static int run_rounds(struct bootstrap *bootstrap, struct sr_err *err)
         bool may_create = waited_ms >= bootstrap->config->cluster.bootstrap_delay_ms;
         bootstrap->shared.incarnation = may_create ? bootstrap->durable.incarnation : 0;
         int status = run_round(bootstrap, may_create, err);
-        if (status != SR_OK || is_complete(&bootstrap->durable)) {
+        if (status != SR_OK || is_complete(&bootstrap->durable) || bootstrap->has_joined) {
             return status;
         }
         uint64_t pause_ms = PAUSE_MS_MIN + waited_ms / 16;
@@ -291,23 +324,29 @@ static int run(struct bootstrap *bootstrap, struct sr_err *err)
     int status = open_ports(bootstrap, err);
     status = status == SR_OK ? run_rounds(bootstrap, err) : status;
     close_ports(bootstrap);
-    if (status == SR_OK) {
+    if (status == SR_OK && !bootstrap->has_joined) {
         sr_log(SR_LOG_INFO, "bootstrap", "bootstrapped a new cluster", "cluster=%016" PRIx64,
                rules->state.cluster_id);
     }
     return status;
 }
 
-int sr_bootstrap(const struct sr_config *config, const atomic_bool *stop, struct sr_err *err)
+int sr_bootstrap(struct sr_config *config, const atomic_bool *stop, struct sr_err *err)
 {
     struct bootstrap bootstrap = {.config = config,
                                   .stop = stop,
                                   .mutex = PTHREAD_MUTEX_INITIALIZER,
                                   .status = "looking for an existing cluster"};
     int lock_fd = -1;
-    int status = sr_datadir_begin_bootstrap(config, &lock_fd, &bootstrap.durable, err);
+    int status = sr_destination_check_not_restoring(config->data_dir, err);
+    if (status == SR_OK) {
+        status = sr_datadir_begin_bootstrap(config, &lock_fd, &bootstrap.durable, err);
+    }
     if (status == SR_OK && !is_complete(&bootstrap.durable)) {
         status = run(&bootstrap, err);
+    }
+    if (status == SR_OK && bootstrap.has_joined) {
+        status = sr_join(config, err);
     }
     if (lock_fd >= 0) {
         close(lock_fd);

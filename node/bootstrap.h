@@ -18,9 +18,11 @@
 
 /* Blocks until sr_datadir_open can open or initialize the data directory. Returns at once unless
  * this is an initial member with an empty one. Meanwhile the admin port reports why the node waits.
- * Next to an existing cluster, it waits until *@stop becomes true (SR_CLOSED, without @err). Also
- * SR_REJECTED (the directory is in use), SR_CORRUPT, SR_IO, SR_NO_SPACE, and errors of the ports.
+ * If a cluster has reserved a slot for this node, it joins, which changes @config as sr_join does.
+ * Next to any other existing cluster, it waits until *@stop becomes true (SR_CLOSED, without @err).
+ * Also SR_REJECTED (the directory is in use, or is being restored), SR_CORRUPT, SR_IO, SR_NO_SPACE,
+ * and errors of the ports.
  */
-int sr_bootstrap(const struct sr_config *config, const atomic_bool *stop, struct sr_err *err);
+int sr_bootstrap(struct sr_config *config, const atomic_bool *stop, struct sr_err *err);
 
 #endif

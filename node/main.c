@@ -36,6 +36,9 @@
 
 static struct sr_node *_Atomic running; /* for the signal handler; NULL while no node runs */
 static atomic_bool stop_requested;
+/* The configuration, until the bootstrap is complete: a restart within the process must find its
+ * data. */
+static struct sr_config *to_bootstrap;
 static atomic_bool reload_pending; /* SIGHUP came while no node ran */
 
 static void on_signal(int number)
@@ -172,14 +175,14 @@ static int exit_code(const char *what, const struct sr_err *err)
 static int start_node(const struct sr_config *config, struct sr_node **ret, struct sr_err *err)
 {
     const struct timespec pause = {.tv_sec = 1};
-    static bool is_bootstrapped; /* a restart within the process must find its data */
     for (unsigned tries = 0; !stop_requested; tries++) {
-        int status = is_bootstrapped ? SR_OK : sr_bootstrap(config, &stop_requested, err);
+        int status =
+            to_bootstrap == NULL ? SR_OK : sr_bootstrap(to_bootstrap, &stop_requested, err);
         if (status == SR_CLOSED) {
             break;
         }
         if (status == SR_OK) {
-            is_bootstrapped = true;
+            to_bootstrap = NULL;
             sr_systemd_notify("STATUS=opening and checking the data");
             status = sr_node_start(config, ret, err);
         }
@@ -260,6 +263,7 @@ static int run_node(struct sr_config *config)
         sr_sealed_respond(&err);
         return exit_code("failed to join", &err);
     }
+    to_bootstrap = config;
     log_config_warnings(config);
     handle_signals();
     sr_descriptors_raise(config->client.max_connections);

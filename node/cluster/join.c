@@ -124,6 +124,12 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
     return SR_OK;
 }
 
+static void log_joined(const Strongroom__JoinReply *joined)
+{
+    sr_log(SR_LOG_INFO, "join", "joined the cluster", "cluster=%016" PRIx64 " member=%016" PRIx64,
+           joined->cluster_id, joined->member_id);
+}
+
 static int join_via_member(const struct sr_config *config, const char *address,
                            const struct sr_buf *token, Strongroom__JoinReply **ret,
                            struct sr_err *err)
@@ -213,6 +219,26 @@ static int join_now(struct sr_config *config, Strongroom__JoinReply **ret, struc
     return status == SR_OK ? SR_OK : (sr_err_prefix(err, "join"), status);
 }
 
+int sr_join_reserved(const struct sr_config *config, struct sr_bulk_options member,
+                     struct sr_err *err)
+{
+    Strongroom__JoinReply *joined = NULL;
+    struct sr_bulk *bulk = NULL;
+    member.purpose = STRONGROOM__HELLO__PURPOSE__JOIN;
+    int status = sr_bulk_connect(&member, &bulk, err);
+    status = status == SR_OK ? exchange(bulk, config, &(struct sr_buf){0}, &joined, err) : status;
+    sr_bulk_close(bulk);
+    if (status != SR_OK) {
+        return status == SR_REJECTED ? SR_REJECTED : SR_AGAIN;
+    }
+    status = sr_joined_write(config->data_dir, joined, err);
+    if (status == SR_OK) {
+        log_joined(joined);
+    }
+    strongroom__join_reply__free_unpacked(joined, NULL);
+    return status;
+}
+
 int sr_join(struct sr_config *config, struct sr_err *err)
 {
     Strongroom__JoinReply *joined = NULL;
@@ -229,9 +255,7 @@ int sr_join(struct sr_config *config, struct sr_err *err)
     if (status == SR_NOT_FOUND) {
         status = join_now(config, &joined, err);
         if (status == SR_OK) {
-            sr_log(SR_LOG_INFO, "join", "joined the cluster",
-                   "cluster=%016" PRIx64 " member=%016" PRIx64, joined->cluster_id,
-                   joined->member_id);
+            log_joined(joined);
         }
     }
     if (status == SR_OK) {

@@ -15,6 +15,7 @@
 #define SR_NODE_CLUSTER_JOIN_H
 
 #include "node/config/config.h"
+#include "node/peer/bulk.h"
 
 /* Replaces the IDs and members of @config with those from the cluster if DIR/joined exists, or if
  * the directory has no data and either cluster.join is set or `strongroom node rebuild` has left
@@ -24,6 +25,11 @@
  * member rejected it; @err has the last reason. SR_KEY: other users can read the token file.
  * SR_CORRUPT, SR_IO, SR_INVALID. */
 int sr_join(struct sr_config *config, struct sr_err *err);
+/* Makes one attempt to claim a slot without a token, such as one that a restore has reserved
+ * (decision 0121), through the @member to connect to. Writes DIR/joined, which sr_join then
+ * applies. SR_REJECTED: there is no such slot. SR_AGAIN: the request failed. SR_IO, SR_NO_SPACE. */
+int sr_join_reserved(const struct sr_config *config, struct sr_bulk_options member,
+                     struct sr_err *err);
 /* Checks that the token file of @join, if any, is usable. SR_NOT_FOUND, SR_KEY, SR_IO. */
 int sr_join_check_token(const struct sr_config_join *join, struct sr_err *err);
 

@@ -80,6 +80,20 @@ static int check_slot(const Strongroom__MemberInfo *slot, const Strongroom__Join
     return SR_OK;
 }
 
+Strongroom__Membership sr_join_slots(const Strongroom__Membership *membership, uint64_t now_ms,
+                                     Strongroom__MemberInfo *slots[2 * SR_MEMBERS_MAX])
+{
+    Strongroom__Membership all = *membership;
+    all.members = slots;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        slots[i] = membership->members[i];
+    }
+    for (size_t i = 0; now_ms < membership->reserved_until_ms && i < membership->n_reserved; i++) {
+        slots[all.n_members++] = membership->reserved[i];
+    }
+    return all;
+}
+
 size_t sr_join_match(const Strongroom__Membership *membership,
                      const Strongroom__JoinRequest *request, const struct sr_join_client *client,
                      struct sr_err *err)

@@ -231,15 +231,17 @@ static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
         return SR_API_STORE_FAILED;
     }
     enum sr_api_error error = SR_API_MEMBER_NOT_FOUND;
-    size_t at = sr_join_match(membership, request->message, &request->client, &err);
+    Strongroom__MemberInfo *slots[2 * SR_MEMBERS_MAX];
+    Strongroom__Membership all = sr_join_slots(membership, sr_clock_wall_ms(), slots);
+    size_t at = sr_join_match(&all, request->message, &request->client, &err);
     if (membership->epoch == 0) {
         reject_request(request->server, request->bulk, name, true,
                        "the cluster membership is not initialized yet");
-    } else if (at == membership->n_members) {
+    } else if (at == all.n_members) {
         reject_request(request->server, request->bulk, name, false, err.text);
     } else {
-        *ret_member = membership->members[at]->id;
-        error = claim_slot(request, membership->epoch, membership->members[at]);
+        *ret_member = slots[at]->id;
+        error = claim_slot(request, membership->epoch, slots[at]);
     }
     strongroom__membership__free_unpacked(membership, NULL);
     return error;

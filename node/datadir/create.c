@@ -16,6 +16,7 @@
 #include "node/datadir/joined.h"
 #include "storage/encryption/aead.h"
 #include "storage/raftlog/raftlog.h"
+#include "storage/state/erasure/erasure_state.h"
 
 static uint64_t generate_id(void)
 {
@@ -28,45 +29,95 @@ static uint64_t generate_id(void)
 
 /* ---- Identity ---- */
 
-static void describe_self(const struct sr_create *create, Strongroom__MemberInfo *ret)
+static void describe_member(const struct sr_config_member *member, uint64_t id,
+                            Strongroom__MemberInfo *ret)
 {
-    const struct sr_config_member *own = sr_config_self(create->config);
     strongroom__member_info__init(ret);
-    ret->id = create->member_id;
-    ret->name = own->name;
-    ret->zone = own->zone;
-    ret->region = sr_config_region(own);
-    ret->peer_address = own->peer_address;
-    ret->client_urls = own->client_urls;
-    ret->n_client_urls = own->client_urls_count;
+    ret->id = id;
+    ret->name = member->name;
+    ret->zone = member->zone;
+    ret->region = sr_config_region(member);
+    ret->peer_address = member->peer_address;
+    ret->client_urls = member->client_urls;
+    ret->n_client_urls = member->client_urls_count;
     ret->voter = true;
-    ret->feature_level = create->config->cluster.max_feature_level;
 }
 
-/* Writes DIR/joined, and keeps the packed membership for the state. Removed IDs stay removed. */
-static int write_identity(struct sr_create *create, const Strongroom__Membership *previous,
+/* Describes the other configured members in @ret, and returns their number. This node is a voter,
+ * so if it is configured as a standby, the regions swap their roles as in a switchover. */
+static size_t reserve_slots(const struct sr_config *config,
+                            Strongroom__MemberInfo ret[SR_MEMBERS_MAX])
+{
+    const struct sr_config_member *own = sr_config_self(config);
+    size_t count = 0;
+    for (unsigned i = 0; i < config->cluster.members_count; i++) {
+        const struct sr_config_member *member = &config->cluster.members[i];
+        if (member != own) {
+            Strongroom__MemberInfo *slot = &ret[count++];
+            describe_member(member, generate_id(), slot);
+            slot->standby = own->standby ? slot->region[0] != 0 &&
+                                               strcmp(slot->region, sr_config_region(own)) != 0
+                                         : member->standby;
+            slot->voter = !slot->standby;
+        }
+    }
+    return count;
+}
+
+/* Lists the clusters that @from descends from, and then @from itself. Returns their number. */
+static size_t list_previous(const struct sr_create_source *from,
+                            uint64_t ret[SR_PREVIOUS_CLUSTERS_MAX + SR_PROMOTIONS_MAX + 1])
+{
+    const Strongroom__Membership *membership = from->membership;
+    const Strongroom__Lineage *lineage = membership != NULL ? membership->lineage : NULL;
+    size_t count = 0;
+    for (size_t i = 0; membership != NULL && i < membership->n_previous_clusters; i++) {
+        ret[count++] = membership->previous_clusters[i];
+    }
+    ret[count] = from->cluster_id;
+    for (size_t i = 0; lineage != NULL && i < lineage->n_promotions && i < SR_PROMOTIONS_MAX; i++) {
+        ret[count++] = lineage->promotions[i]->from_cluster_id;
+        ret[count] = lineage->promotions[i]->cluster_id;
+    }
+    return count + (from->cluster_id != 0);
+}
+
+/* Writes DIR/joined, and keeps the packed membership for the state. Removed IDs stay removed. The
+ * lineage is not inherited, because no member of the old cluster may follow the new one. */
+static int write_identity(struct sr_create *create, const struct sr_create_source *from,
                           struct sr_err *err)
 {
     Strongroom__JoinReply joined = STRONGROOM__JOIN_REPLY__INIT;
     Strongroom__Membership membership = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__MemberInfo self;
-    Strongroom__MemberInfo *members[] = {&self};
-    describe_self(create, &self);
+    Strongroom__MemberInfo slots[SR_MEMBERS_MAX];
+    Strongroom__MemberInfo *reserved[SR_MEMBERS_MAX];
+    uint64_t previous[SR_PREVIOUS_CLUSTERS_MAX + SR_PROMOTIONS_MAX + 1];
+    size_t previous_count = list_previous(from, previous);
+    describe_member(sr_config_self(create->config), create->member_id, &self);
+    self.feature_level = create->config->cluster.max_feature_level;
     membership.epoch = 1;
-    membership.members = members;
+    membership.members = (Strongroom__MemberInfo *[]){&self};
     membership.n_members = 1;
-    if (previous != NULL) {
-        membership.epoch = previous->epoch + 1;
-        membership.removed = previous->removed;
-        membership.n_removed = previous->n_removed;
+    membership.reserved = reserved;
+    membership.n_reserved = reserve_slots(create->config, slots);
+    for (size_t i = 0; i < membership.n_reserved; i++) {
+        reserved[i] = &slots[i];
+    }
+    membership.reserved_until_ms = create->origin.time_ms + SR_RESERVED_HOURS * UINT64_C(3600000);
+    membership.n_previous_clusters =
+        previous_count < SR_PREVIOUS_CLUSTERS_MAX ? previous_count : SR_PREVIOUS_CLUSTERS_MAX;
+    membership.previous_clusters = previous + previous_count - membership.n_previous_clusters;
+    if (from->membership != NULL) {
+        membership.epoch = from->membership->epoch + 1;
+        membership.removed = from->membership->removed;
+        membership.n_removed = from->membership->n_removed;
     }
     joined.cluster_id = create->cluster_id;
     joined.member_id = create->member_id;
     joined.membership = &membership;
-    if (previous != NULL && previous->epoch > 0) {
-        size_t size = strongroom__membership__get_packed_size(&membership);
-        strongroom__membership__pack(&membership, sr_buf_extend(&create->membership, size));
-    }
+    size_t size = strongroom__membership__get_packed_size(&membership);
+    strongroom__membership__pack(&membership, sr_buf_extend(&create->membership, size));
     int status = sr_joined_write(create->path, &joined, err);
     return status == SR_OK ? sr_joined_apply(create->config, &joined, err) : status;
 }
@@ -100,7 +151,7 @@ static struct sr_audit_origin origin_of(const struct sr_config *config)
 }
 
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
-                    const struct sr_destination *dest, const Strongroom__Membership *previous,
+                    const struct sr_destination *dest, struct sr_create_source from,
                     struct sr_err *err)
 {
     *create = (struct sr_create){.config = config,
@@ -119,7 +170,7 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
         return status;
     }
     config->data_dir = create->path;
-    status = write_identity(create, previous, err);
+    status = write_identity(create, &from, err);
     if (status == SR_OK) {
         sr_log_single_voter_configuration(create->member_id, &create->configuration);
         status = sr_datadir_open(config, &create->dir, err);
@@ -156,7 +207,8 @@ static int finish_state(const struct sr_create *create, struct sr_store_point *r
     struct sr_store *store = NULL;
     int status = sr_store_open(&options, &store, err);
     if (status == SR_OK) {
-        status = sr_audit_record_origin(store, &create->origin, err);
+        status = create->bump > 0 ? sr_store_skip_offline(store, create->bump, err) : SR_OK;
+        status = status == SR_OK ? sr_audit_record_origin(store, &create->origin, err) : status;
         sr_store_point(store, ret);
         sr_store_close(store);
     }

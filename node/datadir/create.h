@@ -22,6 +22,18 @@
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/audit/audit_offline.h"
 
+/* How long the slots of the other configured members stay reserved (decision 0121). */
+#define SR_RESERVED_HOURS 24
+#define SR_CREATE_JOIN_HINT                                                                        \
+    "the other nodes of cluster.members join it if they start with an empty data_dir within 24 "   \
+    "hours"
+
+/* The cluster that the state comes from. */
+struct sr_create_source {
+    uint64_t cluster_id;                      /* as in its state or its backups; 0: it is etcd */
+    const Strongroom__Membership *membership; /* NULL: unknown */
+};
+
 struct sr_create {
     struct sr_config *config;
     const struct sr_destination *dest; /* borrowed */
@@ -29,16 +41,17 @@ struct sr_create {
     uint64_t cluster_id;               /* random */
     uint64_t member_id;                /* random */
     struct sr_audit_origin origin;     /* a "restore" by this process; the caller may amend it */
+    int64_t bump;                      /* revisions that finish skips; the caller may set it */
     struct sr_datadir dir;
     struct sr_buf configuration; /* with this member as the only voter, as libraft encodes it */
-    struct sr_buf membership;    /* packed; empty: the first leader creates it */
+    struct sr_buf membership;    /* packed; it reserves slots for the other configured members */
 };
 
-/* Starts building in dest->work/new, which must not exist. @previous is the membership of the old
- * cluster, or NULL if unknown. The IDs and members of @config are replaced. @dest must outlive
+/* Starts building in dest->work/new, which must not exist. The IDs and members of @config are
+ * replaced. @dest must outlive
  * @create. Always close @create, also after an error. */
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
-                    const struct sr_destination *dest, const Strongroom__Membership *previous,
+                    const struct sr_destination *dest, struct sr_create_source from,
                     struct sr_err *err);
 /* The options for the writer of the state. */
 struct sr_snapshot_writer_options sr_create_writer_options(const struct sr_create *create);

@@ -179,6 +179,19 @@ int sr_destination_check(const struct sr_destination *dest, struct sr_err *err)
     return for_each_entry(dest, dest->path, reject_entry, NULL, err);
 }
 
+int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err)
+{
+    struct sr_destination dest;
+    if (sr_destination_resolve(data_dir, NULL, SR_DESTINATION_RESTORING, &dest, NULL) != SR_OK ||
+        access(dest.work, F_OK) != 0 || sr_destination_check(&dest, NULL) != SR_OK) {
+        return SR_OK;
+    }
+    return sr_err_set(err, SR_REJECTED,
+                      "data_dir is empty, because its restore is not complete: finish strongroom "
+                      "backup restore, or delete %s to abandon it",
+                      dest.work);
+}
+
 /* ---- Ownership ---- */
 
 /* Whether a file's owner may be changed. Another user may have planted a hard link to a foreign

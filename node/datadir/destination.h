@@ -18,6 +18,8 @@
 
 #include "base/err.h"
 
+#define SR_DESTINATION_RESTORING "restoring" /* the operation of `backup restore` */
+
 struct sr_destination {
     char path[PATH_MAX]; /* with symlinks resolved */
     char work[PATH_MAX]; /* for unfinished files, on the same file system */
@@ -34,6 +36,8 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
 /* Checks that the destination is missing or empty, apart from dest->work and entries that the file
  * system creates. SR_EXISTS, SR_IO. */
 int sr_destination_check(const struct sr_destination *dest, struct sr_err *err);
+/* SR_REJECTED: @data_dir is empty and waits for a restore. A node must not bootstrap on it. */
+int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err);
 /* Moves @from, a data directory under dest->work, to the destination. After a crash while a mount
  * point is being filled, no node starts on it. SR_EXISTS, SR_IO. */
 int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err);

@@ -97,7 +97,9 @@ int sr_restore_create(struct sr_restore *restore, struct sr_restored *ret, struc
     struct sr_store_point point = {0};
     int status = clear(restore, err);
     if (status == SR_OK) {
-        status = sr_create_begin(&create, restore->config, restore->dest, NULL, err);
+        status = sr_create_begin(&create, restore->config, restore->dest,
+                                 (struct sr_create_source){.cluster_id = restore->plan->cluster_id},
+                                 err);
     }
     if (status == SR_OK) {
         describe_origin(restore, &create.origin);

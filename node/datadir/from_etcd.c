@@ -13,7 +13,7 @@ int sr_from_etcd_create(struct sr_config *config, const struct sr_destination *d
     struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_from_etcd created = {0};
     struct sr_store_point point = {0};
-    int status = sr_create_begin(&create, config, dest, NULL, err);
+    int status = sr_create_begin(&create, config, dest, (struct sr_create_source){0}, err);
     create.origin.operation = "import";
     if (status == SR_OK) {
         struct sr_import import = {

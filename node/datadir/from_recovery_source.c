@@ -46,7 +46,7 @@ static int make_state(const struct sr_create *create, const struct sr_recovery_s
 }
 
 int sr_recover_create(struct sr_config *config, struct sr_recovery_source *source,
-                      const struct sr_destination *dest, struct sr_recovered *ret,
+                      const struct sr_destination *dest, int64_t bump, struct sr_recovered *ret,
                       struct sr_err *err)
 {
     Strongroom__Membership *previous = NULL;
@@ -54,7 +54,9 @@ int sr_recover_create(struct sr_config *config, struct sr_recovery_source *sourc
     struct sr_store_point point = {0};
     int status = sr_store_membership(source->store, &previous, err);
     if (status == SR_OK) {
-        status = sr_create_begin(&create, config, dest, previous, err);
+        status = sr_create_begin(&create, config, dest,
+                                 (struct sr_create_source){source->cluster_id, previous}, err);
+        create.bump = bump;
     }
     if (status == SR_OK) {
         status = make_state(&create, source, err);

@@ -75,17 +75,6 @@ def read_as_of(node, revision):
     return rejected.value.details()
 
 
-def join(cluster, node, first):
-    """Adds an empty replacement node that joins through @first."""
-    token = node.dir / "token"
-    node.join = {"peers": [first.peer_address], "token_file": token}
-    node.write_config()
-    Runbook(cluster, "add-a-node", node, NAME=node.name, ZONE=node.zone,
-            PEER_ADDRESS=node.peer_address, CLIENT_URL=node.endpoint, CONFIG=node.config_path,
-            TOKEN_FILE=token).run()
-    cluster.nodes.append(node)
-
-
 def run_backup_command(disaster, command, *options):
     """Runs a backup subcommand with only the recovery key and credentials, without the old configuration."""
     ceph = disaster.fleet.s3.ceph
@@ -114,18 +103,19 @@ def test_the_runbook(disaster, record_property):
     cluster.nodes = [first]
 
     def look(number):
-        if number == 4:
-            assert first.data_dir.exists()
-        if number == 6:  # it serves
+        if number == 1:
+            cluster.strongroom("node", "check", "--config", first.config_path)
+        if number == 3:  # it serves
             found_at, records = records_of(first)
             restored = number_in(r"revision (\d+), written at", book.output)
             assert found_at == restored + BUMP
             journal.compare(restored, records)
             for node in others:
-                join(cluster, node, first)
+                node.start()
+                cluster.strongroom("member", "wait", node.name)
+                cluster.nodes.append(node)
 
-    book = Runbook(cluster, "disaster", first, CONFIG=first.config_path, FROM=fleet.s3.url,
-                   RECOVERY_KEY=fleet.recovery_key, NAME=first.name)
+    book = Runbook(cluster, "disaster", first, CONFIG=first.config_path, RECOVERY_KEY=fleet.recovery_key, NAME=first.name)
     book.run(look)
     assert not fleet.recovery_key.exists()
 

@@ -34,13 +34,18 @@ class Initialized:
         self.ports = {port: free_port() for port in ("2379", "2380", "2381")}
         self.page_ports = {i: free_port() for i in (1, 2, 3)}
 
-    def start(self, i):
+    def configure(self, i):
+        """Returns the path of the node's configuration."""
         etc = pathlib.Path(f"r/n{i}").resolve()
         ports = {**self.ports, "2382": self.page_ports[i]}
         text = re.sub(r":(23\d\d)\b", lambda m: f":{ports[m[1]]}", (etc / "strongroom.yaml").read_text())
         text = text.replace("/etc/strongroom", str(etc)).replace("/var/lib/strongroom", f"{etc}/data")
         text = text.replace("0.0.0.0", f"127.0.0.{i}").replace("cluster:\n", "cluster:\n  bootstrap_delay: 0\n")
         (etc / "here").write_text(text + "storage: {disk_reserve_bytes: 1048576}\n")
+        return etc / "here"
+
+    def start(self, i):
+        etc = self.configure(i).parent
         with open(etc / "log", "w") as log:
             process = self.stack.enter_context(subprocess.Popen([STRONGROOMD, "--config", etc / "here"], stderr=log))
         self.stack.callback(process.kill)

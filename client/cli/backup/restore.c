@@ -22,7 +22,7 @@
 #include "client/cli/backup/source.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
-#include "node/datadir/destination.h"
+#include "node/datadir/create.h"
 #include "node/datadir/from_backup.h"
 
 /* How many corrupt archives --salvage skips. More indicate a different problem. */
@@ -60,7 +60,7 @@ static int find_destination(struct restore *restore)
     struct sr_config *config = restore->config;
     const char *path = restore->to != NULL ? restore->to : config->data_dir;
     restore->data_dir = config->data_dir;
-    int status = sr_destination_resolve(path, config->master_key_file, "restoring",
+    int status = sr_destination_resolve(path, config->master_key_file, SR_DESTINATION_RESTORING,
                                         &restore->destination, &restore->err);
     config->data_dir = restore->destination.path;
     return status;
@@ -224,8 +224,8 @@ static void print_created(const struct restore *restore, const struct sr_restore
     output_result(NULL, "  continues    at revision %" PRId64 "%s\n", staged->final_revision,
                   restore->bump > 0 ? ", with the history that the backup has" : "");
     output_result(NULL,
-                  "start strongroomd with %s%s%s, check the records, and then add the other "
-                  "members:\ndocs/operations/disaster.md\n",
+                  "start strongroomd with %s%s%s; " SR_CREATE_JOIN_HINT
+                  ":\ndocs/operations/disaster.md\n",
                   restore->config_path, restore->to != NULL ? " and data_dir: " : "",
                   restore->to != NULL ? restore->destination.path : "");
 }
@@ -352,11 +352,9 @@ static int run_restore(struct command_context *ctx)
     if (source_parse(ctx, &restore.source) != EXIT_DONE) {
         return EXIT_USAGE;
     }
-    if ((restore.source.flags.url == NULL && restore.source.target == NULL) ||
-        (!restore.dry_run &&
-         (restore.config_path == NULL || !option_is_set(ctx, "--recovery-key")))) {
-        return command_usage(ctx,
-                             "--from URL, --recovery-key FILE, and --config FILE are required");
+    if (restore.dry_run ? restore.config_path == NULL && restore.source.flags.url == NULL
+                        : restore.config_path == NULL || !option_is_set(ctx, "--recovery-key")) {
+        return command_usage(ctx, "--recovery-key FILE and --config FILE are required");
     }
     int code =
         restore_cluster(ctx, &restore) == SR_OK
@@ -377,10 +375,11 @@ static int run_restore(struct command_context *ctx)
 const struct command restore_commands[] = {
     COMMAND(
         "backup restore", "", run_restore, "create a new cluster from backups",
-        "Creates the first member of a new cluster from the backups of an old one. Other members "
-        "join it later. The new cluster has a different ID, so no old member can rejoin it. If the "
+        "Creates the first member of a new cluster from the backups of an old one. The other nodes "
+        "of its cluster.members join it when they start with empty data directories. The new "
+        "cluster has a different ID, so no old member can rejoin it. If the "
         "restore is interrupted, run the same command again: it reuses what it has downloaded.\n"
-        "    strongroom backup restore --from URL --recovery-key FILE --config FILE",
+        "    strongroom backup restore --recovery-key FILE --config FILE",
         OPTIONS(
             OPTION("--recovery-key FILE", "a private recovery key of the old cluster"),
             OPTION("--config FILE", "the configuration of the new node, whose data_dir is created"),

@@ -16,7 +16,8 @@
 
 const struct command_option source_options[] = {
     OPTION("--from URL", "location of the backups: s3://BUCKET/PREFIX or file:///DIR"),
-    OPTION("--target NAME", "instead of --from, a target in backup.targets of the configuration"),
+    OPTION("--target NAME", "instead of --from, a target in backup.targets of the configuration "
+                            "(default for a restore: the first)"),
     OPTION("--cluster ID", "the cluster, if the target has backups of several"),
     OPTION("--signed-by FINGERPRINT",
            "ignore backups that another key signed; without it, compare the printed fingerprint"),
@@ -177,6 +178,11 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
 {
     const char *key_path = option_text(ctx, "--recovery-key", NULL);
     source->config = option_is_set(ctx, "--config") ? command_config(ctx) : NULL;
+    const struct sr_config_backup *backup = source->config != NULL ? source->config->backup : NULL;
+    if (source->target == NULL && source->flags.url == NULL && backup != NULL &&
+        backup->targets_count > 0) {
+        source->target = backup->targets[0].name;
+    }
     int status = key_path != NULL ? sr_recovery_private_read(key_path, &source->key, err) : SR_OK;
     while (status == SR_OK && source->count < count) {
         status = source_open_target(source, &source->targets[source->count], err);

@@ -14,6 +14,7 @@
 #include "base/tree.h"
 #include "client/cli/cluster/live_etcd.h"
 #include "client/cli/core/command.h"
+#include "node/datadir/create.h"
 #include "node/datadir/from_etcd.h"
 
 struct import {
@@ -38,7 +39,7 @@ static void print_created(const struct import *import, const struct sr_from_etcd
         "created %s: member %016" PRIx64 " of the new cluster %016" PRIx64
         "\n  contains     %" PRIu64 " versions, up to revision %" PRId64
         "\n  continues    at revision %" PRId64
-        "%s\nstart strongroomd with %s, check the records, and then add the other members\n",
+        "%s\nstart strongroomd with %s; " SR_CREATE_JOIN_HINT "\n",
         import->config->data_dir, created->member_id, created->cluster_id, created->result.versions,
         created->result.revision, created->result.final_revision,
         import->bump > 0 ? ", with all earlier ones compacted" : "", import->config_path);

@@ -35,7 +35,7 @@ struct ca {
 
 static const char installer[] =
     "#!/bin/sh\n"
-    "# usage: sh install.sh NODE, as root, beside the package and the directory NODE\n"
+    "# usage: sh install.sh NODE [--no-start], as root, beside the package and the directory NODE\n"
     "set -eu\n"
     "test -f \"$1/master.key\" || { echo \"$1/master.key is missing\" >&2; exit 1; }\n"
     "test ! -e " ETC "master.key || { echo 'this machine has a master key' >&2; exit 1; }\n"
@@ -48,6 +48,7 @@ static const char installer[] =
     "rm -r \"$1\"\n"
     "runuser -u strongroom -- strongroomd --config " ETC "strongroom.yaml --check ||\n"
     "    { echo 'fix that, then run: systemctl enable --now strongroom' >&2; exit 1; }\n"
+    "test \"${2-}\" != --no-start || exec systemctl enable strongroom\n"
     "systemctl enable --now --no-block strongroom\n";
 
 static struct path join(const char *stem, const char *rest)

@@ -19,7 +19,8 @@
 #include "base/tree.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
-#include "node/datadir/destination.h"
+#include "node/datadir/create.h"
+#include "node/datadir/from_backup.h"
 #include "node/datadir/from_recovery_source.h"
 
 struct recover {
@@ -31,6 +32,7 @@ struct recover {
     size_t source_count; /* the number of --from-dir options */
     size_t opened;       /* how many of them must be closed */
     bool report_only;
+    int64_t bump;
     bool confirmed_gone;               /* --i-know-they-are-gone */
     struct sr_destination destination; /* of data_dir */
     struct sr_err err;
@@ -149,20 +151,19 @@ static int make_cluster(struct recover *recover)
         return status;
     }
     struct sr_recovered created;
-    status =
-        sr_recover_create(recover->config, best, &recover->destination, &created, &recover->err);
+    status = sr_recover_create(recover->config, best, &recover->destination, recover->bump,
+                               &created, &recover->err);
     if (status != SR_OK) {
         return status;
     }
-    output_result(json_pack("{ss so so sI}", "type", "created", "member",
-                            text_json_id(created.member_id), "cluster",
-                            text_json_id(created.cluster_id), "revision",
-                            (json_int_t)created.revision),
-                  "\ncreated %s: member %016" PRIx64 " of the new cluster %016" PRIx64
-                  ", entry %" PRIu64 ", revision %" PRId64
-                  "\nstart strongroomd with %s, check the records, and then add members\n",
-                  recover->config->data_dir, created.member_id, created.cluster_id, created.index,
-                  created.revision, recover->config_path);
+    output_result(
+        json_pack("{ss so so sI}", "type", "created", "member", text_json_id(created.member_id),
+                  "cluster", text_json_id(created.cluster_id), "revision",
+                  (json_int_t)created.revision),
+        "\ncreated %s: member %016" PRIx64 " of the new cluster %016" PRIx64 ", entry %" PRIu64
+        ", revision %" PRId64 "\nstart strongroomd with %s; " SR_CREATE_JOIN_HINT "\n",
+        recover->config->data_dir, created.member_id, created.cluster_id, created.index,
+        created.revision, recover->config_path);
     return SR_OK;
 }
 
@@ -222,6 +223,7 @@ static int run_recover(struct command_context *ctx)
     recover.config_path = option_text(ctx, "--config", NULL);
     recover.config = command_config(ctx);
     recover.report_only = option_is_set(ctx, "--report");
+    recover.bump = option_number(ctx, "--bump", SR_RESTORE_BUMP);
     recover.confirmed_gone = option_is_set(ctx, "--i-know-they-are-gone");
     return recover_cluster(&recover) == SR_OK
                ? EXIT_DONE
@@ -245,6 +247,10 @@ const struct command recover_commands[] = {
                            "remain. DIR=command:TEXT gets the key from a command",
                            .is_required = true, .max_count = SR_MEMBERS_MAX),
                     OPTION("--report", "only print what each directory contains"),
+                    OPTION("--bump N",
+                           "skip N revisions, so that those of lost writes are not reused "
+                           "(default: 1000000000)",
+                           .max = INT64_MAX / 4),
                     OPTION("--i-know-they-are-gone",
                            "continue although an old member appears to be running; if one is, two "
                            "clusters with different data will exist"))),

@@ -34,6 +34,20 @@ int sr_store_flush_offline(struct sr_store *store, struct sr_err *err)
     return sr_store_flush(store, err);
 }
 
+int sr_store_skip_offline(struct sr_store *store, int64_t count, struct sr_err *err)
+{
+    struct sr_state *state = &store->apply;
+    if (count >= INT64_MAX / 2 - state->revision) {
+        return sr_err_set(err, SR_INVALID,
+                          "revision %" PRId64 " would overflow with a bump of %" PRId64,
+                          state->revision, count);
+    }
+    sr_timeline_add_gap(&state->timeline, (struct sr_gap){state->revision, state->revision + count},
+                        &state->compact_revision);
+    state->revision += count;
+    return sr_store_flush_offline(store, err);
+}
+
 int sr_audit_record_origin(struct sr_store *store, const struct sr_audit_origin *origin,
                            struct sr_err *err)
 {

@@ -23,6 +23,7 @@ struct membership_builder {
     Strongroom__AlarmInfo *alarms[SR_ALARMS_MAX];
     uint64_t removed[SR_REMOVED_MAX];
     Strongroom__MemberInfo *leaving[SR_MEMBERS_MAX];
+    Strongroom__MemberInfo *reserved[SR_MEMBERS_MAX];
     Strongroom__MemberInfo member; /* the new version of the member that changes */
     Strongroom__MemberInfo switched[SR_MEMBERS_MAX]; /* those of a switchover */
     Strongroom__AlarmInfo alarm;
@@ -218,6 +219,23 @@ static bool edit_member(struct membership_builder *builder, uint64_t id)
     return true;
 }
 
+/* Cancels the reserved slots that have the name or the address of @member. */
+static void cancel_reserved(struct membership_builder *builder,
+                            const Strongroom__MemberInfo *member)
+{
+    Strongroom__Membership *membership = &builder->membership;
+    size_t kept = 0;
+    for (size_t i = 0; i < membership->n_reserved; i++) {
+        Strongroom__MemberInfo *slot = membership->reserved[i];
+        if (strcmp(slot->name, member->name) != 0 &&
+            strcmp(slot->peer_address, member->peer_address) != 0) {
+            builder->reserved[kept++] = slot;
+        }
+    }
+    membership->reserved = builder->reserved;
+    membership->n_reserved = kept;
+}
+
 static void insert_member(struct membership_builder *builder, const Strongroom__MemberInfo *member)
 {
     sr_check(builder->membership.n_members < SR_MEMBERS_MAX);
@@ -292,6 +310,7 @@ static enum sr_api_error apply_add(struct membership_builder *builder,
     if (is_learner(member) && count_learners(membership) >= SR_LEARNERS_MAX) {
         return SR_API_TOO_MANY_LEARNERS;
     }
+    cancel_reserved(builder, member);
     insert_member(builder, member);
     return SR_API_NONE;
 }
@@ -465,6 +484,7 @@ static enum sr_api_error apply_attributes(struct membership_builder *builder,
     member->client_urls = reported->client_urls;
     member->feature_level = reported->feature_level;
     member->token_hash = (ProtobufCBinaryData){0};
+    cancel_reserved(builder, member);
     member->incarnation = is_first_publish ? reported->incarnation : member->incarnation;
     return SR_API_NONE;
 }
@@ -482,11 +502,26 @@ static bool same_claim(const Strongroom__MemberInfo *a, const Strongroom__Member
            memcmp(a->token_hash.data, b->token_hash.data, a->token_hash.len) == 0;
 }
 
+/* Adds the member @id if a slot is reserved for it (decision 0121). */
+static enum sr_api_error add_if_reserved(struct membership_builder *builder, uint64_t id)
+{
+    for (size_t i = 0; i < builder->membership.n_reserved; i++) {
+        if (builder->membership.reserved[i]->id == id) {
+            return apply_add(builder, builder->membership.reserved[i]);
+        }
+    }
+    return SR_API_NONE;
+}
+
 /* Assigns the slot of an added member to one joining node. Until that node has published itself, it
  * may repeat the request, in case the response was lost. */
 static enum sr_api_error apply_claim(struct membership_builder *builder,
                                      const Strongroom__MemberInfo *reported)
 {
+    enum sr_api_error error = add_if_reserved(builder, reported->id);
+    if (error != SR_API_NONE) {
+        return error;
+    }
     if (!edit_member(builder, reported->id)) {
         return SR_API_MEMBER_NOT_FOUND;
     }
@@ -496,7 +531,7 @@ static enum sr_api_error apply_claim(struct membership_builder *builder,
     if (builder->member.feature_level > 0) {
         return same_claim(&builder->member, reported) ? SR_API_NONE : SR_API_MEMBER_CLAIMED;
     }
-    enum sr_api_error error = apply_attributes(builder, reported);
+    error = apply_attributes(builder, reported);
     builder->member.token_hash = reported->token_hash;
     return error;
 }

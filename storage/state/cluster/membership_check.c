@@ -9,6 +9,7 @@
 #include "proto/member.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/state/cluster/cluster_command.h"
+#include "storage/state/erasure/erasure_state.h"
 
 /* Whether member @i is valid, in order, and differs from those before it. */
 static bool has_valid_member(const Strongroom__Membership *membership, size_t i)
@@ -48,6 +49,17 @@ static bool has_valid_leaving(const Strongroom__Membership *membership, size_t i
     return sr_is_member(member, false) && sr_cluster_member(membership, member->id) == NULL;
 }
 
+static bool has_valid_reserved(const Strongroom__Membership *membership)
+{
+    for (size_t i = 0; i < membership->n_reserved; i++) {
+        if (!sr_is_member(membership->reserved[i], false)) {
+            return false;
+        }
+    }
+    return membership->n_reserved <= SR_MEMBERS_MAX &&
+           membership->n_previous_clusters <= SR_PREVIOUS_CLUSTERS_MAX;
+}
+
 bool sr_membership_is_valid(const Strongroom__Membership *membership)
 {
     size_t voters = 0;
@@ -77,5 +89,5 @@ bool sr_membership_is_valid(const Strongroom__Membership *membership)
             return false;
         }
     }
-    return voters > 0;
+    return voters > 0 && has_valid_reserved(membership);
 }

@@ -13,7 +13,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.admin import wait_blocked
+from harness.admin import wait_blocked, wait_unready
 from harness.backup.restore import BackedUpCluster, listing, write
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import findings
@@ -113,10 +113,25 @@ def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicat
         assert result.returncode == 0, result.stderr
         cluster_ids.add(first.stored_cluster_id())
     assert len(cluster_ids) == 3
-    for node in backed_up.nodes:
-        node.start()
+    # The empty majority starts first.
+    cluster = backed_up.cluster
     for node in others:
-        wait_blocked(node, int(first.stored_cluster_id(), 16))
+        node.start()
+        wait_unready(node, "waiting for all initial members", first.name)
+    first.start()
+    for node in others:
+        cluster.strongroom("member", "wait", node.name, nodes=[first])
+        assert node.stored_cluster_id() == first.stored_cluster_id()
+    wait_equal(cluster.nodes)
+
+    # A slot is claimed once: a voter that loses its data stays out.
+    wiped = others[0]
+    wiped.kill()
+    shutil.rmtree(wiped.data_dir)
+    wiped.start()
+    wait_blocked(wiped, int(first.stored_cluster_id(), 16))
+    wait_for(lambda: "another node has already joined" in first.log(), "the join request to be rejected")
+    assert not (wiped.data_dir / "joined").exists()
 
 
 def test_a_restore_stops_at_the_requested_revision_or_time(backed_up):

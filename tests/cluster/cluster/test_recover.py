@@ -3,6 +3,7 @@
 join."""
 
 import hashlib
+import shutil
 import socket
 import subprocess
 
@@ -15,6 +16,7 @@ from harness.command import findings
 from harness.consistency import everything, wait_equal
 
 KEYS = 300
+BUMP = 1000000000
 
 
 def fingerprint(directory):
@@ -47,7 +49,7 @@ def test_a_new_cluster_is_recovered_from_the_remaining_data(lost_cluster):
     before = [fingerprint(one.data_dir) for one in sources]
     cluster_ids = {first.stored_cluster_id()}
     move(first, "for-a-program")
-    made = findings(recover(cluster, first, sources, "--i-know-they-are-gone", "-o", "json"))["created"]
+    made = findings(recover(cluster, first, sources, "--i-know-they-are-gone", "--bump", "0", "-o", "json"))["created"]
     assert made["revision"] == cluster.before[0]
     cluster_ids.add(first.stored_cluster_id())
     move(first, "recovered")
@@ -81,7 +83,9 @@ def test_a_new_cluster_is_recovered_from_the_remaining_data(lost_cluster):
     cluster.nodes = [first]
     first.start()
     cluster.wait_ready()
-    assert everything(first) == cluster.before
+    assert everything(first) == (cluster.before[0] + BUMP, cluster.before[1])
+    assert cluster.etcdctl("get", "k/5", "--rev", str(cluster.before[0]), "--print-value-only").stdout == "value 5\n"
+    assert "compacted" in cluster.etcdctl("get", "k/5", "--rev", str(cluster.before[0] + 1), check=False).stderr
     cluster.put("after", "1")
     assert cluster.get("after") == "1"
     assert cluster.get("k/5") == "value 5"
@@ -96,7 +100,7 @@ def test_a_new_cluster_is_recovered_from_the_remaining_data(lost_cluster):
     # A member of the old cluster is rejected.
     second.start()
     wait_for(lambda: 'reason="cluster id' in first.log(), "the old member to be rejected")
-    assert everything(first)[0] == cluster.before[0] + 1
+    assert everything(first)[0] == cluster.before[0] + BUMP + 1
     second.kill()
 
     # New members need data from before the new log, so they receive a snapshot.
@@ -151,6 +155,13 @@ def test_the_most_recent_source_is_used(cluster):
     cluster.wait_ready()
     assert cluster.get("late") == "2"
     assert cluster.get("early") == "1"
+
+    # An emptied node joins with its unchanged configuration.
+    shutil.rmtree(second.data_dir)
+    second.start()
+    cluster.nodes.append(second)
+    cluster.strongroom("member", "wait", second.name)
+    assert cluster.get("late", nodes=[second]) == "2"
 
 
 def test_an_unreadable_source_is_reported(lost_cluster):

@@ -20,15 +20,15 @@ def listing(directory):
 
 
 class BackedUpCluster:
-    """A three-node cluster that backs up to a directory, and can be destroyed and restored."""
+    """A cluster that backs up to a directory, and can be destroyed and restored."""
 
-    def __init__(self, path):
+    def __init__(self, path, size=3, standbys=0):
         self.path = path
         self.target = path / "target"
         self.target.mkdir()
         self.url = f"file://{self.target}"
         self.key = path / "recovery.key"
-        self.cluster = Cluster(path, 3)
+        self.cluster = Cluster(path, size, standbys=standbys)
         public = path / "recovery.pub"
         made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
                               capture_output=True, text=True)

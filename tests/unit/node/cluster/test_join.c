@@ -308,10 +308,35 @@ static void every_flipped_byte_is_found(void **state)
     close(fd);
 }
 
+static void a_reserved_slot_matches_until_it_expires(void **state)
+{
+    (void)state;
+    struct record made;
+    struct sr_err err = {0};
+    Strongroom__MemberInfo *slots[2 * SR_MEMBERS_MAX];
+    make_record(&made);
+    made.members[2].token_hash.len = 0;
+    made.record.n_members = 2;
+    made.record.reserved = &made.pointers[2];
+    made.record.n_reserved = 1;
+    made.record.reserved_until_ms = 1000;
+    Strongroom__JoinRequest request = request_of("n3", "c", "n3:1", "");
+    Strongroom__JoinRequest other = request_of("n4", "c", "n3:1", "");
+    struct sr_join_client named = {.has_name = true};
+    Strongroom__Membership all = sr_join_slots(&made.record, 999, slots);
+    assert_int_equal(all.n_members, 3);
+    assert_int_equal(sr_join_match(&all, &request, &named, &err), 2);
+    assert_int_equal(sr_join_match(&all, &request, &(struct sr_join_client){0}, &err), 3);
+    assert_int_equal(sr_join_match(&all, &other, &named, &err), 3);
+    all = sr_join_slots(&made.record, 1000, slots);
+    assert_int_equal(sr_join_match(&all, &request, &named, &err), all.n_members);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_reserved_slot_matches_until_it_expires),
         cmocka_unit_test(a_slot_is_found_by_token_or_address),
         cmocka_unit_test(a_mismatch_is_rejected_with_the_reason),
         cmocka_unit_test(a_joined_node_may_repeat_its_request),

@@ -6,6 +6,7 @@
 #include "tests/unit/storage/cluster_commands.h"
 
 #include "proto/limits.h"
+#include "storage/state/cluster/cluster_command.h"
 
 enum { NO_SPACE = 1, CORRUPT = 2 };
 
@@ -94,6 +95,42 @@ static void a_member_slot_has_no_name_until_it_is_claimed(void **state)
     applied(fixture, claim_member(member(4, "d", true, 2)));
     assert_membership(fixture, "epoch 3: 1 n1/a V2, 2 n2/b V2, 3 n3/c V2, 4 n4/d V2");
     apply_fails(fixture, claim_member(member(4, "d", true, 2)), SR_API_MEMBER_CLAIMED);
+}
+
+/* Replaces *@membership with the result of @command. */
+static enum sr_api_error execute(Strongroom__Membership **membership, Strongroom__Command *command)
+{
+    struct sr_buf packed = {0};
+    enum sr_api_error error = sr_cluster_execute(*membership, command->cluster, 1, &packed);
+    if (packed.size > 0) {
+        *membership = unpack_response(&packed, &strongroom__membership__descriptor);
+        assert_true(sr_membership_is_valid(*membership));
+    }
+    sr_buf_close(&packed);
+    return error;
+}
+
+static void a_reserved_slot_is_claimed_once_unless_it_is_canceled(void **state)
+{
+    (void)state;
+    Strongroom__Membership restored = STRONGROOM__MEMBERSHIP__INIT;
+    Strongroom__Membership *now = &restored;
+    restored.epoch = 1;
+    restored.members = (Strongroom__MemberInfo *[]){member(1, "a", true, 2)};
+    restored.n_members = 1;
+    restored.reserved =
+        (Strongroom__MemberInfo *[]){member(2, "b", true, 0), member(3, "c", true, 0)};
+    restored.n_reserved = 2;
+    assert_int_equal(execute(&now, claim_member(member(2, "b", true, 2))), SR_API_NONE);
+    assert_true(now->n_members == 2 && now->members[1]->voter && now->n_reserved == 1);
+    assert_int_equal(execute(&now, claim_member(member(2, "b", true, 2))), SR_API_MEMBER_CLAIMED);
+    assert_int_equal(execute(&now, remove_member(2)), SR_API_NONE);
+    assert_int_equal(execute(&now, claim_member(member(2, "b", true, 2))), SR_API_MEMBER_NOT_FOUND);
+
+    Strongroom__MemberInfo *replacement = member(4, "c", true, 0);
+    replacement->name = text_of("n3");
+    assert_int_equal(execute(&now, add_member(replacement)), SR_API_NONE);
+    assert_int_equal(execute(&now, claim_member(member(3, "c", true, 2))), SR_API_MEMBER_NOT_FOUND);
 }
 
 static void a_member_slot_is_claimed_once_with_a_unique_name(void **state)
@@ -658,6 +695,7 @@ int main(void)
         commands_test(members_are_kept_sorted_by_id),
         commands_test(a_member_slot_has_no_name_until_it_is_claimed),
         commands_test(a_member_slot_is_claimed_once_with_a_unique_name),
+        commands_test(a_reserved_slot_is_claimed_once_unless_it_is_canceled),
         commands_test(a_claim_can_be_repeated_with_the_same_token),
         commands_test(invalid_additions_are_rejected),
         commands_test(the_counts_are_bounded),
