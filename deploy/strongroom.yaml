@@ -102,6 +102,9 @@ cluster:
   # Up to 64 common names that may seal this node; never the name of a node. Default: the names in
   # administrators. Without either list, no client can seal it.
   # sealers: [security-officer]
+  # Up to 64 common names that may promote this node's region to a new cluster, which stops the old one
+  # for good (docs/operations/failover.md). Administrators are not included. Default: none.
+  # failover_operators: [failover]
   # How many zones the cluster must be able to lose, 1 to 4. Membership changes and drains that would
   # reduce the tolerance below this are rejected unless they are forced.
   zone_failure_tolerance: 1

@@ -2,7 +2,7 @@
  *
  * strongroomd: one node of a Strongroom cluster. It reads the configuration, joins or bootstraps
  * the cluster if its data directory is empty, and runs the node until it is stopped or fails. A
- * node that has fetched a snapshot starts again in the same process.
+ * node that has fetched a snapshot, or takes part in a promotion, starts again in the same process.
  */
 #include <getopt.h>
 #include <signal.h>
@@ -93,7 +93,7 @@ static void print_help(void)
          "  --help          print this help\n"
          "\n"
          "Exit codes: 0 stopped on request, 1 failed (see the last log line),\n"
-         "2 invalid usage or configuration, 3 removed from the cluster: do not restart it,\n"
+         "2 invalid usage or configuration, 3 removed or superseded: do not restart it,\n"
          "4 data corruption: rebuild this node from its peers,\n"
          "5 disk failure: find the cause before restarting,\n"
          "6 its log conflicts with the leader's: keep its data, it may be the last copy.");
@@ -149,6 +149,10 @@ static int exit_code(const char *what, const struct sr_err *err)
     const char *hint = NULL;
     if (err->status == SR_REMOVED) {
         code = EXIT_REMOVED;
+    } else if (err->status == SR_SUPERSEDED) {
+        code = EXIT_REMOVED;
+        hint = "review its last writes with strongroom node export-lost, and make it a standby of "
+               "the new cluster with strongroom node rebuild: see docs/operations/failover.md";
     } else if (err->status == SR_CORRUPT) {
         code = EXIT_CORRUPT;
         hint = "this node's data is corrupt: rebuild it from its peers with strongroom node "
@@ -227,7 +231,7 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
     int code = status == SR_OK ? EXIT_STOPPED : exit_code("stopped serving", &err);
     running = NULL;
     if (*ret_restart) {
-        sr_systemd_notify("STATUS=installing a snapshot");
+        sr_systemd_notify("STATUS=restarting");
     } else {
         sr_systemd_stopping(config->client.drain_timeout_ms);
     }

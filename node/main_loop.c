@@ -44,7 +44,7 @@ static bool propose_audit(void *arg, const char *operation, const char *detail)
     struct sr_node *node = arg;
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
-    return info.leader != 0 && !node->stop_requested &&
+    return info.leader != 0 && !node->stop_requested && !node->is_detached &&
            sr_proposer_audit(node->proposer, operation, detail, node->pages.node_name,
                              RECORD_TIMEOUT_MS) == SR_API_NONE;
 }

@@ -32,6 +32,7 @@
 #include "node/shutdown.h"
 #include "node/snapshot/snapshots.h"
 #include "node/storage.h"
+#include "proto/lineage.h"
 
 /* Called on any thread when a component fails. The first failure stops the node. */
 static void on_failure(void *arg, const struct sr_err *err)
@@ -87,7 +88,7 @@ static int open_storage(struct sr_node *node, struct sr_err *err)
     node->store = storage.store;
     node->log = storage.log;
     node->log_state = storage.log_state;
-    return status;
+    return status == SR_OK ? sr_node_resolve_lineage(node, err) : status;
 }
 
 static int open_client_loops(struct sr_node *node, struct sr_err *err)
@@ -141,6 +142,8 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
     struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)};
     struct sr_consensus_options options = {
         .cluster_id = node->dir.current_cluster_id,
+        .lineage = node->dir.lineage->lineage,
+        .is_detached = node->is_detached,
         .self = node->dir.member_id,
         .peer_listen = config->peer.listen,
         .peer_tls = &tls,
@@ -160,6 +163,7 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
         .log_retention_entries = config->raft.log_retention_entries,
         .joins = config->cluster.joined,
         .on_failure = on_failure,
+        .on_successor = sr_node_on_successor,
         .on_bulk = on_bulk,
         .on_snapshot_needed = on_snapshot_needed,
         .arg = node,
@@ -297,6 +301,7 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
     node->dir.lock_fd = -1;
     sr_check(sem_init(&node->wake, 0, 0) == 0);
     sr_check(pthread_mutex_init(&node->reload_mutex, NULL) == 0);
+    sr_check(pthread_mutex_init(&node->failover_mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->defragment.mutex, NULL) == 0);
     pthread_mutex_lock(&node->reload_mutex);
     int status = start_components(node, err);
@@ -321,6 +326,13 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
 int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
 {
     sr_node_main_loop(node);
+    if (atomic_load(&node->failure) == FAILURE_KNOWN && node->failed.status == SR_SUPERSEDED) {
+        sr_log(SR_LOG_WARN, "failover", "the cluster has a successor; stopped serving",
+               "reason=\"%s\"", node->failed.text);
+        int status = sr_node_record_successor(node, err);
+        *ret_restart = status == SR_OK; /* startup decides whether this node follows it */
+        return status == SR_OK ? SR_OK : sr_err_prefix(err, "record the successor of the cluster");
+    }
     if (atomic_load(&node->failure) == FAILURE_KNOWN) {
         *err = node->failed;
         if (err->status == SR_CORRUPT) {
@@ -392,6 +404,8 @@ void sr_node_stop(struct sr_node *node)
     sr_datadir_close(&node->dir);
     sr_initial_members_close(&node->initial_members);
     pthread_mutex_destroy(&node->reload_mutex);
+    sr_lineage_free(node->successor);
+    pthread_mutex_destroy(&node->failover_mutex);
     pthread_mutex_destroy(&node->defragment.mutex);
     sem_destroy(&node->wake);
     sr_free(node);

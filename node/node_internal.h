@@ -63,8 +63,11 @@ struct sr_node {
     atomic_bool stop_requested;
     atomic_bool drain_requested; /* the stop was requested through the API, not by a signal */
     atomic_bool reload_requested;
-    atomic_bool stopping;   /* read by the admin port */
-    atomic_bool restarting; /* a snapshot is here, and the next start installs it */
+    atomic_bool stopping;           /* read by the admin port */
+    atomic_bool restarting;         /* the next start installs a snapshot, or promotes this node */
+    pthread_mutex_t failover_mutex; /* serializes changes of DIR/lineage */
+    atomic_bool is_detached;        /* as in that file */
+    _Atomic(Strongroom__Lineage *) successor; /* once consensus has reported one; owned */
     struct sr_defragment_queue defragment;
     atomic_bool reencrypted; /* shut down and restart with the re-encrypted state */
     atomic_int failure;      /* enum failure_state */
@@ -90,6 +93,17 @@ void sr_node_main_loop(struct sr_node *node);
 /* Spools an audit event. A failure is only logged, because it must not prevent a certificate from
  * being revoked. Blocks, so not on an event loop. */
 void sr_node_audit(struct sr_node *node, const char *operation, const char *text);
+
+/* ---- failover.c ---- */
+
+/* Runs sr_failover_start, with the promotion that the previous run of the node has requested. */
+int sr_node_resolve_lineage(struct sr_node *node, struct sr_err *err);
+/* The callbacks of struct sr_api_env and struct sr_consensus_options. @arg: the node. */
+int sr_node_detach(void *arg, bool is_detached, const char *actor, struct sr_err *err);
+bool sr_node_promote(void *arg, const struct sr_promotion_request *request);
+void sr_node_on_successor(void *arg, const Strongroom__Lineage *lineage);
+/* Durably records the successor for the next start. Main thread. SR_IO, SR_NO_SPACE. */
+int sr_node_record_successor(struct sr_node *node, struct sr_err *err);
 
 /* ---- tls.c ---- */
 

@@ -159,7 +159,8 @@ static int check_data(struct sr_err *first, struct sr_config *config, enum sr_pr
     }
     sr_master_keys_free(master_keys);
     if (dir.keyring != NULL && depth == SR_PREFLIGHT_STORAGE && !sr_datadir_is_locked(dir.path) &&
-        sr_storage_check(config, &dir, &err) != SR_OK) {
+        (sr_datadir_read_lineage(&dir, &err) != SR_OK ||
+         sr_storage_check(config, &dir, &err) != SR_OK)) {
         found += report(first, "data_dir", err.text);
     }
     sr_datadir_close(&dir);

@@ -133,6 +133,7 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
     const struct sr_config *config = node->config;
     *ret = (struct sr_api_env){
         .cluster_id = node->dir.current_cluster_id,
+        .lineage = node->dir.lineage->lineage,
         .member_id = node->dir.member_id,
         .members = node->initial_members.members,
         .config = config,
@@ -161,6 +162,9 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
         .reload = reload,
         .seal = seal,
         .sealing = sr_seal_flag(),
+        .detach = sr_node_detach,
+        .is_detached = &node->is_detached,
+        .promote = sr_node_promote,
         .certificates = node->certificates,
         .prefetches = true,
         .watch_metrics = &node->watch_metrics,

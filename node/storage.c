@@ -13,6 +13,7 @@
 #include "node/datadir/install.h"
 #include "node/datadir/needs_check.h"
 #include "node/datadir/scrub_file.h"
+#include "node/failover/startup.h"
 #include "proto/budgets.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -102,6 +103,11 @@ int sr_storage_check(const struct sr_config *config, const struct sr_datadir *di
     if (status == SR_OK) {
         status = sr_log_check(storage.log, &storage.log_state,
                               sr_store_durable_index(storage.store), err);
+    }
+    if (status == SR_OK) {
+        status = sr_failover_check(
+            dir, &(struct sr_failover_storage){storage.store, storage.log, &storage.log_state},
+            err);
     }
     status = status == SR_OK && needs_check ? sr_scrub_all(storage.store, err) : status;
     sr_raftlog_close(storage.log);

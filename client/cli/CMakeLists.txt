@@ -7,6 +7,7 @@ add_executable(strongroom
     backup/backup.c backup/print.c backup/restore.c backup/restore_print.c backup/restore_test.c backup/source.c
     backup/verify.c
     cluster/drain.c cluster/import_etcd.c cluster/init.c cluster/init_files.c cluster/live_etcd.c cluster/member.c
+    cluster/promote.c
     cluster/record_policy.c cluster/recover.c cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
@@ -17,13 +18,13 @@ add_executable(strongroom
     lock/child.c lock/lock.c lock/supervisor.c
     maintenance/check.c maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
     maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c maintenance/rebuild.c
-    maintenance/unseal.c
+    maintenance/export_lost.c maintenance/unseal.c
     proxy/listener.c proxy/proxy.c proxy/server.c
     rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c
     util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c
     watch/watch.c)
 target_link_libraries(strongroom PRIVATE
-    strongroom_static sr_proto sr_cluster
+    strongroom_static sr_proto sr_cluster sr_failover
     sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl
     PkgConfig::libarchive PkgConfig::libcurl PkgConfig::libdw)
 set_target_properties(strongroom PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/client)

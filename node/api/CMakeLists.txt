@@ -11,6 +11,7 @@ strongroom_library(sr_api
         cluster/admin.c cluster/member_changes.c cluster/members.c cluster/members_view.c
         encryption/rotation.c
         erasure/erasure.c
+        failover/failover.c
         history/history.c
         kv/kv.c kv/range_stream.c
         lease/keepalive.c lease/lease.c
@@ -19,4 +20,4 @@ strongroom_library(sr_api
         maintenance/node.c
         watch/interval_tree.c watch/watch.c watch/watch_group.c watch/watch_history.c watch/watch_index.c
         watch/watch_live.c watch/watcher.c
-    LINK sr_archive sr_backup_policy sr_cluster sr_etcd PkgConfig::libargon2 PkgConfig::libcrypt)
+    LINK sr_archive sr_backup_policy sr_cluster sr_etcd sr_failover PkgConfig::libargon2 PkgConfig::libcrypt)

@@ -10,6 +10,7 @@
 #include "node/api/cluster/cluster.h"
 #include "node/api/encryption/encryption.h"
 #include "node/api/erasure/erasure.h"
+#include "node/api/failover/failover.h"
 #include "node/api/history/history.h"
 #include "node/api/kv/kv.h"
 #include "node/api/lease/lease.h"
@@ -33,6 +34,7 @@ static const struct api_service *const services[] = {&api_kv_service,
                                                      &api_backup_service,
                                                      &api_encryption_service,
                                                      &api_history_service,
+                                                     &api_failover_service,
                                                      NULL};
 
 static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command,

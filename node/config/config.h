@@ -68,6 +68,8 @@ struct sr_config {
         unsigned preferred_zones_count;
         char **administrators; /* identities that may change the cluster; empty: all */
         unsigned administrators_count;
+        char **failover_operators; /* identities that may promote a region; empty: none */
+        unsigned failover_operators_count;
         char **sealers; /* identities that may seal; empty: the listed administrators */
         unsigned sealers_count;
         unsigned zone_failure_tolerance;

@@ -205,6 +205,7 @@ static const struct sr_config_key config_keys[] = {
     OPTIONAL("cluster.join", cluster.join, OF_STRUCT(sr_config_join, join_keys)),
     LIST("cluster.preferred_zones", cluster.preferred_zones, OF(name), 1, SR_MEMBERS_MAX, RELOAD),
     LIST("cluster.administrators", cluster.administrators, OF(NULL), 1, SR_ADMINISTRATORS_MAX, RELOAD),
+    LIST("cluster.failover_operators", cluster.failover_operators, OF(NULL), 1, SR_ADMINISTRATORS_MAX, RELOAD),
     LIST("cluster.sealers", cluster.sealers, OF(NULL), 1, SR_ADMINISTRATORS_MAX, RELOAD),
     NUMBER("cluster.zone_failure_tolerance", cluster.zone_failure_tolerance, 1, 4, 1, RELOAD),
     DURATION("cluster.bootstrap_delay", cluster.bootstrap_delay_ms, 0, 10 * MINUTE, 5 * SECOND),

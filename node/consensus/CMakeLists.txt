@@ -4,7 +4,7 @@ strongroom_library(sr_applier
     SOURCES result.c applier.c compaction_pacer.c
     LINK sr_state)
 strongroom_library(sr_consensus
-    SOURCES consensus.c truncate.c hash_reports.c loop.c membership.c env.c writer.c
+    SOURCES consensus.c successor.c truncate.c hash_reports.c loop.c membership.c env.c writer.c
     LINK sr_consensus_core sr_peer sr_applier)
 # Uses consensus only through its headers; the daemon links it.
 strongroom_library(sr_proposer

@@ -16,10 +16,12 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/consensus/core/log_start.h"
 #include "node/consensus/loop.h"
 #include "node/net/loop_heartbeat.h"
 #include "proto/budgets.h"
 #include "proto/limits.h"
+#include "proto/lineage.h"
 
 /* ---- events from other threads and from peer links ---- */
 
@@ -37,6 +39,8 @@ static void on_frame(void *arg, uint64_t member, const struct sr_frame *frame)
         sr_consensus_membership_received(consensus, member, frame->envelope->members->membership);
     } else if (frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_HASH_REPORT) {
         sr_consensus_hashes_received(consensus, member, frame->envelope->hash_report);
+    } else if (frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_SUPERSEDED) {
+        sr_consensus_successor_received(consensus, frame->envelope->superseded);
     } else {
         sr_core_receive(consensus->core, member, frame);
     }
@@ -87,6 +91,8 @@ static int start_core(struct sr_consensus *consensus, const struct sr_consensus_
         .standbys = standbys,
         .member_count = options->member_count,
         .joins = options->joins,
+        .promotion = sr_log_promotion(options->lineage),
+        .is_detached = options->is_detached,
         .rollback_timeout_ms = options->rollback_timeout_ms,
         .election_timeout_ms = options->election_timeout_ms,
         .commit_delay_ms = options->commit_delay_ms,
@@ -114,6 +120,7 @@ static int open_peers(struct sr_consensus *consensus, const struct sr_consensus_
     struct sr_peers_options peers = {
         .loop = &consensus->loop,
         .cluster_id = options->cluster_id,
+        .lineage = options->lineage,
         .self = options->self,
         .members = members,
         .member_count = options->member_count,
@@ -127,6 +134,7 @@ static int open_peers(struct sr_consensus *consensus, const struct sr_consensus_
                    .on_link = on_link,
                    .on_port_closed = on_port_closed,
                    .on_removed = on_removed,
+                   .on_lineage = sr_consensus_successor_received,
                    .on_bulk = options->on_bulk == NULL ? NULL : on_bulk},
         .arg = consensus,
     };
@@ -215,6 +223,7 @@ static void tear_down(struct sr_consensus *consensus)
     sr_applier_stop(consensus->applier);
     sr_consensus_loop_close(consensus);
     sr_consensus_membership_close(consensus);
+    sr_lineage_free(consensus->successor);
     fail_remaining(consensus);
     sr_mailbox_close(&consensus->proposals);
     sr_mailbox_close(&consensus->reads);
@@ -233,6 +242,7 @@ int sr_consensus_start(const struct sr_consensus_options *options, struct sr_con
     struct sr_consensus *consensus = sr_zalloc(sizeof(*consensus));
     consensus->options = *options;
     consensus->options.members = NULL;
+    consensus->is_detached = options->is_detached;
     consensus->options.peer_tls = NULL;
     if (sr_consensus_loop_open(consensus) != SR_OK) {
         sr_free(consensus);
@@ -287,6 +297,12 @@ bool sr_consensus_step_down(struct sr_consensus *consensus, unsigned timeout_ms)
     atomic_store(&consensus->stepping_down, true);
     sr_consensus_wake(consensus);
     return await_other_leader(consensus, false, timeout_ms);
+}
+
+void sr_consensus_detach(struct sr_consensus *consensus, bool is_detached)
+{
+    atomic_store(&consensus->is_detached, is_detached);
+    sr_consensus_wake(consensus);
 }
 
 void sr_consensus_flush(struct sr_consensus *consensus, uint64_t index)

@@ -42,6 +42,8 @@ struct sr_consensus_address_override {
 
 struct sr_consensus_options {
     uint64_t cluster_id;
+    const Strongroom__Lineage *lineage; /* of that cluster; may be NULL; borrowed */
+    bool is_detached;                   /* see sr_consensus_detach */
     uint64_t self;
     const struct sr_consensus_member *members; /* the initial cluster, sorted by id; copied */
     size_t member_count;
@@ -67,6 +69,9 @@ struct sr_consensus_options {
     /* Reports a fatal error: the node must stop. Called once, on any thread. SR_REMOVED: this node
      * was permanently removed from the cluster. */
     void (*on_failure)(void *arg, const struct sr_err *err);
+    /* Reports a successor of the cluster, just before the failure SR_SUPERSEDED. Called at most
+     * once, on the consensus loop. @lineage is valid during the call. */
+    void (*on_successor)(void *arg, const Strongroom__Lineage *lineage);
     /* Handles an incoming bulk connection on a dedicated thread; see struct sr_peer_events. May be
      * NULL. */
     void (*on_bulk)(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose purpose,
@@ -106,6 +111,12 @@ bool sr_consensus_truncate_log(struct sr_consensus *consensus, uint64_t index);
 /* Retains the entries from @index onward on disk, starting with the next tick. 0 releases the hold.
  * There is only one such hold. Any thread. */
 void sr_consensus_hold(struct sr_consensus *consensus, uint64_t index);
+/* Sets whether this node ignores its peers, for a promotion (decision 0119). Does not wait: poll
+ * sr_consensus_info. Any thread. */
+void sr_consensus_detach(struct sr_consensus *consensus, bool is_detached);
+/* Fails this node with SR_SUPERSEDED, and tells its peers, if @lineage has a successor of its
+ * cluster. The caller has authenticated @lineage, which is copied. Any thread. */
+void sr_consensus_supersede(struct sr_consensus *consensus, const Strongroom__Lineage *lineage);
 /* Stops everything in order, including the applier, and frees @consensus. Blocks. */
 void sr_consensus_stop(struct sr_consensus *consensus);
 

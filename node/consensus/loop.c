@@ -60,6 +60,8 @@ static void on_wake(void *arg)
     if (atomic_load(&consensus->failed)) {
         return; /* the node is about to stop, which fails all pending requests */
     }
+    sr_consensus_successor_take(consensus);
+    sr_core_detach(consensus->core, atomic_load(&consensus->is_detached));
     take_done(consensus);
     sr_core_log_full(consensus->core, atomic_load(&consensus->log_full));
     if (atomic_load(&consensus->stepping_down)) {

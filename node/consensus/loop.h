@@ -89,8 +89,10 @@ struct sr_consensus {
     atomic_bool log_full;
     atomic_bool stepping_down;
     atomic_bool yielding;
-    _Atomic uint64_t move_leader_to; /* 0: no request */
-    atomic_bool stopping;            /* new calls are rejected */
+    atomic_bool is_detached;
+    _Atomic(Strongroom__Lineage *) successor; /* from sr_consensus_supersede; owned */
+    _Atomic uint64_t move_leader_to;          /* 0: no request */
+    atomic_bool stopping;                     /* new calls are rejected */
     atomic_bool failed;
 
     _Atomic uint64_t applied; /* by the storage thread; the loop may not know yet */
@@ -126,6 +128,11 @@ void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t mem
 void sr_consensus_membership_close(struct sr_consensus *consensus);
 /* At startup, finds members that are not in the applied membership yet. */
 void sr_consensus_membership_complete(struct sr_consensus *consensus);
+
+/* successor.c, on the loop */
+/* Handles @lineage, which a member has reported. @arg: the consensus. */
+void sr_consensus_successor_received(void *arg, const Strongroom__Lineage *lineage);
+void sr_consensus_successor_take(struct sr_consensus *consensus);
 
 /* truncate.c, on the loop */
 void sr_consensus_truncate_tick(struct sr_consensus *consensus);

@@ -172,7 +172,7 @@ int sr_create_begin(struct sr_create *create, struct sr_config *config,
     config->data_dir = create->path;
     status = write_identity(create, &from, err);
     if (status == SR_OK) {
-        sr_log_single_voter_configuration(create->member_id, &create->configuration);
+        sr_log_configuration(&create->member_id, 1, &create->configuration);
         status = sr_datadir_open(config, &create->dir, err);
     }
     config->data_dir = data_dir;

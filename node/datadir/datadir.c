@@ -17,7 +17,9 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "node/datadir/format.h"
+#include "node/datadir/joined.h"
 #include "node/datadir/lock.h"
+#include "proto/lineage.h"
 
 static int join_path(char *out, const char *dir, const char *name, struct sr_err *err)
 {
@@ -96,12 +98,27 @@ static int check_identity(const struct sr_datadir *dir, const struct sr_config *
     return SR_OK;
 }
 
+/* A node that joins a promoted cluster needs its current ID before it has any state. */
+static int copy_joined_lineage(const struct sr_datadir *dir, struct sr_err *err)
+{
+    Strongroom__V1__LineageFile file = STRONGROOM__V1__LINEAGE_FILE__INIT;
+    Strongroom__JoinReply *joined = NULL;
+    int status = sr_joined_read(dir->path, &joined, err);
+    if (status == SR_OK) {
+        file.lineage = joined->membership->lineage;
+        status = file.lineage != NULL ? sr_lineage_file_write(dir->path, &file, err) : SR_OK;
+        strongroom__join_reply__free_unpacked(joined, NULL);
+    }
+    return status;
+}
+
 /* Gives a new directory the identity that a join or a completed bootstrap has left in it. */
 static int load_identity(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
     struct sr_bootstrap_state state = {0};
     if (config->cluster.joined && exists(dir->path, "joined")) {
-        return generate_incarnation(&dir->incarnation, err);
+        int status = copy_joined_lineage(dir, err);
+        return status == SR_OK ? generate_incarnation(&dir->incarnation, err) : status;
     }
     int status = sr_bootstrap_file_read(dir->path, &state, err);
     if (status != SR_OK && status != SR_NOT_FOUND) {
@@ -216,11 +233,11 @@ int sr_datadir_open(const struct sr_config *config, struct sr_datadir *ret_dir, 
         (status = sr_datadir_lock(dir.path, &dir.lock_fd, err)) != SR_OK ||
         (status = make_dir(dir.log_path, err)) != SR_OK ||
         (status = make_dir(dir.state_path, err)) != SR_OK ||
-        (status = open_keyring(&dir, config, err)) != SR_OK) {
+        (status = open_keyring(&dir, config, err)) != SR_OK ||
+        (status = sr_datadir_read_lineage(&dir, err)) != SR_OK) {
         sr_datadir_close(&dir);
         return status;
     }
-    dir.current_cluster_id = dir.cluster_id;
     *ret_dir = dir;
     return SR_OK;
 }
@@ -262,6 +279,26 @@ int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *re
     *ret_cluster_id = dir.cluster_id;
     *ret_member_id = dir.member_id;
     return status;
+}
+
+int sr_datadir_read_lineage(struct sr_datadir *dir, struct sr_err *err)
+{
+    Strongroom__V1__LineageFile *file = NULL;
+    int status = sr_lineage_file_read(dir->path, &file, err);
+    if (status == SR_OK) {
+        const Strongroom__Promotion *promotion = sr_lineage_last(file->lineage);
+        dir->current_cluster_id = promotion != NULL ? promotion->cluster_id : dir->cluster_id;
+        sr_lineage_file_free(dir->lineage);
+        dir->lineage = file;
+    }
+    return status;
+}
+
+int sr_datadir_set_lineage(struct sr_datadir *dir, const Strongroom__V1__LineageFile *file,
+                           struct sr_err *err)
+{
+    int status = sr_lineage_file_write(dir->path, file, err);
+    return status == SR_OK ? sr_datadir_read_lineage(dir, err) : status;
 }
 
 int sr_datadir_mark_started(struct sr_datadir *dir, struct sr_err *err)
@@ -309,6 +346,8 @@ void sr_datadir_close(struct sr_datadir *dir)
 {
     sr_keyring_close(dir->keyring);
     dir->keyring = NULL;
+    sr_lineage_file_free(dir->lineage);
+    dir->lineage = NULL;
     if (dir->lock_fd >= 0) {
         close(dir->lock_fd);
         dir->lock_fd = -1;

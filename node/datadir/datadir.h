@@ -13,6 +13,7 @@
  *   DIR/key-uses       how often the active data key has been used (plaintext)
  *   DIR/clock          the reference for the wall clock (node/datadir/clock_guard.h)
  *   DIR/diverged       only after the leader's log conflicted with committed entries: the reason
+ *   DIR/lineage        only after a promotion has begun (node/datadir/lineage_file.h)
  *   DIR/sealed         only while the node is sealed (node/datadir/seal_marker.h)
  *   DIR/restore-test/  the work directory of restore tests (node/backup/restore_test)
  *
@@ -29,6 +30,7 @@
 
 #include "node/config/config.h"
 #include "node/datadir/bootstrap_file.h"
+#include "node/datadir/lineage_file.h"
 #include "storage/encryption/keyring.h"
 
 struct sr_datadir {
@@ -47,6 +49,7 @@ struct sr_datadir {
     bool removed;                   /* the cluster has removed its member: no node may run on it */
     int lock_fd;
     struct sr_keyring *keyring;
+    Strongroom__V1__LineageFile *lineage; /* as of the start of consensus; owned */
 };
 
 /* Creates the directory of @config if it is missing, takes its lock, and gets its bootstrap state,
@@ -72,6 +75,12 @@ int sr_datadir_verify(const struct sr_datadir *dir, const struct sr_config *conf
  * SR_NOT_FOUND, SR_FORMAT, SR_CORRUPT, SR_IO. */
 int sr_datadir_identity(const char *path, uint64_t *ret_cluster_id, uint64_t *ret_member_id,
                         struct sr_err *err);
+/* Reads DIR/lineage into @dir, which sr_datadir_open does too. SR_CORRUPT, SR_IO. */
+int sr_datadir_read_lineage(struct sr_datadir *dir, struct sr_err *err);
+/* Durably replaces DIR/lineage, and then the copy in @dir, into which @file may point. Only while
+ * no other thread uses @dir. SR_IO, SR_NO_SPACE. */
+int sr_datadir_set_lineage(struct sr_datadir *dir, const Strongroom__V1__LineageFile *file,
+                           struct sr_err *err);
 /* Durably records in the format file that the log has been started. */
 int sr_datadir_mark_started(struct sr_datadir *dir, struct sr_err *err);
 /* Durably records in the format file that this member was removed, according to its own log.

@@ -182,6 +182,7 @@ static void handle_hello(struct incoming *incoming, const Strongroom__Hello *hel
     struct rejection rejection;
     struct member *member = link_check_hello(peers, hello, incoming->stream, &rejection);
     if (member == NULL) {
+        link_report_lineage(peers, hello, incoming->stream);
         reject_hello(incoming, hello, &rejection);
         return;
     }

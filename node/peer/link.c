@@ -140,6 +140,7 @@ static void fill_hello(const struct sr_peers *peers, Strongroom__Hello *hello, u
     hello->version = version;
     hello->wall_ms = sr_clock_wall_ms();
     hello->cluster_id = peers->cluster_id;
+    hello->lineage = (Strongroom__Lineage *)(uintptr_t)peers->lineage;
     hello->member_id = peers->self;
     hello->target_id = target;
     hello->format = SR_PEER_FORMAT;
@@ -276,6 +277,22 @@ struct member *link_check_hello(const struct sr_peers *peers, const Strongroom__
         return NULL;
     }
     return member;
+}
+
+/* Members are matched by name, because a machine that has joined the successor has a new ID. */
+void link_report_lineage(const struct sr_peers *peers, const Strongroom__Hello *hello,
+                         const struct sr_stream *stream)
+{
+    if (hello->lineage == NULL || hello->cluster_id == peers->cluster_id ||
+        peers->events.on_lineage == NULL) {
+        return;
+    }
+    for (const struct member *member = peers->members; member != NULL; member = member->next) {
+        if (!member->is_leaving && sr_stream_peer_has_dns_name(stream, member->name)) {
+            peers->events.on_lineage(peers->arg, hello->lineage);
+            return;
+        }
+    }
 }
 
 void link_record_hello(const struct sr_peers *peers, struct member *member,

@@ -180,6 +180,7 @@ static void on_hello_response(struct outgoing *outgoing, const Strongroom__Hello
         return;
     }
     bool is_removed = reports_removal(outgoing, hello);
+    link_report_lineage(peers, hello, outgoing->stream);
     drop_link(outgoing, &err);
     if (is_removed && peers->events.on_removed != NULL) {
         peers->events.on_removed(peers->arg, outgoing->member->id);

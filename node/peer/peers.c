@@ -60,6 +60,7 @@ static struct sr_peers *peers_new(const struct sr_peers_options *options)
     struct sr_peers *peers = sr_zalloc(sizeof(*peers));
     peers->loop = options->loop;
     peers->cluster_id = options->cluster_id;
+    peers->lineage = options->lineage;
     peers->self = options->self;
     peers->feature_level = options->feature_level;
     peers->incarnation = options->incarnation;

@@ -59,6 +59,9 @@ struct sr_peer_events {
     /* The authenticated @member reports that this node was removed from the cluster. May be called
      * more than once. */
     void (*on_removed)(void *arg, uint64_t member);
+    /* A node of another cluster, whose certificate has the name of a member, reports @lineage. It
+     * is not validated, and is valid during the call. May be NULL. */
+    void (*on_lineage)(void *arg, const Strongroom__Lineage *lineage);
     /* Handles a bulk connection from @member, which is 0 for a joining node, of which only the
      * certificate is known. Called on a dedicated thread, which it may block until
      * sr_bulk_is_stopped. @bulk is closed on return. If NULL, all bulk connections are rejected. */
@@ -73,6 +76,7 @@ struct sr_peer_events {
 struct sr_peers_options {
     uv_loop_t *loop;
     uint64_t cluster_id;
+    const Strongroom__Lineage *lineage;   /* sent in each hello; may be NULL; borrowed */
     uint64_t self;                        /* one of members */
     const struct sr_peer_member *members; /* copied */
     size_t member_count;

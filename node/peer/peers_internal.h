@@ -165,6 +165,7 @@ struct incoming {
 struct sr_peers {
     uv_loop_t *loop;
     uint64_t cluster_id;
+    const Strongroom__Lineage *lineage;
     uint64_t self;
     uint32_t feature_level;
     uint64_t incarnation;
@@ -235,6 +236,9 @@ void link_fill_response(const struct sr_peers *peers, Strongroom__Hello *respons
                         const Strongroom__Hello *request);
 /* Whether the protocol format in @hello is supported. Clears or fills @rejection. */
 bool link_check_format(const Strongroom__Hello *hello, struct rejection *rejection);
+/* Passes on the lineage in @hello, if that is from another cluster and has a member's name. */
+void link_report_lineage(const struct sr_peers *peers, const Strongroom__Hello *hello,
+                         const struct sr_stream *stream);
 /* Records the attributes of @member from its accepted @hello. */
 void link_record_hello(const struct sr_peers *peers, struct member *member,
                        const Strongroom__Hello *hello);

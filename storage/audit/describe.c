@@ -76,8 +76,9 @@ static void add_text(struct sr_audit_description *description, const char *name,
 /* Member and lease IDs are printed in hexadecimal. */
 static void add_number(struct sr_audit_description *description, const char *name, uint64_t value)
 {
-    static const char *const ids[] = {"id",       "ID",     "member_id", "memberID",
-                                      "targetID", "remove", "removed",   "promote"};
+    static const char *const ids[] = {
+        "id",      "ID",      "member_id",       "memberID",   "targetID", "remove",
+        "removed", "promote", "from_cluster_id", "cluster_id", "voters",   "others"};
     bool is_id = false;
     for (size_t i = 0; i < sizeof(ids) / sizeof(ids[0]); i++) {
         is_id = is_id || strcmp(name, ids[i]) == 0;

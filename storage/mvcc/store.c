@@ -207,6 +207,7 @@ void sr_store_point(const struct sr_store *store, struct sr_store_point *ret)
         .term = state.term,
         .configuration_index = state.configuration_index,
         .revision = state.revision,
+        .commit_ms = state.timeline.commit_ms,
         .compact_revision = state.compact_revision,
     };
     memcpy(ret->state_hash, state.hash, sizeof(state.hash));

@@ -164,6 +164,7 @@ struct sr_store_point {
     uint64_t term; /* of that entry */
     uint64_t configuration_index;
     int64_t revision;
+    uint64_t commit_ms; /* of that revision, since 1970 */
     int64_t compact_revision;
     struct sr_buf configuration; /* the caller closes it */
     uint8_t state_hash[32];

@@ -3,7 +3,7 @@ strongroom_library(sr_state
         audit/audit_state.c audit/audit_sign.c backup/backup_command.c backup/catalog.c
         backup/backup_secret.c backup/catalog_query.c backup/backup_window.c
         cluster/cluster_response.c cluster/cluster_command.c cluster/membership_check.c
-        cluster/membership.c kv/compare.c entry.c execute.c watch/events.c auth/key_ranges.c
+        cluster/membership.c cluster/promotion.c kv/compare.c entry.c execute.c watch/events.c auth/key_ranges.c
         lease/lease.c lease/lease_access.c lease/lease_read.c open.c system_records.c kv/range.c
         kv/range_sort.c kv/response.c kv/revision.c history/author.c history/time_search.c
         history/versions.c auth/sessions_command.c

@@ -14,6 +14,7 @@
 #include "storage/state/auth/users_state.h"
 #include "storage/state/backup/catalog.h"
 #include "storage/state/cluster/membership.h"
+#include "storage/state/cluster/promotion.h"
 #include "storage/state/erasure/subject_command.h"
 #include "storage/state/erasure/subject_result.h"
 #include "storage/state/kv/command_values.h"
@@ -57,6 +58,12 @@ static int apply_compaction(struct sr_store *store, struct sr_statehash *hash,
     return *ret_error == SR_API_NONE ? sr_compact(store, hash, request->revision, err) : SR_OK;
 }
 
+static bool is_promotion(const Strongroom__Command *command)
+{
+    return command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER &&
+           command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTION;
+}
+
 /* Execute @command. Sets error and revision of @outcome and writes @reply. Fails only if the store
  * fails, or with SR_FORMAT for an operation that this version does not know. */
 static int execute_operation(struct sr_store *store, const Strongroom__Command *command,
@@ -94,8 +101,11 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
                                   &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
-        status = sr_cluster_apply(store, store->apply_context->hash, command->cluster, reply,
-                                  &outcome->error, err);
+        status = is_promotion(command)
+                     ? sr_promotion_apply(store, store->apply_context->hash,
+                                          command->cluster->promotion, &outcome->error, err)
+                     : sr_cluster_apply(store, store->apply_context->hash, command->cluster, reply,
+                                        &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
         status = sr_backup_apply(store, store->apply_context->hash, command->backup,
@@ -230,7 +240,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     store->writer->response_subjects = has_id ? &subjects : NULL;
     int status = execute(store, command, outcome, &reply, err);
     store->writer->response_subjects = NULL;
-    sr_check(store->apply.revision - before <= 1);
+    sr_check(store->apply.revision - before <= 1 || is_promotion(command));
     if (status == SR_OK && outcome->error == SR_API_NONE) {
         (void)sr_reply_fits(&reply);
         outcome->body = reply.buf;

@@ -200,6 +200,8 @@ class Node:
             config["bootstrap_delay"] = f"{self.bootstrap_delay_ms}ms"
         if self.administrators:
             config["administrators"] = self.administrators
+        if self.region:
+            config["failover_operators"] = ["failover"]
         return {**config, "join": self.join} if self.join else config
 
     def write_config(self):
@@ -288,6 +290,8 @@ class Cluster:
         self.primary = list(self.nodes)
         self.secondary = [Node(self, f"s{i + 1}", STANDBY_ZONES[i], "secondary", True) for i in range(standbys)]
         self.nodes += self.secondary
+        if standbys:
+            self.pki.client("failover")
         for node in self.nodes:
             node.write_config()
 

@@ -33,7 +33,8 @@ static const char *add_node(struct plan *plan, const char *text)
         return "HOST is not an IPv6 address, and must not have a port";
     }
     snprintf(node.url_host, sizeof(node.url_host), ipv6 ? "[%s]" : "%s", node.host);
-    if (strcmp(node.name, "operator") == 0 || strcmp(node.name, "root") == 0) {
+    if (strcmp(node.name, "operator") == 0 || strcmp(node.name, "root") == 0 ||
+        strcmp(node.name, "failover") == 0) {
         return "this name is reserved";
     }
     for (size_t i = 0; i < plan->count; i++) {
@@ -228,7 +229,8 @@ const struct command init_commands[] = {
         "generate the configuration, keys, and certificates of a new cluster",
         "Writes DIR/NODE, the contents of /etc/strongroom, for each machine of a new cluster, and "
         "prints the commands that start it. Keep DIR/operator for yourself; its root.crt is the "
-        "administrator's certificate. Authentication, password rules, and the audit log are always "
+        "administrator's certificate, and failover.crt that for `strongroom cluster promote`. "
+        "Authentication, password rules, and the audit log are always "
         "enabled. On a terminal, prompts for the name and the nodes.\n"
         "    strongroom cluster init --name NAME --node NAME,ZONE,HOST... --out DIR",
         OPTIONS(OPTION("--name NAME", "the name of the cluster"),

@@ -125,7 +125,8 @@ static bool write_configuration(const struct plan *plan, const char *name, struc
     fprintf(out,
             "name: \"%s\"\ndata_dir: /var/lib/strongroom\n"
             "encryption:\n  master_key:\n    file: " ETC "master.key\n"
-            "cluster:\n  name: \"%s\"\n  administrators: [root]\n  members:\n",
+            "cluster:\n  name: \"%s\"\n  administrators: [root]\n  failover_operators: "
+            "[failover]\n  members:\n",
             name, plan->name);
     for (const struct machine *node = plan->nodes; node < plan->nodes + plan->count; node++) {
         fprintf(out,
@@ -237,6 +238,7 @@ static bool write_all(const struct plan *plan, struct sr_err *err)
               succeeded(mkdir("operator/monitoring", 0700), plan->out, err) &&
               (plan->ca_key != NULL || certify("operator/ca", "Strongroom CA", NULL, NULL, err)) &&
               certify("operator/root", "root", &ca, NULL, err) &&
+              certify("operator/failover", "failover", &ca, NULL, err) &&
               certify("operator/monitoring/ca", "Strongroom monitoring CA", NULL, NULL, err) &&
               certify("operator/monitoring/client", "monitoring", &monitoring, NULL, err) &&
               keygen_recovery("operator/recovery.key", "operator/recovery.pub", err) == SR_OK &&

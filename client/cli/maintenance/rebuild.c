@@ -27,6 +27,7 @@
 #include "client/cli/rpc/members.h"
 #include "client/cli/util/newfile.h"
 #include "node/config/config.h"
+#include "node/datadir/datadir.h"
 #include "node/datadir/destination.h"
 
 #define JOIN_BYTES_MAX 8192
@@ -75,13 +76,34 @@ static int check_not_last_copy(struct rebuild *rebuild)
                       rebuild->config->data_dir, path);
 }
 
-static int move_aside(struct rebuild *rebuild)
+static bool is_superseded(const char *path, const Members *members)
+{
+    struct sr_datadir dir = {.lock_fd = -1};
+    bool is_found = false;
+    (void)snprintf(dir.path, sizeof(dir.path), "%s", path);
+    if (sr_datadir_identity(path, &dir.cluster_id, &dir.member_id, NULL) == SR_OK &&
+        sr_datadir_read_lineage(&dir, NULL) == SR_OK) {
+        for (size_t i = 0; i < members->n_predecessors; i++) {
+            is_found = is_found || members->predecessors[i] == dir.current_cluster_id;
+        }
+    }
+    sr_datadir_close(&dir);
+    return is_found;
+}
+
+static int move_aside(struct rebuild *rebuild, const Members *members)
 {
     char aside[PATH_MAX];
     int status = sr_destination_move_aside(&rebuild->destination, aside, &rebuild->err);
     if (status == SR_OK && aside[0] != 0) {
         output_result(json_pack("{ss ss}", "done", "moved", "to", aside), "moved    %s to %s\n",
                       rebuild->destination.path, aside);
+        if (is_superseded(aside, members)) {
+            output_warning(
+                "it is from before a failover, and may have writes that the cluster lacks: run "
+                "`strongroom node export-lost --data-dir %s` before you delete it",
+                aside);
+        }
     }
     return status;
 }
@@ -159,8 +181,21 @@ static int remove_old(struct rebuild *rebuild, const Member *old)
     return status == SR_OK ? SR_OK : sr_err_prefix(&rebuild->err, "remove the old member");
 }
 
+/* The role in the configuration is only the initial one, which a failover or switchover changes. */
+static bool is_outside_primary(const struct sr_config_member *self, const Members *members)
+{
+    for (size_t i = 0; self->region != NULL && i < members->n_members; i++) {
+        const Member *member = members->members[i];
+        if (member->desired_role == STRONGROOM__V1__ROLE__VOTER && member->region[0] != 0) {
+            return strcmp(member->region, self->region) != 0;
+        }
+    }
+    return self->standby;
+}
+
 /* Adds a member with the zone and address of the old one, or else of the configuration. */
-static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild, const Member *old)
+static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild,
+                                                        const Members *members, const Member *old)
 {
     const struct sr_config_member *self = rebuild->self;
     Strongroom__V1__MemberAddRequest request = STRONGROOM__V1__MEMBER_ADD_REQUEST__INIT;
@@ -170,8 +205,8 @@ static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild,
     request.client_urls = self->client_urls;
     request.n_client_urls = self->client_urls_count;
     request.learner = old != NULL && old->desired_role == STRONGROOM__V1__ROLE__LEARNER;
-    request.standby =
-        old == NULL ? self->standby : old->desired_role == STRONGROOM__V1__ROLE__STANDBY;
+    request.standby = old == NULL ? is_outside_primary(self, members)
+                                  : old->desired_role == STRONGROOM__V1__ROLE__STANDBY;
     request.region = old == NULL ? sr_config_region(self) : old->region;
     request.force = rebuild->force;
     const Strongroom__V1__MemberAddResponse *response =
@@ -202,11 +237,11 @@ static int replace_member(struct rebuild *rebuild, const Members *members, const
             return status;
         }
     }
-    const Strongroom__V1__MemberAddResponse *response = add_new(rebuild, old);
+    const Strongroom__V1__MemberAddResponse *response = add_new(rebuild, members, old);
     if (response == NULL) {
         return SR_REJECTED;
     }
-    int status = move_aside(rebuild);
+    int status = move_aside(rebuild, members);
     if (status != SR_OK) {
         return status;
     }
@@ -282,7 +317,7 @@ static int run_rebuild(struct command_context *ctx)
         return sr_remote_fail(rebuild.remote, &rebuild.err);
     }
     output_result(NULL, "start strongroomd now: it copies all data from the other members, and "
-                        "becomes a voter once it has caught up\n");
+                        "takes its role once it has caught up\n");
     return EXIT_DONE;
 }
 
@@ -292,7 +327,8 @@ const struct command rebuild_commands[] = {
         "rebuild a node with a lost or corrupt disk from the other members",
         "Rebuilds this machine's stopped node from the other members. Removes the old member, adds "
         "a new one with the same name, zone, and addresses, moves the old data directory aside, "
-        "and leaves a token with which strongroomd joins at its next start. The configuration also "
+        "and leaves a token with which strongroomd joins at its next start. After a failover, a "
+        "machine of the old region becomes a standby. The configuration also "
         "supplies the connection settings, unless options or the environment do.",
         config_options,
         OPTIONS(OPTION("--force",

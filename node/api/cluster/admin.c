@@ -37,6 +37,7 @@ struct view {
     Strongroom__V1__Alarm *alarm_pointers[SR_ALARMS_MAX];
     char warnings[SR_CERTIFICATE_EXPIRIES_MAX][SR_CERTIFICATE_WARNING_BYTES];
     char *warning_pointers[SR_CERTIFICATE_EXPIRIES_MAX];
+    uint64_t predecessors[SR_PROMOTIONS_MAX];
 };
 
 static void describe_member(const Strongroom__MemberInfo *from, Strongroom__V1__Member *to)
@@ -102,6 +103,15 @@ static void add_warnings(struct view *view, const struct sr_certificates *certif
     }
     view->response.warnings = view->warning_pointers;
     view->response.n_warnings = used;
+}
+
+static void add_predecessors(struct view *view, const Strongroom__Lineage *lineage)
+{
+    view->response.predecessors = view->predecessors;
+    for (size_t i = 0; lineage != NULL && i < lineage->n_promotions; i++) {
+        view->predecessors[view->response.n_predecessors++] =
+            lineage->promotions[i]->from_cluster_id;
+    }
 }
 
 static Strongroom__V1__Role role_of(enum sr_role role, bool is_standby)
@@ -178,6 +188,7 @@ static void handle_member_status(struct sr_api *api, struct sr_call *call,
     add_members(&view, membership);
     add_versions(&view, env);
     add_alarms(&view, membership);
+    add_predecessors(&view, env->lineage);
     add_progress(&view, api, membership);
     add_warnings(&view, env->certificates);
     api_reply(api, call, sr_store_revision(api->env->store), &view.response.base);

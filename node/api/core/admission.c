@@ -4,6 +4,7 @@
  */
 #include "base/log.h"
 #include "node/api/core/internal.h"
+#include "proto/lineage.h"
 #include "storage/state/cluster/cluster.h"
 
 bool api_store_failed(struct sr_api *api)
@@ -43,6 +44,13 @@ static bool has_leader(const struct sr_api *api)
     return info.leader != 0;
 }
 
+/* Until then the state is the predecessor's, and a watch would continue across the lost writes. */
+static bool is_promotion_pending(const struct sr_api_env *env)
+{
+    const Strongroom__Promotion *promotion = sr_lineage_last(env->lineage);
+    return promotion != NULL && sr_store_applied_index(env->store) <= promotion->last_index;
+}
+
 enum sr_api_error api_admit(struct sr_api *api, const struct sr_call *call, unsigned flags)
 {
     if ((flags & ALWAYS) != 0) {
@@ -62,6 +70,9 @@ enum sr_api_error api_admit(struct sr_api *api, const struct sr_call *call, unsi
     }
     if ((flags & ON_QUARANTINED) == 0 && api_is_quarantined(api)) {
         return SR_API_QUARANTINED;
+    }
+    if ((flags & BEFORE_PROMOTION) == 0 && is_promotion_pending(api->env)) {
+        return SR_API_PROMOTION_PENDING;
     }
     return (flags & ON_LEARNER) == 0 && api->is_learner ? SR_API_NOT_FOR_LEARNER : SR_API_NONE;
 }

@@ -43,7 +43,8 @@ enum api_method_flags {
     /* Admission: the other nodes that serve it. */
     ON_LEARNER = 1 << 0,
     ON_QUARANTINED = 1 << 1,
-    ON_ANY = ON_LEARNER | ON_QUARANTINED,
+    BEFORE_PROMOTION = 1 << 17, /* on a node that has not applied its cluster's promotion yet */
+    ON_ANY = ON_LEARNER | ON_QUARANTINED | BEFORE_PROMOTION,
     ON_FAILED_STORE = 1 << 2,
     ALWAYS = 1 << 3, /* in every state, even while the node is being sealed */
     /* The handler runs after a read index, so it sees all that was committed before the call. */

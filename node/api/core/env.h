@@ -14,11 +14,13 @@
 struct sr_backup_scheduler_view;
 struct sr_config;
 struct sr_config_changes;
+struct sr_promotion_request;
 struct sr_rpc_page;
 
 /* Shared by all loops, and must outlive them. Callbacks are thread-safe. */
 struct sr_api_env {
     uint64_t cluster_id;
+    const Strongroom__Lineage *lineage; /* of that cluster; may be NULL */
     uint64_t member_id;
     const struct sr_config *config;
     const struct sr_initial_member *members; /* sorted by id */
@@ -64,6 +66,12 @@ struct sr_api_env {
     /* Sets *sealing and starts to seal this node, without blocking. */
     void (*seal)(void *arg, const char *actor, const char *reason);
     const atomic_bool *sealing; /* optional */
+    /* Durably sets *is_detached, for a promotion. Blocks, so it must not run on an event loop. */
+    int (*detach)(void *arg, bool is_detached, const char *actor, struct sr_err *err);
+    const atomic_bool *is_detached;
+    /* Starts to restart this node as the source of a new cluster, without blocking. False: it is
+     * not detached, or is already restarting. */
+    bool (*promote)(void *arg, const struct sr_promotion_request *request);
     /* The only mutable field: a reload appends a new environment, and each loop switches to it. */
     _Atomic(struct sr_api_env *) next;
     void *arg;

@@ -208,6 +208,10 @@ static int start_term(struct sr_core *core, struct sr_raftlog_state *state, stru
     if (!elects_itself(core)) {
         return SR_OK;
     }
+    if (state->last_index < core->options.promotion.index) {
+        return sr_err_set(err, SR_SUPERSEDED,
+                          "this node was the only voter of a cluster that has been superseded");
+    }
     state->term++;
     state->voted_for = core->options.self;
     return core->env.set_vote(core->env.arg, state->term, state->voted_for, err);

@@ -233,7 +233,19 @@ void sr_core_receive(struct sr_core *core, uint64_t member, const struct sr_fram
         return;
     }
     update_time(core);
-    receive(core, peer, frame);
+    if (frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES ||
+        frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_PROGRESS) {
+        core->heard_leader = member;
+        core->heard_leader_ms = core->now_ms;
+    }
+    if (!core->options.is_detached) {
+        receive(core, peer, frame);
+    }
+}
+
+void sr_core_detach(struct sr_core *core, bool is_detached)
+{
+    core->options.is_detached = is_detached;
 }
 
 void sr_core_port_closed(struct sr_core *core, uint64_t member)
@@ -315,6 +327,17 @@ void sr_core_step(struct sr_core *core)
     sr_core_batches_reap(core);
 }
 
+/* A leader without a quorum steps down within the election timeout. */
+static uint64_t active_leader(const struct sr_core *core)
+{
+    if (core->state == RAFT_LEADER) {
+        return core->options.self;
+    }
+    return core->now_ms - core->heard_leader_ms < 2 * (uint64_t)core->options.election_timeout_ms
+               ? core->heard_leader
+               : 0;
+}
+
 void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info)
 {
     *ret_info = (struct sr_consensus_info){
@@ -324,6 +347,10 @@ void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info
         .role = sr_core_role(core, core->options.self),
         .voters = sr_core_voters(&core->raft.configuration),
         .last_index = core->log_last,
+        .last_term = sr_core_term_of(core, core->log_last),
+        .active_leader = active_leader(core),
+        .is_detached = core->options.is_detached && core->state != RAFT_LEADER &&
+                       core->ops == NULL && core->applies.applied >= core->applies.seen,
         .commit_index = core->applies.seen,
         .applied_index = core->applies.applied,
         .log_full = core->log_full,

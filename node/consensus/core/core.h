@@ -133,6 +133,10 @@ struct sr_core_options {
     unsigned election_timeout_ms;
     unsigned commit_delay_ms; /* see group_commit.h */
     struct sr_raftlog_state log_state;
+    /* The last of the entries that began a promoted cluster. No log without it can win an election
+     * (decision 0119). Zeros: the cluster was never promoted. */
+    struct sr_log_position promotion;
+    bool is_detached;               /* see sr_core_detach */
     uint64_t log_bytes;             /* on disk at open */
     uint64_t log_retention_bytes;   /* see struct sr_consensus_options */
     uint64_t log_retention_entries; /* likewise */
@@ -180,6 +184,11 @@ int sr_core_start(const struct sr_core_options *options, struct sr_core **ret, s
 /* Fails all pending requests with STOPPED and frees the core. The log writer must already have
  * stopped: no op or task may be in progress. */
 void sr_core_stop(struct sr_core *core);
+
+/* Stops all input and output, and reports @err to the environment. Only the first call counts. */
+void sr_core_fail(struct sr_core *core, const struct sr_err *err);
+/* Sets whether all messages from peers are dropped, so that the log no longer changes. */
+void sr_core_detach(struct sr_core *core, bool is_detached);
 
 void sr_core_tick(struct sr_core *core);
 void sr_core_receive(struct sr_core *core, uint64_t member, const struct sr_frame *frame);

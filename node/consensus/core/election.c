@@ -97,7 +97,7 @@ void sr_core_election_tick(struct sr_core *core)
     bool silent = core->now_ms - core->leader_contact_ms >= core->options.election_timeout_ms;
     bool can_campaign =
         sr_core_is_voter(core, core->options.self) && sr_core_rollback_can_campaign(core);
-    if (sr_core_sole_voter(core)) {
+    if (sr_core_sole_voter(core) && sr_core_has_promotion(core)) {
         if (timer_expires(core) && sr_core_guard_enabled(core, SR_GUARD_SOLE_TERM)) {
             advance_term(core, core->raft.current_term + 1);
         }

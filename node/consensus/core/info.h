@@ -19,6 +19,7 @@ struct sr_consensus_info {
     enum sr_role role; /* of this node, in the newest configuration of its log */
     size_t voters;     /* in that configuration */
     uint64_t last_index;
+    uint64_t last_term;
     uint64_t commit_index;
     uint64_t applied_index;
     bool log_full; /* the log is out of disk space: nothing is written */
@@ -28,7 +29,10 @@ struct sr_consensus_info {
     /* Time since the last message of a leader, or else since the start; 0 on the leader. */
     uint64_t leader_silence_ms;
     bool is_unverified; /* the rollback check prevents it from campaigning */
-    bool rolled_back;   /* its log has lost entries */
+    /* A member that has recently acted as the leader, even if this node ignores it; 0: none. */
+    uint64_t active_leader;
+    bool is_detached; /* for a promotion; and it has written and applied all that it will */
+    bool rolled_back; /* its log has lost entries */
 };
 
 struct sr_consensus_metrics {

@@ -17,8 +17,6 @@ static inline bool sr_core_is_leader(const struct sr_core *core)
     return core->raft.state == RAFT_LEADER;
 }
 
-/* core.c */
-void sr_core_fail(struct sr_core *core, const struct sr_err *err);
 void sr_core_raft_tick(struct sr_core *core); /* runs the election tick, then libraft's */
 bool sr_core_send(struct sr_core *core, struct sr_core_peer *peer,
                   const Strongroom__Envelope *envelope, const struct sr_bytes *payload,
@@ -76,6 +74,11 @@ void sr_core_rollback_record(struct sr_core_peer *peer, uint64_t term, uint64_t 
 /* Whether this node may vote for a candidate whose log ends at @last. */
 bool sr_core_rollback_can_vote_for(const struct sr_core *core, struct sr_log_position last);
 bool sr_core_rollback_can_campaign(const struct sr_core *core);
+/* Whether the log has the entries that began this cluster, if it was promoted. */
+bool sr_core_has_promotion(const struct sr_core *core);
+/* Whether the uncommitted configuration is the promotion's. The one before it then belongs to
+ * another cluster, and can never be in effect again. */
+bool sr_core_is_promoting(const struct sr_core *core);
 
 /* retention.c */
 /* Holds the log for @peer, which needs a snapshot because entry @needs was released. */

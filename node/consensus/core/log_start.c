@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "node/consensus/core/internal.h"
+#include "proto/lineage.h"
 
 /* Reads the index of the snapshot metadata; 0 if there is none. */
 static int read_metadata_index(struct sr_raftlog *log, uint64_t *ret_index, struct sr_err *err)
@@ -140,14 +141,49 @@ int sr_log_start_after(struct sr_raftlog *log, const struct sr_raftlog_state *st
     return status;
 }
 
-void sr_log_single_voter_configuration(uint64_t id, struct sr_buf *out)
+int sr_log_last_term(struct sr_raftlog *log, const struct sr_raftlog_state *state,
+                     const struct sr_store_point *point, uint64_t *ret, struct sr_err *err)
+{
+    struct sr_raftlog_entry entry = {.term = point->term};
+    struct sr_buf scratch = {0};
+    int status = state->last_index < state->first_index
+                     ? SR_OK
+                     : sr_raftlog_read(log, state->last_index, &scratch, &entry, err);
+    *ret = entry.term;
+    sr_buf_wipe(&scratch);
+    return status;
+}
+
+int sr_log_raise_term(struct sr_raftlog *log, struct sr_raftlog_state *state, uint64_t term,
+                      struct sr_err *err)
+{
+    if (state->term >= term) {
+        return SR_OK;
+    }
+    state->term = term;
+    state->voted_for = 0;
+    return sr_raftlog_set_vote(log, term, 0, err);
+}
+
+struct sr_log_position sr_log_promotion(const Strongroom__Lineage *lineage)
+{
+    const Strongroom__Promotion *last = sr_lineage_last(lineage);
+    return last == NULL
+               ? (struct sr_log_position){0}
+               : (struct sr_log_position){last->term, last->last_index + SR_PROMOTION_ENTRIES};
+}
+
+void sr_log_configuration(const uint64_t *voters, size_t count, struct sr_buf *out)
 {
     struct raft_configuration conf;
     struct raft_buffer encoded;
-    char address[24];
-    sr_core_address(id, address);
+    sr_core_heap_init();
     raft_configuration_init(&conf);
-    sr_check(raft_configuration_add(&conf, id, address, RAFT_VOTER) == 0);
+    for (size_t i = 0; i < count; i++) {
+        char address[24];
+        sr_core_address(voters[i], address);
+        sr_check(raft_configuration_add(&conf, voters[i], address, RAFT_VOTER) == 0);
+    }
     sr_check(raft_configuration_encode(&conf, &encoded) == 0);
     sr_buf_append(out, encoded.base, encoded.len);
     raft_free(encoded.base);

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 
+#include "proto/cluster.pb-c.h"
 #include "storage/mvcc/store.h"
 #include "storage/raftlog/raftlog.h"
 
@@ -32,7 +33,19 @@ int sr_log_is_beyond(struct sr_raftlog *log, const struct sr_raftlog_state *stat
 int sr_log_start_after(struct sr_raftlog *log, const struct sr_raftlog_state *state,
                        const struct sr_store_point *point, struct sr_err *err);
 
-/* Appends to @out libraft's encoding of a configuration whose only voter is @id. */
-void sr_log_single_voter_configuration(uint64_t id, struct sr_buf *out);
+/* Gets the term of the last entry of @log. An empty log ends at @point, that of its state.
+ * SR_CORRUPT, SR_IO. */
+int sr_log_last_term(struct sr_raftlog *log, const struct sr_raftlog_state *state,
+                     const struct sr_store_point *point, uint64_t *ret, struct sr_err *err);
+/* Durably raises the term of @log and of @state to @term, if it is lower. SR_IO, SR_NO_SPACE. */
+int sr_log_raise_term(struct sr_raftlog *log, struct sr_raftlog_state *state, uint64_t term,
+                      struct sr_err *err);
+
+/* Returns the position of the last entry that began the cluster of @lineage; zeros if it is empty.
+ */
+struct sr_log_position sr_log_promotion(const Strongroom__Lineage *lineage);
+
+/* Appends to @out libraft's encoding of a configuration with the @count distinct @voters. */
+void sr_log_configuration(const uint64_t *voters, size_t count, struct sr_buf *out);
 
 #endif

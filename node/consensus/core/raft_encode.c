@@ -117,7 +117,7 @@ unsigned sr_core_sendable(const struct sr_core *core, const struct sr_core_peer 
     const struct raft *raft = &core->raft;
     uint64_t change = raft->configuration_uncommitted_index;
     uint64_t prev = append->prev_log_index;
-    if (change == 0 || prev + append->n_entries < change) {
+    if (change == 0 || prev + append->n_entries < change || sr_core_is_promoting(core)) {
         return append->n_entries;
     }
     bool voted = votes_in(&raft->configuration_committed, peer->id);

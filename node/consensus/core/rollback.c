@@ -32,11 +32,22 @@ static struct sr_log_position position_at(const struct sr_core *core, uint64_t i
     return (struct sr_log_position){sr_core_term_of(core, index), index};
 }
 
+bool sr_core_has_promotion(const struct sr_core *core)
+{
+    return !is_ahead(core->options.promotion, position_at(core, core->log_last));
+}
+
+bool sr_core_is_promoting(const struct sr_core *core)
+{
+    uint64_t index = core->raft.configuration_uncommitted_index;
+    return index != 0 && index == core->options.promotion.index && sr_core_has_promotion(core);
+}
+
 bool sr_core_rollback_can_vote_for(const struct sr_core *core, struct sr_log_position last)
 {
     const struct sr_core_rollback *check = &core->rollback;
     return !check->is_waiting && !is_ahead(check->floor, last) &&
-           !is_ahead(check->finding.position, last);
+           !is_ahead(check->finding.position, last) && !is_ahead(core->options.promotion, last);
 }
 
 bool sr_core_rollback_can_campaign(const struct sr_core *core)
@@ -66,8 +77,9 @@ static size_t list_voters(const struct sr_core *core, uint64_t ret[SR_CORE_VOTER
     const struct raft_configuration *both[] = {&raft->configuration,
                                                &raft->configuration_committed};
     size_t count = 0;
-    for (size_t k = 0;
-         k < (sr_core_is_committed(core, raft->configuration_uncommitted_index) ? 1 : 2); k++) {
+    bool is_final = sr_core_is_committed(core, raft->configuration_uncommitted_index) ||
+                    sr_core_is_promoting(core);
+    for (size_t k = 0; k < (is_final ? 1 : 2); k++) {
         for (unsigned i = 0; i < both[k]->n; i++) {
             if (both[k]->servers[i].role == RAFT_VOTER) {
                 ret[count++] = both[k]->servers[i].id;

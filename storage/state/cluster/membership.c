@@ -106,9 +106,8 @@ static int run_consistency_check(struct sr_store *store, struct sr_statehash *ha
     return status;
 }
 
-/* Stores the new membership and adds it to the state hash. */
-static int install_membership(struct sr_store *store, struct sr_statehash *hash,
-                              struct sr_bytes packed, struct sr_err *err)
+int sr_membership_install(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
+                          struct sr_err *err)
 {
     struct sr_system_record *next = sr_system_record_new(packed, NULL);
     int status = sr_membership_check(store, next, err);
@@ -119,7 +118,7 @@ static int install_membership(struct sr_store *store, struct sr_statehash *hash,
     return sr_system_record_install(store, hash, SR_SYSTEM_MEMBERSHIP, next, err);
 }
 
-static Strongroom__Membership *unpack_membership(const struct sr_system_record *system_record)
+Strongroom__Membership *sr_membership_unpack(const struct sr_system_record *system_record)
 {
     return strongroom__membership__unpack(NULL, system_record == NULL ? 0 : system_record->size,
                                           system_record == NULL ? NULL : system_record->packed);
@@ -130,16 +129,18 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
                              enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_buf packed = {0};
-    Strongroom__Membership *before = unpack_membership(store->system_records[SR_SYSTEM_MEMBERSHIP]);
+    Strongroom__Membership *before =
+        sr_membership_unpack(store->system_records[SR_SYSTEM_MEMBERSHIP]);
     Strongroom__Membership *after = NULL;
     sr_check(before != NULL); /* validated when it was installed */
     int status = SR_OK;
     *ret_error = sr_cluster_execute(before, command, store->apply.applied_index + 1, &packed);
     if (packed.size > 0) {
-        status = install_membership(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
+        status =
+            sr_membership_install(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
     }
     if (status == SR_OK && *ret_error == SR_API_NONE && sr_reply_is_open(reply)) {
-        after = unpack_membership(store->system_records[SR_SYSTEM_MEMBERSHIP]);
+        after = sr_membership_unpack(store->system_records[SR_SYSTEM_MEMBERSHIP]);
         sr_check(after != NULL);
         sr_cluster_pack_response(before, after, command, &reply->buf);
         strongroom__membership__free_unpacked(after, NULL);
@@ -230,7 +231,7 @@ int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, st
 {
     struct sr_system_record *system_record =
         sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
-    Strongroom__Membership *membership = unpack_membership(system_record);
+    Strongroom__Membership *membership = sr_membership_unpack(system_record);
     sr_system_record_unref(system_record);
     if (membership == NULL) {
         return sr_err_set(err, SR_CORRUPT, "membership: corrupt in memory");

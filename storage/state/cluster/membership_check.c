@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/limits.h"
+#include "proto/lineage.h"
 #include "proto/member.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/state/cluster/cluster_command.h"
@@ -65,7 +66,7 @@ bool sr_membership_is_valid(const Strongroom__Membership *membership)
     size_t voters = 0;
     if (membership->epoch == 0 || membership->n_members > SR_MEMBERS_MAX ||
         membership->n_removed > SR_REMOVED_MAX || membership->n_alarms > SR_ALARMS_MAX ||
-        membership->n_leaving > SR_MEMBERS_MAX) {
+        membership->n_leaving > SR_MEMBERS_MAX || !sr_lineage_is_valid(membership->lineage)) {
         return false;
     }
     for (size_t i = 0; i < membership->n_members; i++) {

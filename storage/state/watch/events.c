@@ -65,6 +65,7 @@ static bool prepare_event(struct sr_event_iter *iter)
     }
     events->version = (struct sr_version){.mod_revision = events->version.mod_revision,
                                           .sub = events->version.sub,
+                                          .time_ms = events->version.time_ms,
                                           .tombstone = true};
     events->value = (struct sr_bytes){0};
     return events->version.mod_revision == hidden->revision;
@@ -80,6 +81,7 @@ int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch
     }
     *work = left.left;
     *ret = (struct sr_watch_event){.revision = iter->events.version.mod_revision,
+                                   .time_ms = iter->events.version.time_ms,
                                    .key = iter->events.key,
                                    .is_delete = iter->events.version.tombstone};
     return status;

@@ -36,6 +36,7 @@ struct sr_event_position {
 /* One put or delete. */
 struct sr_watch_event {
     int64_t revision;
+    uint64_t time_ms;    /* the commit time of that revision, since 1970 */
     struct sr_bytes key; /* valid until the next call */
     bool is_delete;
 };

@@ -1,0 +1,254 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements `strongroom node export-lost`, which prints what a member of a superseded cluster has
+ * and the successor lacks (decision 0119): its writes, and then its audit entries.
+ */
+#include <inttypes.h>
+
+#include "base/rfc3339.h"
+#include "client/cli/audit/audit_log.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/outfile.h"
+#include "node/datadir/recovery_source.h"
+#include "node/failover/startup.h"
+#include "proto/lineage.h"
+#include "proto/watch.pb-c.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/view.h"
+#include "storage/state/watch/events.h"
+
+struct lost {
+    struct command_context *ctx;
+    struct sr_recovery_source source;
+    struct sr_datadir dir; /* only its path, IDs, and lineage */
+    const Strongroom__Promotion *promotion;
+    struct sr_view *view;
+    FILE *out;
+    int64_t after; /* the last revision that the successor is known to have */
+    uint64_t writes;
+    uint64_t audit_entries;
+    struct sr_err err;
+};
+
+/* ---- Writes ---- */
+
+static struct strongroom_bytes bytes_of(ProtobufCBinaryData data)
+{
+    return (struct strongroom_bytes){(const char *)data.data, data.len};
+}
+
+static void print_event(struct lost *lost, const struct sr_watch_event *event,
+                        const struct sr_buf *packed)
+{
+    Etcdserverpb__WatchResponse *response =
+        etcdserverpb__watch_response__unpack(NULL, packed->size, packed->data);
+    const Mvccpb__KeyValue *record = response->events[0]->kv;
+    const Mvccpb__KeyValue *previous = response->events[0]->prev_kv;
+    char time[SR_RFC3339_CHARS];
+    json_t *object =
+        json_pack("{ss sI ss}", "type", event->is_delete ? "delete" : "put", "revision",
+                  (json_int_t)event->revision, "time", sr_rfc3339_text(event->time_ms, time));
+    text_to_json(object, "key", bytes_of(record->key));
+    if (!event->is_delete) {
+        text_to_json(object, "value", bytes_of(record->value));
+    }
+    if (record->lease != 0) {
+        json_object_set_new(object, "lease", text_json_id((uint64_t)record->lease));
+    }
+    if (previous != NULL) {
+        text_to_json(object, "previous_value", bytes_of(previous->value));
+    }
+    output_object_to(lost->out, object);
+    lost->writes++;
+    etcdserverpb__watch_response__free_unpacked(response, NULL);
+}
+
+static int print_writes(struct lost *lost)
+{
+    struct sr_event_iter *iter =
+        sr_event_iter_open(lost->view, (struct sr_event_position){lost->after + 1, 0}, NULL);
+    struct sr_buf packed = {0};
+    int status = SR_OK;
+    while (status == SR_OK && !ferror(lost->out)) {
+        struct sr_watch_event event;
+        size_t work = SIZE_MAX;
+        sr_buf_clear(&packed);
+        status = sr_event_iter_next(iter, &work, &event, &lost->err);
+        status = status == SR_OK ? sr_event_iter_pack(iter, &packed, true, &lost->err) : status;
+        if (status == SR_OK) {
+            print_event(lost, &event, &packed);
+        }
+    }
+    sr_buf_wipe(&packed);
+    sr_event_iter_close(iter);
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* The source's last entries were not known to be committed, so this node may have others in their
+ * place. It has the same ones if its last entry or the commit time of the last revision shows it.
+ */
+static int64_t last_common_revision(struct lost *lost)
+{
+    const Strongroom__Promotion *promotion = lost->promotion;
+    struct sr_event_iter *iter =
+        sr_event_iter_open(lost->view, (struct sr_event_position){promotion->revision, 0}, NULL);
+    struct sr_watch_event event;
+    size_t work = SIZE_MAX;
+    bool is_same =
+        lost->source.last_term == promotion->last_term ||
+        (sr_event_iter_next(iter, &work, &event, NULL) == SR_OK &&
+         event.revision == promotion->revision && event.time_ms == promotion->revision_time_ms);
+    sr_event_iter_close(iter);
+    return is_same ? promotion->revision : promotion->committed_revision;
+}
+
+/* ---- Audit entries ---- */
+
+static void print_audit_entry(void *arg, const struct sr_audit_entry *entry)
+{
+    struct lost *lost = arg;
+    if (entry->number > lost->promotion->committed_audit_entry &&
+        entry->revision >= (uint64_t)lost->after) {
+        output_object_to(lost->out,
+                         json_pack("{ss so}", "type", "audit", "entry", audit_entry_json(entry)));
+        lost->audit_entries++;
+    }
+}
+
+static int print_audit_entries(struct lost *lost)
+{
+    struct sr_audit_cursor cursor = sr_audit_cursor_of(lost->view, NULL);
+    uint64_t after = lost->promotion->committed_audit_entry;
+    int status = SR_OK;
+    if (after < cursor.span.base.number) {
+        output_warning("audit entries up to %" PRIu64 " are no longer on this node",
+                       cursor.span.base.number);
+    } else {
+        status = sr_audit_seek(&cursor, after, &lost->err);
+    }
+    while (status == SR_OK && cursor.at.number < cursor.span.head.number && !ferror(lost->out)) {
+        struct sr_audit_block block;
+        status = sr_audit_next(&cursor, &block, &lost->err);
+        if (status == SR_OK) {
+            status = sr_audit_block_each(&block, print_audit_entry, lost, &lost->err);
+        }
+    }
+    sr_audit_cursor_close(&cursor);
+    return status;
+}
+
+/* ---- The command ---- */
+
+static int fail(const struct lost *lost)
+{
+    return output_failure(lost->ctx->command, EXIT_FAILED, "see docs/operations/failover.md", "%s",
+                          lost->err.text);
+}
+
+static int write_all(void *arg, FILE *out)
+{
+    struct lost *lost = arg;
+    lost->out = out;
+    lost->after = last_common_revision(lost);
+    if (!sr_event_iter_is_available(lost->view, lost->after + 1)) {
+        output_warning("revisions before %" PRId64 " were compacted: of their writes, only those "
+                       "that were not overwritten or deleted are included",
+                       sr_view_compact_revision(lost->view));
+    }
+    return print_writes(lost) == SR_OK && print_audit_entries(lost) == SR_OK ? EXIT_DONE
+                                                                             : fail(lost);
+}
+
+/* A node that has not run since the promotion has no record of it, so the new cluster is queried.
+ */
+static int fetch_successor(struct lost *lost)
+{
+    struct command_context *ctx = lost->ctx;
+    Strongroom__V1__FailoverStatusRequest request = STRONGROOM__V1__FAILOVER_STATUS_REQUEST__INIT;
+    ctx->remote.node_config = option_text(ctx, "--node-config", option_text(ctx, "--config", NULL));
+    ctx->remote.is_node_lost = true;
+    ctx->remote.skip_login = true;
+    const Strongroom__V1__FailoverStatusResponse *status =
+        command_call(ctx, "/strongroom.v1.Failover/Status", REMOTE_READ, &request.base,
+                     &strongroom__v1__failover_status_response__descriptor);
+    if (!sr_lineage_is_valid(status->lineage) ||
+        sr_lineage_successor(status->lineage, lost->dir.current_cluster_id) == NULL) {
+        return sr_err_set(&lost->err, SR_REJECTED,
+                          "%s is not in a successor of this node's cluster, %" PRIx64,
+                          ctx->remote.last_endpoint, lost->dir.current_cluster_id);
+    }
+    sr_lineage_free(lost->dir.lineage->successor);
+    lost->dir.lineage->successor = sr_lineage_copy(status->lineage);
+    return SR_OK;
+}
+
+/* SR_SUPERSEDED: the directory is open, and will never serve again, so its log may be applied. */
+static int open_directory(struct lost *lost, const char *path)
+{
+    struct sr_recovery_source *source = &lost->source;
+    struct sr_datadir *dir = &lost->dir;
+    int status = sr_recovery_source_open_in_place(
+        path, sr_config_master_key(command_config(lost->ctx)), source, &lost->err);
+    (void)snprintf(dir->path, sizeof(dir->path), "%s", path);
+    dir->cluster_id = source->cluster_id;
+    dir->member_id = source->member_id;
+    status = status == SR_OK ? sr_datadir_read_lineage(dir, &lost->err) : status;
+    if (status == SR_OK &&
+        sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id) == NULL) {
+        status = fetch_successor(lost);
+    }
+    struct sr_failover_storage storage = {source->store, source->log, &source->log_state};
+    return status == SR_OK ? sr_failover_check(dir, &storage, &lost->err) : status;
+}
+
+static int export_directory(struct lost *lost)
+{
+    struct command_context *ctx = lost->ctx;
+    struct sr_datadir *dir = &lost->dir;
+    lost->promotion = sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id);
+    if (sr_lineage_file_write(dir->path, dir->lineage, &lost->err) != SR_OK ||
+        sr_recovery_source_replay(&lost->source, &lost->err) != SR_OK ||
+        sr_view_open(lost->source.store, &lost->view, &lost->err) != SR_OK) {
+        return fail(lost);
+    }
+    int code = outfile_write(ctx->command, ctx->file, write_all, lost);
+    if (code == EXIT_DONE) {
+        fprintf(stderr,
+                "exported %" PRIu64 " writes and %" PRIu64 " audit entries after revision %" PRId64
+                "; this node has revision %" PRId64 "\n",
+                lost->writes, lost->audit_entries, lost->after, sr_view_revision(lost->view));
+    }
+    sr_view_close(lost->view);
+    return code;
+}
+
+static int run_export_lost(struct command_context *ctx)
+{
+    static struct lost lost = {.dir.lock_fd = -1}; /* too large for the stack */
+    lost.ctx = ctx;
+    int status =
+        open_directory(&lost, option_text(ctx, "--data-dir", command_config(ctx)->data_dir));
+    int code = status == SR_SUPERSEDED ? export_directory(&lost)
+               : status == SR_OK       ? EXIT_DONE
+                                       : fail(&lost);
+    if (status == SR_OK) {
+        fputs("the new cluster has all writes of this node, which joins it when it starts\n",
+              stderr);
+    }
+    sr_datadir_close(&lost.dir);
+    sr_recovery_source_close(&lost.source);
+    return code;
+}
+
+const struct command export_lost_commands[] = {
+    COMMAND("node export-lost", "", run_export_lost,
+            "export the writes that a failover has lost, from an old member",
+            "Prints the writes and audit entries that this machine's stopped node has and the "
+            "promoted cluster lacks, as JSON lines, for a person to review. The last writes may "
+            "never have been acknowledged. The output is unencrypted. If the node has not learned "
+            "of the promotion, the command queries the new cluster.",
+            config_options,
+            OPTIONS(OPTION("--data-dir DIR", "read this directory, for example after a rebuild"),
+                    OPTION("--file FILE", "create FILE with mode 0600")),
+            REMOTE_OPTIONS),
+    {0}};

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Stops consensus when the cluster has a successor (decision 0119). The node first tells its peers,
+ * so that one member's contact with the successor stops all that it can reach.
+ */
+#include <inttypes.h>
+
+#include "node/consensus/loop.h"
+#include "proto/lineage.h"
+#include "storage/state/cluster/cluster.h"
+
+static bool is_successor(const struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
+{
+    return sr_lineage_is_valid(lineage) &&
+           sr_lineage_successor(lineage, consensus->options.cluster_id) != NULL;
+}
+
+/* A member without a membership has no state that a false report could make unavailable. */
+static bool allows_promotion(const struct sr_consensus *consensus)
+{
+    Strongroom__Membership *membership = NULL;
+    if (sr_store_membership(consensus->options.store, &membership, NULL) != SR_OK) {
+        return false;
+    }
+    bool is_allowed = membership->epoch == 0 || sr_membership_allows_promotion(membership);
+    strongroom__membership__free_unpacked(membership, NULL);
+    return is_allowed;
+}
+
+static void tell_peers(struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
+{
+    Strongroom__Lineage copy = *lineage;
+    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_SUPERSEDED;
+    envelope.superseded = &copy;
+    for (size_t i = 0; i < consensus->membership.link_count; i++) {
+        uint64_t id = consensus->membership.links[i].id;
+        if (id != consensus->options.self) {
+            (void)sr_peers_send(consensus->peers, id, &envelope, NULL, 0);
+        }
+    }
+    sr_peers_flush(consensus->peers);
+}
+
+void sr_consensus_successor_received(void *arg, const Strongroom__Lineage *lineage)
+{
+    struct sr_consensus *consensus = arg;
+    struct sr_err err;
+    if (atomic_load(&consensus->failed) || consensus->peers == NULL ||
+        !is_successor(consensus, lineage) || !allows_promotion(consensus)) {
+        return;
+    }
+    sr_err_set(&err, SR_SUPERSEDED, "region %s was promoted to cluster %016" PRIx64,
+               sr_lineage_last(lineage)->region, sr_lineage_last(lineage)->cluster_id);
+    consensus->options.on_successor(consensus->options.arg, lineage);
+    sr_core_fail(consensus->core, &err);
+    tell_peers(consensus, lineage);
+}
+
+void sr_consensus_supersede(struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
+{
+    if (is_successor(consensus, lineage)) {
+        sr_lineage_free(atomic_exchange(&consensus->successor, sr_lineage_copy(lineage)));
+        sr_consensus_wake(consensus);
+    }
+}
+
+void sr_consensus_successor_take(struct sr_consensus *consensus)
+{
+    Strongroom__Lineage *lineage = atomic_load(&consensus->successor) == NULL
+                                       ? NULL
+                                       : atomic_exchange(&consensus->successor, NULL);
+    if (lineage != NULL) {
+        sr_consensus_successor_received(consensus, lineage);
+        sr_lineage_free(lineage);
+    }
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads and writes DIR/lineage, which records this node's part in promotions (decision 0119). It is
+ * a packed LineageFile (proto/promotion.proto) with a checksum, and is replaced atomically. It
+ * holds only IDs and log positions, and nothing in it is ever copied to the state.
+ */
+#ifndef SR_NODE_DATADIR_LINEAGE_FILE_H
+#define SR_NODE_DATADIR_LINEAGE_FILE_H
+
+#include "base/err.h"
+#include "proto/promotion.pb-c.h"
+
+/* Reads the file in @dir. If there is none, the result is empty. Free it with sr_lineage_file_free,
+ * which accepts NULL. SR_CORRUPT, SR_IO. */
+int sr_lineage_file_read(const char *dir, Strongroom__V1__LineageFile **ret, struct sr_err *err);
+void sr_lineage_file_free(Strongroom__V1__LineageFile *file);
+/* Replaces the file in @dir durably. Blocks. SR_IO, SR_NO_SPACE. */
+int sr_lineage_file_write(const char *dir, const Strongroom__V1__LineageFile *file,
+                          struct sr_err *err);
+
+#endif

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Writes the two entries that begin a promoted cluster. Their term is far above the predecessor's,
+ * so the other members replace whatever follows in their logs, as after any election.
+ */
+#include "node/failover/source.h"
+
+#include "base/alloc.h"
+#include "node/consensus/core/log_start.h"
+#include "proto/batch.h"
+#include "proto/command.h"
+#include "proto/lineage.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/cluster/promotion.h"
+#include "storage/state/entry.h"
+
+#define TERM_BUMP 1000000
+
+static int append(const struct sr_failover_storage *storage, uint64_t term, enum sr_entry_type type,
+                  const struct sr_buf *data, struct sr_err *err)
+{
+    struct sr_raftlog_entry entry = {.term = term, .type = type, .data = {data->data, data->size}};
+    sr_raftlog_append(storage->log, &entry, 1);
+    storage->log_state->last_index++;
+    return sr_raftlog_sync(storage->log, err);
+}
+
+/* ---- The promotion entry ---- */
+
+/* A command, and the storage that it points to. */
+struct builder {
+    Strongroom__Lineage lineage;
+    Strongroom__Promotion *promotions[SR_PROMOTIONS_MAX];
+    Strongroom__Promotion promotion;
+    struct sr_promotion_request request;
+};
+
+static void extend_lineage(struct builder *builder, const Strongroom__Lineage *from)
+{
+    Strongroom__Lineage *lineage = &builder->lineage;
+    size_t count = from == NULL ? 0 : from->n_promotions;
+    strongroom__lineage__init(lineage);
+    lineage->promotions = builder->promotions;
+    for (size_t i = count == SR_PROMOTIONS_MAX; i < count; i++) {
+        builder->promotions[lineage->n_promotions++] = from->promotions[i];
+    }
+    builder->promotions[lineage->n_promotions++] = &builder->promotion;
+}
+
+static int describe_position(const struct sr_failover_storage *storage,
+                             Strongroom__Promotion *promotion, struct sr_err *err)
+{
+    struct sr_store_point point;
+    sr_store_point(storage->store, &point);
+    sr_buf_close(&point.configuration);
+    promotion->term = storage->log_state->term + TERM_BUMP;
+    promotion->last_index = storage->log_state->last_index;
+    promotion->committed_index = point.index;
+    promotion->committed_revision = point.revision;
+    promotion->committed_audit_entry = sr_store_audit_span(storage->store).head.number;
+    return sr_log_last_term(storage->log, storage->log_state, &point, &promotion->last_term, err);
+}
+
+static void pack_batch(struct builder *builder, struct sr_buf *batch)
+{
+    struct sr_promotion_request *request = &builder->request;
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    struct sr_buf packed = {0};
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTION;
+    change.promotion = &builder->lineage;
+    change.forced = request->force;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
+    command.cluster = &change;
+    command.wall_ms = request->time_ms;
+    command.actor = request->actor;
+    command.client = (ProtobufCBinaryData){request->client_size, request->client};
+    (void)strongroom__command__pack(
+        &command, sr_buf_extend(&packed, strongroom__command__get_packed_size(&command)));
+    sr_batch_begin(batch, builder->promotion.term, request->time_ms);
+    sr_batch_add(batch, packed.data, packed.size);
+    sr_buf_close(&packed);
+}
+
+int sr_source_begin(const struct sr_failover_storage *storage, uint64_t cluster_id,
+                    const Strongroom__Lineage *lineage, const struct sr_promotion_request *request,
+                    struct sr_err *err)
+{
+    struct builder builder = {.promotion = STRONGROOM__PROMOTION__INIT, .request = *request};
+    Strongroom__Promotion *promotion = &builder.promotion;
+    struct sr_buf batch = {0};
+    promotion->from_cluster_id = cluster_id;
+    promotion->cluster_id = request->cluster_id;
+    promotion->region = builder.request.region;
+    promotion->time_ms = request->time_ms;
+    promotion->voters = builder.request.voters;
+    promotion->n_voters = request->voter_count;
+    extend_lineage(&builder, lineage);
+    int status = describe_position(storage, promotion, err);
+    if (status == SR_OK) {
+        status = sr_log_raise_term(storage->log, storage->log_state, promotion->term, err);
+    }
+    if (status == SR_OK) {
+        pack_batch(&builder, &batch);
+        status = append(storage, promotion->term, SR_ENTRY_COMMAND, &batch, err);
+    }
+    sr_buf_close(&batch);
+    return status;
+}
+
+/* ---- The rest ---- */
+
+/* Returns a copy of the lineage in @entry, if that is the promotion at @index, and otherwise NULL.
+ */
+static Strongroom__Lineage *lineage_in(const struct sr_raftlog_entry *entry, uint64_t index)
+{
+    struct sr_batch_reader batch;
+    struct sr_bytes packed;
+    struct sr_arena arena;
+    Strongroom__Lineage *lineage = NULL;
+    if (entry->type != SR_ENTRY_COMMAND ||
+        sr_batch_open(&batch, entry->data.data, entry->data.size, NULL) != SR_OK ||
+        !sr_batch_next(&batch, &packed)) {
+        return NULL;
+    }
+    sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
+    const Strongroom__Command *command = sr_command_unpack(&arena, packed, NULL);
+    if (command != NULL && command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER &&
+        command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTION) {
+        const Strongroom__Lineage *found = command->cluster->promotion;
+        const Strongroom__Promotion *promotion = sr_lineage_last(found);
+        if (promotion != NULL && sr_lineage_is_valid(found) && promotion->term == entry->term &&
+            promotion->last_index + 1 == index) {
+            lineage = sr_lineage_copy(found);
+        }
+    }
+    sr_arena_close(&arena);
+    return lineage;
+}
+
+static int find_promotion(const struct sr_failover_storage *storage, Strongroom__Lineage **ret,
+                          struct sr_err *err)
+{
+    const struct sr_raftlog_state *state = storage->log_state;
+    struct sr_buf scratch = {0};
+    int status = SR_OK;
+    *ret = NULL;
+    for (uint64_t index = state->last_index;
+         status == SR_OK && *ret == NULL && index >= state->first_index &&
+         state->last_index - index < SR_PROMOTION_ENTRIES;
+         index--) {
+        struct sr_raftlog_entry entry;
+        status = sr_raftlog_read(storage->log, index, &scratch, &entry, err);
+        *ret = status == SR_OK ? lineage_in(&entry, index) : NULL;
+    }
+    sr_buf_wipe(&scratch);
+    return status;
+}
+
+static int append_configuration(const struct sr_failover_storage *storage,
+                                const Strongroom__Promotion *promotion, struct sr_err *err)
+{
+    struct sr_buf configuration = {0};
+    sr_log_configuration(promotion->voters, promotion->n_voters, &configuration);
+    int status = append(storage, promotion->term, SR_ENTRY_CONFIGURATION, &configuration, err);
+    sr_buf_close(&configuration);
+    return status;
+}
+
+/* Completes the last promotion of @lineage as apply will, and returns a copy. The other members
+ * need it now, to decide whether they follow, and to find the writes that are lost. */
+static int complete(const struct sr_failover_storage *storage, const Strongroom__Lineage *lineage,
+                    Strongroom__Lineage **ret, struct sr_err *err)
+{
+    Strongroom__Promotion *promotion = sr_lineage_last(lineage);
+    Strongroom__Promotion stored = *promotion;
+    Strongroom__Membership *membership = NULL;
+    uint64_t others[SR_MEMBERS_MAX];
+    struct sr_store_point point;
+    int status = sr_entries_replay(storage->store, storage->log, promotion->last_index, true, err);
+    status = status == SR_OK ? sr_store_membership(storage->store, &membership, err) : status;
+    if (status != SR_OK) {
+        return status;
+    }
+    sr_store_point(storage->store, &point);
+    sr_buf_close(&point.configuration);
+    sr_promotion_complete(promotion, membership, point.revision, point.commit_ms, others);
+    *ret = sr_lineage_copy(lineage);
+    *promotion = stored;
+    strongroom__membership__free_unpacked(membership, NULL);
+    return SR_OK;
+}
+
+int sr_source_finish(const struct sr_failover_storage *storage, uint64_t self, uint64_t cluster_id,
+                     Strongroom__Lineage **ret, struct sr_err *err)
+{
+    Strongroom__Lineage *found = NULL;
+    int status = find_promotion(storage, &found, err);
+    const Strongroom__Promotion *promotion = sr_lineage_last(found);
+    *ret = NULL;
+    if (promotion != NULL && promotion->from_cluster_id == cluster_id &&
+        promotion->voters[0] == self) {
+        if (storage->log_state->last_index == promotion->last_index + 1) {
+            status = append_configuration(storage, promotion, err);
+        }
+        status = status == SR_OK ? complete(storage, found, ret, err) : status;
+    }
+    sr_lineage_free(found);
+    return status;
+}

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Moves a data directory to the successor of its cluster, or rejects it.
+ */
+#include "node/failover/startup.h"
+
+#include <inttypes.h>
+
+#include "base/log.h"
+#include "node/consensus/core/log_start.h"
+#include "node/failover/position.h"
+#include "proto/lineage.h"
+#include "storage/state/cluster/cluster.h"
+
+static int enter_cluster(struct sr_datadir *dir, Strongroom__Lineage *lineage, const char *message,
+                         struct sr_err *err)
+{
+    Strongroom__V1__LineageFile file = STRONGROOM__V1__LINEAGE_FILE__INIT;
+    const Strongroom__Promotion *promotion = sr_lineage_last(lineage);
+    sr_log(SR_LOG_WARN, "failover", message,
+           "from_cluster=%016" PRIx64 " cluster=%016" PRIx64 " region=%s last_index=%" PRIu64
+           " last_revision=%" PRId64,
+           dir->current_cluster_id, promotion->cluster_id, promotion->region, promotion->last_index,
+           promotion->revision);
+    file.lineage = lineage;
+    return sr_datadir_set_lineage(dir, &file, err);
+}
+
+/* The state is authenticated, so it overrides a file that is older or was removed. */
+static int restore_file(struct sr_datadir *dir, struct sr_store *store, struct sr_err *err)
+{
+    Strongroom__Membership *membership = NULL;
+    int status = sr_store_membership(store, &membership, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    if (sr_lineage_term(membership->lineage) > sr_lineage_term(dir->lineage->lineage)) {
+        status = enter_cluster(dir, membership->lineage, "restoring the lineage file", err);
+    }
+    strongroom__membership__free_unpacked(membership, NULL);
+    return status;
+}
+
+static int become_source(struct sr_datadir *dir, const struct sr_failover_storage *storage,
+                         const struct sr_promotion_request *request, struct sr_err *err)
+{
+    Strongroom__Lineage *lineage = NULL;
+    uint64_t cluster_id = dir->current_cluster_id;
+    int status = sr_source_finish(storage, dir->member_id, cluster_id, &lineage, err);
+    if (status == SR_OK && lineage == NULL && request != NULL && dir->lineage->successor == NULL) {
+        status = sr_source_begin(storage, cluster_id, dir->lineage->lineage, request, err);
+        status = status == SR_OK
+                     ? sr_source_finish(storage, dir->member_id, cluster_id, &lineage, err)
+                     : status;
+    }
+    if (lineage != NULL) {
+        status = enter_cluster(dir, lineage, "promoted to the source of a new cluster", err);
+    }
+    sr_lineage_free(lineage);
+    return status;
+}
+
+int sr_failover_check(const struct sr_datadir *dir, const struct sr_failover_storage *storage,
+                      struct sr_err *err)
+{
+    const Strongroom__Lineage *successor = dir->lineage->successor;
+    if (sr_lineage_successor(successor, dir->current_cluster_id) == NULL) {
+        return SR_OK;
+    }
+    struct sr_store_point point;
+    sr_store_point(storage->store, &point);
+    sr_buf_close(&point.configuration);
+    struct sr_position position = {.term = storage->log_state->term,
+                                   .last_index = storage->log_state->last_index,
+                                   .applied_index = point.index,
+                                   .applied_term = point.term};
+    int status =
+        sr_log_last_term(storage->log, storage->log_state, &point, &position.last_term, err);
+    if (status != SR_OK ||
+        sr_position_can_follow(&position, dir->member_id, dir->current_cluster_id, successor)) {
+        return status;
+    }
+    return sr_err_set(err, SR_SUPERSEDED,
+                      "cluster %016" PRIx64 " was superseded by cluster %016" PRIx64
+                      " in region %s, and this node cannot continue in it",
+                      dir->current_cluster_id, sr_lineage_last(successor)->cluster_id,
+                      sr_lineage_last(successor)->region);
+}
+
+int sr_failover_start(struct sr_datadir *dir, const struct sr_failover_storage *storage,
+                      const struct sr_promotion_request *request, struct sr_err *err)
+{
+    int status = restore_file(dir, storage->store, err);
+    if (status == SR_OK && dir->lineage->detached) {
+        status = become_source(dir, storage, request, err);
+    }
+    status = status == SR_OK ? sr_failover_check(dir, storage, err) : status;
+    if (status == SR_OK &&
+        sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id) != NULL) {
+        status = enter_cluster(dir, dir->lineage->successor, "following the promoted cluster", err);
+    }
+    /* Otherwise the node would reject the new cluster's term as implausible. */
+    return status == SR_OK ? sr_log_raise_term(storage->log, storage->log_state,
+                                               sr_lineage_term(dir->lineage->lineage), err)
+                           : status;
+}

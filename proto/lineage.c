@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Validates, searches, and copies lineages.
+ */
+#include "proto/lineage.h"
+
+#include "base/buf.h"
+#include "base/check.h"
+#include "proto/limits.h"
+#include "proto/member.h"
+
+/* Keeps sums of terms, indexes, and revisions from overflowing. */
+#define NUMBER_MAX (INT64_C(1) << 60)
+
+static bool is_promotion(const Strongroom__Promotion *promotion)
+{
+    return promotion->base.n_unknown_fields == 0 && promotion->from_cluster_id != 0 &&
+           promotion->cluster_id != 0 && promotion->cluster_id != promotion->from_cluster_id &&
+           sr_is_name(promotion->region) && promotion->last_term < promotion->term &&
+           promotion->term < NUMBER_MAX && promotion->committed_index <= promotion->last_index &&
+           promotion->last_index < NUMBER_MAX && promotion->committed_revision >= 0 &&
+           promotion->committed_revision < NUMBER_MAX && promotion->revision >= 0 &&
+           promotion->revision < NUMBER_MAX && promotion->n_voters > 0 &&
+           promotion->n_voters <= SR_MEMBERS_MAX && promotion->n_others <= SR_MEMBERS_MAX;
+}
+
+bool sr_lineage_is_valid(const Strongroom__Lineage *lineage)
+{
+    if (lineage == NULL) {
+        return true;
+    }
+    if (lineage->base.n_unknown_fields > 0 || lineage->n_promotions > SR_PROMOTIONS_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < lineage->n_promotions; i++) {
+        const Strongroom__Promotion *promotion = lineage->promotions[i];
+        const Strongroom__Promotion *before = i > 0 ? lineage->promotions[i - 1] : NULL;
+        if (!is_promotion(promotion) ||
+            (before != NULL && (before->cluster_id != promotion->from_cluster_id ||
+                                before->term >= promotion->term))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+Strongroom__Promotion *sr_lineage_last(const Strongroom__Lineage *lineage)
+{
+    return lineage == NULL || lineage->n_promotions == 0
+               ? NULL
+               : lineage->promotions[lineage->n_promotions - 1];
+}
+
+const Strongroom__Promotion *sr_lineage_successor(const Strongroom__Lineage *lineage,
+                                                  uint64_t cluster_id)
+{
+    const Strongroom__Promotion *last = sr_lineage_last(lineage);
+    if (last == NULL || last->cluster_id == cluster_id) {
+        return NULL;
+    }
+    for (size_t i = 0; i < lineage->n_promotions; i++) {
+        if (lineage->promotions[i]->from_cluster_id == cluster_id) {
+            return lineage->promotions[i];
+        }
+    }
+    return NULL;
+}
+
+uint64_t sr_lineage_term(const Strongroom__Lineage *lineage)
+{
+    const Strongroom__Promotion *last = sr_lineage_last(lineage);
+    return last == NULL ? 0 : last->term;
+}
+
+bool sr_promotion_has_voter(const Strongroom__Promotion *promotion, uint64_t member)
+{
+    for (size_t i = 0; i < promotion->n_voters; i++) {
+        if (promotion->voters[i] == member) {
+            return true;
+        }
+    }
+    return false;
+}
+
+Strongroom__Lineage *sr_lineage_copy(const Strongroom__Lineage *lineage)
+{
+    if (lineage == NULL) {
+        return NULL;
+    }
+    struct sr_buf packed = {0};
+    size_t size = strongroom__lineage__get_packed_size(lineage);
+    (void)strongroom__lineage__pack(lineage, sr_buf_extend(&packed, size + 1));
+    Strongroom__Lineage *copy = strongroom__lineage__unpack(NULL, size, packed.data);
+    sr_check(copy != NULL);
+    sr_buf_close(&packed);
+    return copy;
+}
+
+void sr_lineage_free(Strongroom__Lineage *lineage)
+{
+    if (lineage != NULL) {
+        strongroom__lineage__free_unpacked(lineage, NULL);
+    }
+}
+
+bool sr_membership_allows_promotion(const Strongroom__Membership *membership)
+{
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->standby) {
+            return true;
+        }
+    }
+    return sr_lineage_last(membership->lineage) != NULL;
+}

@@ -1,0 +1,215 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests `strongroom cluster promote`, the fencing of the old cluster, the export of its lost writes, and failback.
+tests/simulation interrupts a promotion at every step."""
+
+import json
+import signal
+
+import grpc
+import pytest
+
+from harness import messages
+from harness.audit import cluster as audit
+from harness.cluster import Cluster, wait_for
+from harness.command import cli_json
+from harness.erasure.cluster import PATTERN, erase, put, records, rejection
+from harness.failover import EXIT_SUPERSEDED, REVISION_BUMP, lose, promote, rejected_promotion, step
+from harness.members import wait_settled
+
+
+@pytest.fixture
+def make(tmp_path):
+    """Returns a function that starts a cluster with two regions, an audit log, and subjects."""
+    clusters = []
+
+    def start(voters, standbys, **options):
+        cluster = Cluster(tmp_path, voters, standbys=standbys, **options)
+        clusters.append(cluster)
+        for node in cluster.nodes:
+            node.subjects = [PATTERN]
+        audit.configure(cluster.nodes)
+        cluster.start()
+        wait_settled(cluster)
+        audit.wait_on(cluster)
+        return cluster
+
+    yield start
+    for cluster in clusters:
+        print(*(f"--- {node.name}\n{node.log()[-6000:]}" for node in cluster.nodes), sep="\n")
+        cluster.close()
+
+
+def replicate(cluster, nodes=None):
+    """Waits until the standbys have applied everything, and returns the revision."""
+    revision = cluster.wait_leader().status().header.revision
+    for node in nodes or cluster.secondary:
+        wait_for(lambda node=node: node.status().header.revision >= revision, f"{node.name} to catch up")
+    return revision
+
+
+def roles(cluster):
+    return {name: member["role"] for name, member in cluster.members()["members"].items()}
+
+
+def export_lost(cluster, node, *options):
+    done = cluster.strongroom("node", "export-lost", "--config", node.config_path, *options, client="failover",
+                              nodes=cluster.secondary)
+    return [json.loads(line) for line in done.stdout.splitlines()]
+
+
+def writes(lines):
+    return [(line["type"], line["key"], line.get("value")) for line in lines if line["type"] != "audit"]
+
+
+def test_failover_fencing_and_failback(make):
+    cluster = make(3, 3)
+    s1, s2, s3 = cluster.secondary
+    old_id = cluster.members()["cluster_id"]
+    first = put(cluster.leader(), b"a", b"1")
+    put(cluster.leader(), b"person/1/name", b"Ada")
+    put(cluster.leader(), b"person/2/name", b"Grace")
+    lease = cli_json(cluster, "lease", "grant", "3600")[0]["lease"]
+    cluster.strongroom("put", "leased", "1", "--lease", lease)
+    replicate(cluster)
+    s1.stop()  # so that s2 is the most advanced
+    s3.kill()
+    put(cluster.leader(), b"a", b"2")
+    last = replicate(cluster, [s2])
+    s2.kill()
+    put(cluster.leader(), b"a", b"lost")
+    seen = put(cluster.leader(), b"person/1/name", b"Ada L.")
+    cluster.strongroom("del", "leased")
+    lose(cluster.primary)
+    for node in cluster.secondary:
+        node.start()
+    wait_for(lambda: all(node.status() for node in cluster.secondary), "the standbys")
+
+    assert "failover_operators" in rejected_promotion(cluster, client="app")
+    result = promote(cluster)
+    assert (result["source"], result["last_revision"], result["voters"]) == ("s2", last, 3)
+    assert (result["from_cluster"], result["revision"]) == (old_id, last + REVISION_BUMP)
+    assert promote(cluster)["cluster"] == result["cluster"] == cluster.members()["cluster_id"] != old_id
+    assert roles(cluster) == {"s1": "voter", "s2": "voter", "s3": "voter"}
+
+    s2.kill()  # it is fault tolerant at once, and everything carries on
+    cluster.wait_ready()
+    assert records(s1) == {b"a": b"2", b"leased": b"1", b"person/1/name": b"Ada", b"person/2/name": b"Grace"}
+    assert records(s1, revision=first) == {b"a": b"1"}
+    assert "compacted" in rejection(s1, messages.RangeRequest(key=b"a", revision=seen))
+    watch = cluster.strongroom("watch", "a", "--revision", str(seen + 1), check=False)
+    assert watch.returncode == 1 and "compacted" in watch.stderr
+    cluster.strongroom("lease", "revoke", lease)
+    assert b"leased" not in records(s1)
+    s2.start()
+    cluster.wait_ready()
+    erase(cluster, "person/2/")
+    [entry] = audit.search(cluster, "--operation", "cluster.promotion")
+    assert entry["certificate"] == "failover" and f"cluster_id={result['cluster']}" in entry["detail"]
+    audit.verify(cluster)
+
+    n1, n2, n3 = cluster.primary
+    lost = [("put", "a", "lost"), ("put", "person/1/name", "Ada L."), ("delete", "leased", None)]
+    exports = [export_lost(cluster, n3)]  # before it has learned of the promotion
+    for node in cluster.primary:
+        node.start()
+    for node in cluster.primary:
+        assert node.wait_exit() == EXIT_SUPERSEDED and "export-lost" in node.log()
+    exports += [export_lost(cluster, node) for node in (n1, n2)]
+    assert all(writes(lines) == lost[:len(writes(lines))] for lines in exports)
+    complete = max(exports, key=len)
+    assert writes(complete) == lost and complete[0]["previous_value"] == "2"
+    assert [line["entry"]["operation"] for line in complete if line["type"] == "audit"][-1] == "delete_range"
+
+    lose(cluster.secondary)  # it stays fenced without any contact
+    assert n1.run_once().returncode == EXIT_SUPERSEDED
+    assert "superseded" in n1.run_once("--check").stderr
+    for node in cluster.secondary:
+        node.start()
+    cluster.wait_ready()
+
+    for node in cluster.primary:
+        done = cluster.strongroom("node", "rebuild", "--config", node.config_path, nodes=cluster.secondary)
+        assert "export-lost --data-dir" in done.stderr
+        node.start()
+    [aside] = n1.dir.glob("data.*")
+    assert export_lost(cluster, n1, "--data-dir", aside) == exports[1]
+    for node in cluster.primary:
+        cluster.strongroom("member", "wait", node.name, nodes=cluster.secondary)
+    assert [roles(cluster)[node.name] for node in cluster.primary] == ["standby"] * 3
+    cluster.strongroom("cluster", "switchover", "--region", "primary", nodes=cluster.secondary)
+    cluster.wait_ready()
+    assert cluster.leader() in cluster.primary and records(n1)[b"a"] == b"2"
+
+    replicate(cluster)  # and a second failover
+    lose(cluster.primary)
+    assert promote(cluster)["from_cluster"] == result["cluster"]
+    cluster.still_serves()
+
+
+def test_a_primary_with_a_quorum_needs_force_and_then_acknowledges_no_write(make):
+    cluster = make(3, 1)
+    assert "still has a quorum" in rejected_promotion(cluster)
+    assert "is the primary" in rejected_promotion(cluster, "--force", nodes=cluster.primary)
+    cluster_id = step(cluster.secondary[0], "Status").header.cluster_id
+    with pytest.raises(grpc.RpcError, match="still has a quorum"):
+        step(cluster.secondary[0], "Detach", cluster_id=cluster_id)
+    with pytest.raises(grpc.RpcError, match="not detached"):
+        step(cluster.secondary[0], "Promote", cluster_id=cluster_id,
+             voters=[cluster.secondary[0].status().header.member_id])
+    cluster.still_serves()
+
+    paused = cluster.leader()  # it resumes as a leader that has missed everything
+    paused.process.send_signal(signal.SIGSTOP)
+    assert promote(cluster, "--force")["voters"] == 1
+    assert [node.wait_exit() for node in cluster.primary if node is not paused] == [EXIT_SUPERSEDED] * 2
+    paused.process.send_signal(signal.SIGCONT)
+    with pytest.raises(grpc.RpcError):
+        put(paused, b"late", b"1")
+    assert paused.wait_exit() == EXIT_SUPERSEDED
+    cluster.still_serves()
+    assert "forced=1" in audit.search(cluster, "--operation", "cluster.promotion")[0]["detail"]
+
+
+def test_an_unfinished_promotion_survives_a_restart_and_can_be_canceled(make):
+    cluster = make(1, 1)
+    [n1], [s1] = cluster.primary, cluster.secondary
+    detached = step(s1, "Detach", cluster_id=s1.status().header.cluster_id, force=True)
+    put(n1, b"a", b"1")
+    s1.kill()
+    s1.start()
+    wait_for(lambda: s1.status() and step(s1, "Status").leader, "contact with the leader")
+    again = step(s1, "Status")
+    assert again.detached and (again.last_index, again.applied_index) == (detached.last_index, detached.applied_index)
+    assert promote(cluster, "--cancel") == {"attached": 1}
+    replicate(cluster)
+    wait_for(lambda: audit.search(cluster, "--operation", "node.attach"), "the audit entry")
+    assert "by failover" in audit.search(cluster, "--operation", "node.detach")[0]["detail"]
+
+
+def test_standbys_that_missed_the_promotion_follow_it_unless_they_are_ahead(make):
+    cluster = make(1, 3)
+    [n1], (s1, s2, s3) = cluster.primary, cluster.secondary
+    put(n1, b"a", b"1")
+    replicate(cluster)
+    s1.stop()
+    s2.stop()
+    put(n1, b"a", b"only s3 has this")
+    replicate(cluster, [s3])
+    lose([n1, s3])
+    s1.start()
+    wait_for(s1.status, "s1")
+    assert "majority" in rejected_promotion(cluster, nodes=[s1])
+    assert promote(cluster, "--i-know-they-are-gone", nodes=[s1])["voters"] == 1
+    (s1.data_dir / "lineage").unlink()  # the state has a copy
+    s1.stop()
+    for node in cluster.secondary:
+        node.start()
+    assert s3.wait_exit() == EXIT_SUPERSEDED
+    assert writes(export_lost(cluster, s3)) == [("put", "a", "only s3 has this")]
+    cluster.strongroom("member", "wait", "s2", nodes=[s1])
+    cluster.wait_ready()
+    assert roles(cluster)["s2"] == "voter" and records(s2) == {b"a": b"1"}
+    cluster.strongroom("node", "rebuild", "--config", s3.config_path, nodes=[s1])
+    s3.start()
+    cluster.strongroom("member", "wait", "s3", nodes=[s1])
+    assert roles(cluster)["s3"] == "voter"
