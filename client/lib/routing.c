@@ -52,6 +52,16 @@ static bool is_usable(const struct endpoint *endpoint)
            connection_accepts_calls(endpoint);
 }
 
+/* A raw call to the only node needs just a response to PING. A node without a leader delays the
+ * rejection of a probe for seconds, as for the certificate of a failover operator who is no user.
+ */
+static bool is_addressed(const struct endpoint *endpoint, const struct call *call)
+{
+    const struct strongroom *client = endpoint->client;
+    return call_has(call, CALL_RAW) && client->only_endpoints && client->endpoint_count == 1 &&
+           endpoint->node.round_trip_ms != 0 && connection_accepts_calls(endpoint);
+}
+
 static bool is_avoided(const struct endpoint *endpoint)
 {
     return endpoint->client->now_ms < endpoint->node.avoid_until_ms;
@@ -106,7 +116,7 @@ static struct endpoint *choose(const struct call *call)
         struct endpoint *endpoint = call->client->endpoints[i];
         bool is_unverified =
             endpoint->node.id == 0 && call->client->cluster_id != 0 && !call_has(call, CALL_LOGIN);
-        if (is_usable(endpoint) && !is_unverified &&
+        if ((is_usable(endpoint) || is_addressed(endpoint, call)) && !is_unverified &&
             (!endpoint->node.is_standby || may_use_standby(endpoint, call)) &&
             (best == NULL || rank(endpoint, call) > rank(best, call))) {
             best = endpoint;
