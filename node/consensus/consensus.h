@@ -114,7 +114,7 @@ void sr_consensus_hold(struct sr_consensus *consensus, uint64_t index);
 /* Sets whether this node ignores its peers, for a promotion (decision 0119). Does not wait: poll
  * sr_consensus_info. Any thread. */
 void sr_consensus_detach(struct sr_consensus *consensus, bool is_detached);
-/* Fails this node with SR_SUPERSEDED, and tells its peers, if @lineage has a successor of its
+/* Fails this node with SR_SUPERSEDED, and notifies its peers, if @lineage has a successor of its
  * cluster. The caller has authenticated @lineage, which is copied. Any thread. */
 void sr_consensus_supersede(struct sr_consensus *consensus, const Strongroom__Lineage *lineage);
 /* Stops everything in order, including the applier, and frees @consensus. Blocks. */

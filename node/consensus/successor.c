@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Stops consensus when the cluster has a successor (decision 0119). The node first tells its peers,
- * so that one member's contact with the successor stops all that it can reach.
+ * Stops consensus when the cluster has a successor (decision 0119). The node first notifies its
+ * peers, so that one member's contact with the successor stops all that it can reach.
  */
 #include <inttypes.h>
 
@@ -27,7 +27,7 @@ static bool allows_promotion(const struct sr_consensus *consensus)
     return is_allowed;
 }
 
-static void tell_peers(struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
+static void notify_peers(struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
 {
     Strongroom__Lineage copy = *lineage;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
@@ -54,7 +54,7 @@ void sr_consensus_successor_received(void *arg, const Strongroom__Lineage *linea
                sr_lineage_last(lineage)->region, sr_lineage_last(lineage)->cluster_id);
     consensus->options.on_successor(consensus->options.arg, lineage);
     sr_core_fail(consensus->core, &err);
-    tell_peers(consensus, lineage);
+    notify_peers(consensus, lineage);
 }
 
 void sr_consensus_supersede(struct sr_consensus *consensus, const Strongroom__Lineage *lineage)

@@ -27,7 +27,7 @@ struct sr_failover_survey {
 };
 
 enum sr_failover_action {
-    SR_FAILOVER_WAIT,    /* survey again; `reason` says what for */
+    SR_FAILOVER_WAIT,    /* survey again; see `reason` */
     SR_FAILOVER_DETACH,  /* the members */
     SR_FAILOVER_PROMOTE, /* the first of the members, with all of them as voters */
     SR_FAILOVER_DONE,    /* the first of the members has the result in its membership */

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "proto/command.pb-c.h"
 #include "proto/level.h"
+#include "proto/lineage.h"
 #include "storage/state/cluster/cluster.h"
 #include "tests/simulation/world.h"
 
@@ -22,7 +23,8 @@ void membership_init(struct world *world)
 {
     struct membership *membership = &world->membership;
     *membership = (struct membership){.initial_members = world->count};
-    if (world->count == WORLD_MEMBERS_MAX && !world_chance(world, 4)) {
+    if (world->options.regions != WORLD_ONE_REGION ||
+        (world->count == 5 && !world_chance(world, 4))) {
         membership->changes = true;
         membership->initial_members = 3;
         membership->every_ns = world_skewed(world, 1000 * WORLD_MS, 10000 * WORLD_MS);
@@ -35,6 +37,16 @@ bool membership_has(const struct world *world, size_t at)
     const struct membership *membership = &world->membership;
     return membership->latest.epoch == 0 ? at < membership->initial_members
                                          : (membership->latest.members & bit(at)) != 0;
+}
+
+const char *membership_region(size_t at)
+{
+    return at < MEMBERSHIP_FIRST_REGION ? "first" : "second";
+}
+
+bool membership_is_published(const struct world *world)
+{
+    return world->membership.latest.published == bit(world->count) - 1;
 }
 
 size_t membership_known(const struct world *world, size_t at, uint64_t *ids)
@@ -60,7 +72,8 @@ struct place {
     Strongroom__MemberInfo record;
 };
 
-static void place_init(struct place *place, size_t at, bool taken, bool voter)
+static void place_init(const struct world *world, struct place *place, size_t at, bool taken,
+                       bool voter)
 {
     static char zone[] = "z";
     snprintf(place->name, sizeof(place->name), "n%u", (unsigned)at + 1);
@@ -73,6 +86,11 @@ static void place_init(struct place *place, size_t at, bool taken, bool voter)
     place->record.zone = zone;
     place->record.peer_address = place->address;
     place->record.voter = voter;
+    if (world->options.regions != WORLD_ONE_REGION) {
+        place->record.region = (char *)(uintptr_t)membership_region(at);
+        place->record.voter = at < MEMBERSHIP_FIRST_REGION;
+        place->record.standby = !place->record.voter;
+    }
     if (taken) {
         place->record.n_client_urls = 1;
         place->record.client_urls = place->urls;
@@ -96,7 +114,7 @@ static void propose_init(struct world *world, struct member *member)
     Strongroom__Membership init = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     for (size_t i = 0; i < world->membership.initial_members; i++) {
-        place_init(&places[i], i, true, true);
+        place_init(world, &places[i], i, true, true);
         members[i] = &places[i].record;
     }
     init.members = members;
@@ -110,7 +128,7 @@ static void propose_add(struct world *world, struct member *member, size_t at)
 {
     struct place place;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    place_init(&place, at, false, !world_chance(world, 4));
+    place_init(world, &place, at, false, !world_chance(world, 4));
     world_trace(world, "operator adds member %zu, voter %d", at + 1, place.record.voter);
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD;
     change.add = &place.record;
@@ -155,8 +173,54 @@ static void propose_change(struct world *world, struct member *member)
     }
 }
 
+static void propose_publish(struct world *world, struct member *member, size_t at)
+{
+    struct place place;
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    place_init(world, &place, at, true, false);
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH;
+    change.publish = &place.record;
+    propose(world, member, &change);
+}
+
+/* Adds the standbys. Then requests a switchover to either region, which may repeat or reverse one
+ * that is in progress. */
+static void propose_region_change(struct world *world, struct member *member)
+{
+    struct membership *membership = &world->membership;
+    if (membership->latest.epoch == 0) {
+        propose_init(world, member);
+    }
+    for (size_t at = MEMBERSHIP_FIRST_REGION; at < world->count && membership->latest.epoch > 0;
+         at++) {
+        if ((membership->latest.members & bit(at)) == 0) {
+            propose_add(world, member, at);
+        }
+        if ((membership->latest.published & bit(at)) == 0) {
+            propose_publish(world, member, at);
+        }
+    }
+    if (!membership_is_published(world)) {
+        membership->at_ns = world->now_ns + 200 * WORLD_MS;
+    } else if (!world_forks(world) || world->options.seed % 3 == 0) {
+        Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+        change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_SWITCHOVER;
+        change.switchover =
+            (char *)(uintptr_t)membership_region(world_random(world, 2) * MEMBERSHIP_FIRST_REGION);
+        world_trace(world, "operator switches over to region %s", change.switchover);
+        membership->switchovers++;
+        propose(world, member, &change);
+    }
+}
+
 static void propose_random_changes(struct world *world, struct member *member)
 {
+    if (world->options.regions != WORLD_ONE_REGION) {
+        if (!world->failover.command.is_running) {
+            propose_region_change(world, member);
+        }
+        return;
+    }
     uint64_t before = world->membership.requested;
     for (int i = 0; i < 4 && world->membership.requested == before; i++) {
         propose_change(world, member);
@@ -171,9 +235,12 @@ static struct membership_view record_of(struct member *member)
     struct sr_err err;
     struct membership_view record = {0};
     sr_check(sr_store_membership(member->store, &from, &err) == SR_OK);
+    record.lineage_term = sr_lineage_term(from->lineage);
     record.epoch = from->epoch;
     for (size_t i = 0; i < from->n_members; i++) {
         record.members |= bit((size_t)from->members[i]->id - 1);
+        record.published |=
+            from->members[i]->feature_level > 0 ? bit((size_t)from->members[i]->id - 1) : 0;
         record.voters |= from->members[i]->voter ? bit((size_t)from->members[i]->id - 1) : 0;
     }
     for (size_t i = 0; i < from->n_removed; i++) {
@@ -230,7 +297,9 @@ void membership_applied(struct member *member)
     world_trace(member->world, "member %zu has membership %llu: %x, voters %x", member->at + 1,
                 (unsigned long long)member->record.epoch, member->record.members,
                 member->record.voters);
-    if (member->record.epoch > membership->latest.epoch) {
+    if (member->record.lineage_term > membership->latest.lineage_term ||
+        (member->record.lineage_term == membership->latest.lineage_term &&
+         member->record.epoch > membership->latest.epoch)) {
         membership->latest = member->record;
     }
     sr_core_set_members(member->core, members, count);
@@ -247,7 +316,7 @@ static bool is_configured(const struct member *member, size_t at)
     return found;
 }
 
-static bool accepts(const struct member *member, size_t other)
+bool membership_accepts(const struct member *member, size_t other)
 {
     uint32_t members = member->record.members | member->hint.members;
     return member->record.epoch == 0 || (members & bit(other)) != 0 || is_configured(member, other);
@@ -258,7 +327,8 @@ bool membership_may_link(const struct world *world, size_t from, size_t to)
     const struct member *a = &world->members[from];
     const struct member *b = &world->members[to];
     return !world->membership.changes || !a->alive || !b->alive ||
-           (accepts(a, to) && accepts(b, from));
+           (a->place.current_cluster_id == b->place.current_cluster_id &&
+            membership_accepts(a, to) && membership_accepts(b, from));
 }
 
 void membership_met(struct world *world, size_t from, size_t to)
@@ -278,8 +348,9 @@ static bool is_rejected(const struct world *world, const struct member *member)
         const struct network_link *out = &world->network.links[member->at][i];
         const struct network_link *back = &world->network.links[i][member->at];
         if (i != member->at && other->alive && !other->paused &&
-            (other->record.removed & bit(member->at)) != 0 && !accepts(other, member->at) &&
-            !out->cut && !back->cut) {
+            other->place.current_cluster_id == member->place.current_cluster_id &&
+            (other->record.removed & bit(member->at)) != 0 &&
+            !membership_accepts(other, member->at) && !out->cut && !back->cut) {
             return true;
         }
     }
@@ -315,7 +386,8 @@ static bool is_stranded(const struct world *world, size_t at)
     bool stranded =
         member->alive && world->membership.latest.epoch > 0 && membership_has(world, at);
     for (size_t i = 0; i < world->count; i++) {
-        stranded = stranded && (i == at || !membership_has(world, i) || !accepts(member, i));
+        stranded =
+            stranded && (i == at || !membership_has(world, i) || !membership_accepts(member, i));
     }
     return stranded;
 }
@@ -351,9 +423,9 @@ void membership_step(struct world *world)
         return;
     }
     walk_members(world);
-    if (membership->leaving) {
+    if (membership->leaving && !world_forks(world)) {
         remove_stranded(world);
-    } else if (membership->at_ns <= world->now_ns) {
+    } else if (!membership->leaving && membership->at_ns <= world->now_ns) {
         struct member *member = &world->members[world_random(world, world->count)];
         membership->at_ns = world->now_ns + world_random(world, 2 * membership->every_ns);
         if (member->alive && !member->paused && !member->failed) {

@@ -2,7 +2,8 @@
  *
  * Simulates membership changes, in runs that have them. An operator adds machines, promotes
  * learners, and removes members through the log. The links follow the membership, as in
- * node/consensus/membership.c. A removed machine does not return.
+ * node/consensus/membership.c. A removed machine does not return. In runs with regions, the
+ * operator adds standbys instead, and then requests switchovers.
  */
 #ifndef SR_TESTS_SIMULATION_MEMBERSHIP_H
 #define SR_TESTS_SIMULATION_MEMBERSHIP_H
@@ -11,15 +12,19 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define MEMBERSHIP_FIRST_REGION 3 /* its number of members */
+
 struct world;
 struct member;
 
 /* A simplified membership: bit sets of members. */
 struct membership_view {
+    uint64_t lineage_term; /* orders the memberships of a cluster and its successors */
     uint64_t epoch;
     uint32_t members;
     uint32_t voters;
     uint32_t removed;
+    uint32_t published;
 };
 
 struct membership {
@@ -30,6 +35,7 @@ struct membership {
     uint64_t at_ns;
     uint64_t every_ns;
     uint64_t requested;            /* changes that the operator requested */
+    uint64_t switchovers;          /* of these */
     struct membership_view latest; /* that any member has applied */
 };
 
@@ -39,6 +45,12 @@ void membership_step(struct world *world);
 
 /* Whether the machine is a member, by the latest membership or initially. */
 bool membership_has(const struct world *world, size_t at);
+/* Returns the region of a machine, in runs that have regions. */
+const char *membership_region(size_t at);
+/* Whether all machines are members, and have published themselves. */
+bool membership_is_published(const struct world *world);
+/* Whether @member accepts a link from the machine @other, if that is in its cluster. */
+bool membership_accepts(const struct member *member, size_t other);
 /* Returns the IDs of the peers that it contacts at startup, in ascending order. */
 size_t membership_known(const struct world *world, size_t at, uint64_t *ids);
 /* Called after apply. Notifies the core if the membership has changed. */

@@ -9,7 +9,7 @@
 
 #include "node/peer/frame.h"
 
-#define NETWORK_MEMBERS_MAX 5
+#define NETWORK_MEMBERS_MAX 6
 
 struct world;
 struct network_frame;

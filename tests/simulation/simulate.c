@@ -32,11 +32,14 @@ struct totals {
 
 static const char usage[] =
     "usage: simulate --seed N [--seeds COUNT | --seconds S] [--nodes 3|5] [--ms T] [--trace]\n"
-    "                [--twice] [--guards-off MASK] [--bugs MASK] [--logs]\n"
+    "                [--twice] [--guards-off MASK] [--bugs MASK] [--logs] [--regions "
+    "switchover|failover]\n"
     "  --seed N        first seed (1); even seeds enable authentication\n"
     "  --seeds COUNT   number of consecutive seeds to run (1)\n"
     "  --seconds S     run seeds for this much real time\n"
     "  --nodes N       number of members (3 or 5, depending on the seed)\n"
+    "  --regions WHAT  add standbys, up to 6 members in all; without --nodes, every fifth seed "
+    "does\n"
     "  --ms T          virtual milliseconds of fault injection (30000)\n"
     "  --trace         print every event\n"
     "  --twice         run each seed twice and compare the traces\n"
@@ -48,13 +51,15 @@ static const char usage[] =
 static char replay[512];
 static char directory[64];
 
+static const char *const region_options[] = {"", " --regions switchover", " --regions failover"};
+
 static void describe_replay(const struct run *run, const struct world_options *options)
 {
     snprintf(replay, sizeof(replay),
-             "replay: %s --seed %llu --nodes %zu --ms %u%s%.0u%s%.0u --trace\n", run->program,
+             "replay: %s --seed %llu --nodes %zu --ms %u%s%.0u%s%.0u%s --trace\n", run->program,
              (unsigned long long)options->seed, options->members, options->ms,
              options->guards_off != 0 ? " --guards-off " : "", options->guards_off,
-             options->bugs != 0 ? " --bugs " : "", options->bugs);
+             options->bugs != 0 ? " --bugs " : "", options->bugs, region_options[options->regions]);
 }
 
 static void on_abort(int number)
@@ -97,6 +102,7 @@ static struct run run_of(int argc, char **argv)
         {"logs", no_argument, NULL, 'l'},
         {"guards-off", required_argument, NULL, 'g'},
         {"bugs", required_argument, NULL, 'b'},
+        {"regions", required_argument, NULL, 'r'},
         {"help", no_argument, NULL, 'h'},
         {NULL, 0, NULL, 0},
     };
@@ -118,6 +124,10 @@ static struct run run_of(int argc, char **argv)
             break;
         case 'm':
             run.options.ms = (unsigned)number_of(optarg);
+            break;
+        case 'r':
+            run.options.regions =
+                strcmp(optarg, "failover") == 0 ? WORLD_FAILOVER : WORLD_SWITCHOVER;
             break;
         case 't':
             run.options.trace = true;
@@ -175,6 +185,11 @@ static void add(struct totals *totals, const struct world_summary *summary)
     totals->sum.rollback_timeouts += summary->rollback_timeouts;
     totals->sum.excused += summary->excused;
     totals->sum.changes += summary->changes;
+    totals->sum.switchovers += summary->switchovers;
+    totals->sum.failover.promotions += summary->failover.promotions;
+    totals->sum.failover.interrupted += summary->failover.interrupted;
+    totals->sum.failover.followed += summary->failover.followed;
+    totals->sum.failover.fenced += summary->failover.fenced;
     totals->sum.renewals += summary->renewals;
     totals->sum.leases += summary->leases;
     totals->sum.watched.events += summary->watched.events;
@@ -196,7 +211,12 @@ static bool run_seed(const struct run *run, uint64_t seed, struct totals *totals
     options.seed = seed;
     options.users = seed % 2 == 0;
     options.dir = directory;
-    if (options.members == 0) {
+    if (options.members == 0 && options.regions == WORLD_ONE_REGION && seed % 5 == 0) {
+        options.regions = seed % 20 < 10 ? WORLD_SWITCHOVER : WORLD_FAILOVER;
+    }
+    if (options.members == 0 && options.regions != WORLD_ONE_REGION) {
+        options.members = seed / 20 % 4 < 2 ? 6 : 2 + seed / 20 % 4;
+    } else if (options.members == 0) {
         options.members = seed % 3 == 0 ? 5 : 3;
     }
     describe_replay(run, &options);
@@ -236,6 +256,11 @@ static void report(const struct totals *totals, double seconds)
            (unsigned long long)sum->snapshots, (unsigned long long)sum->rollbacks);
     printf("%llu rollback timeouts, %llu runs with a permitted loss, ",
            (unsigned long long)sum->rollback_timeouts, (unsigned long long)sum->excused);
+    printf("%llu switchovers, %llu promotions (%llu interruptions, %llu members followed, %llu "
+           "fenced), ",
+           (unsigned long long)sum->switchovers, (unsigned long long)sum->failover.promotions,
+           (unsigned long long)sum->failover.interrupted,
+           (unsigned long long)sum->failover.followed, (unsigned long long)sum->failover.fenced);
     printf("%llu renewals, %llu leases ended, ", (unsigned long long)sum->renewals,
            (unsigned long long)sum->leases);
     printf("%llu renewals during an expiry, %llu locks acquired, %llu lock calls retried, %llu "

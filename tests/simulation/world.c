@@ -74,19 +74,36 @@ void world_violate(struct world *world, const char *format, ...)
 
 /* ---- Scheduling ---- */
 
-static void step(struct world *world, uint64_t end_ns)
+static uint64_t workloads_next(struct world *world)
 {
-    uint64_t next = network_next(world);
-    for (size_t i = 0; i < world->count; i++) {
-        world_earlier(&next, member_next(&world->members[i]));
-    }
-    world_earlier(&next, rpcs_next(world));
+    uint64_t next = rpcs_next(world);
     world_earlier(&next, clients_next(world));
     world_earlier(&next, locks_next(world));
     world_earlier(&next, watchers_next(world));
     world_earlier(&next, audit_next(world));
     world_earlier(&next, leases_next(world));
     world_earlier(&next, users_next(world));
+    return next;
+}
+
+static void workloads_step(struct world *world)
+{
+    rpcs_step(world);
+    clients_step(world);
+    locks_step(world);
+    audit_step(world);
+    leases_step(world);
+    users_step(world);
+    watchers_step(world);
+}
+
+static void step(struct world *world, uint64_t end_ns)
+{
+    uint64_t next = network_next(world);
+    for (size_t i = 0; i < world->count; i++) {
+        world_earlier(&next, member_next(&world->members[i]));
+    }
+    world_earlier(&next, world_forks(world) ? failover_next(world) : workloads_next(world));
     world_earlier(&next, faults_next(world));
     world_earlier(&next, membership_next(world));
     if (next > end_ns) {
@@ -98,13 +115,7 @@ static void step(struct world *world, uint64_t end_ns)
     for (size_t i = 0; i < world->count; i++) {
         member_step(&world->members[i]);
     }
-    rpcs_step(world);
-    clients_step(world);
-    locks_step(world);
-    audit_step(world);
-    leases_step(world);
-    users_step(world);
-    watchers_step(world);
+    (world_forks(world) ? failover_step : workloads_step)(world);
     faults_step(world);
     membership_step(world);
 }
@@ -181,6 +192,15 @@ static void open_world(struct world *world, const struct world_options *options)
     membership_init(world);
     world->snapshots_wanted = world_chance(world, 2);
     world->rollback_member = world_random(world, 2 * world->count);
+    if (world_forks(world)) {
+        world->config.raft.rollback_timeout_ms = SR_ROLLBACK_TIMEOUT_MS;
+        world->clients.leaving = true;
+        failover_init(world);
+    }
+    /* P1 does not cover the rollback of a sole voter, and the checks of forks cover none. */
+    if (world_forks(world) || (options->regions != WORLD_ONE_REGION && world->count < 6)) {
+        world->rollback_member = world->count;
+    }
     for (size_t i = 0; i < world->count; i++) {
         member_init(&world->members[i], world, i);
         world->members[i].start_at_ns = membership_has(world, i)
@@ -194,6 +214,7 @@ static void close_world(struct world *world)
     for (size_t i = 0; i < world->count; i++) {
         member_close(&world->members[i]);
     }
+    failover_close(world);
     network_close(world);
     rpcs_close(world);
     leases_close(&world->leases);
@@ -315,6 +336,8 @@ static void summarize(const struct world *world, struct world_summary *ret)
         .rollbacks = world->rollbacks,
         .excused = world->is_excused,
         .changes = world->membership.requested,
+        .switchovers = world->membership.switchovers,
+        .failover = world->failover.counts,
         .renewals = world->leases.renewed,
         .leases = world->leases.ended,
         .watched = world->watchers.counts,
@@ -338,9 +361,9 @@ bool world_run(const struct world_options *options, struct world_summary *ret)
     open_world(world, options);
     world_run_until(world, options->ms, NULL);
     if (!world_is_broken(world)) {
-        settle(world);
+        (world_forks(world) ? failover_settle : settle)(world);
     }
-    if (!world_is_broken(world)) {
+    if (!world_is_broken(world) && !world_forks(world)) {
         check_all(world);
     }
     world_trace(world, "ends: %s", world_is_broken(world) ? "an invariant was violated" : "well");

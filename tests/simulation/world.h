@@ -14,6 +14,7 @@
  *   rpc.c         calls between clients and members
  *   faults.c      fault injection
  *   membership.c  membership changes
+ *   failover/     the loss of a region, and its promotion
  *   member/       one node: core, log, disk, store, and their threads
  *   workload/     clients of the KV, lease, lock, watch, and auth services, and their invariants
  *   checks/       the reference models, and the invariants of the log, state, and audit log
@@ -30,6 +31,7 @@
 #include "tests/simulation/checks/check.h"
 #include "tests/simulation/checks/history.h"
 #include "tests/simulation/checks/model.h"
+#include "tests/simulation/failover/failover.h"
 #include "tests/simulation/faults.h"
 #include "tests/simulation/member/member.h"
 #include "tests/simulation/membership.h"
@@ -41,7 +43,7 @@
 #include "tests/simulation/workload/users.h"
 #include "tests/simulation/workload/watchers.h"
 
-#define WORLD_MEMBERS_MAX 5
+#define WORLD_MEMBERS_MAX 6
 #define WORLD_MS          UINT64_C(1000000) /* in nanoseconds */
 #define WORLD_NEVER       UINT64_MAX
 #define WORLD_RUN_MS      30000              /* of faults, by default */
@@ -66,9 +68,13 @@ enum world_bug {
     WORLD_BUG_AUDIT_GAP = 1 << 12,            /* some audit entries do not name their client */
 };
 
+/* With regions, three members are voters at first, and the others standbys. */
+enum world_regions { WORLD_ONE_REGION, WORLD_SWITCHOVER, WORLD_FAILOVER };
+
 struct world_options {
     uint64_t seed;
-    size_t members;      /* 3 or 5 */
+    size_t members; /* 3 or 5; with regions, 4 to 6 */
+    enum world_regions regions;
     unsigned ms;         /* of virtual time with faults; then all is healed and checked */
     bool users;          /* authentication is turned on */
     bool trace;          /* print it */
@@ -96,6 +102,7 @@ struct world {
     struct users users;
     struct faults faults;
     struct membership membership;
+    struct failover failover;
     struct check check;
     bool snapshots_wanted;  /* this run keeps short logs, to force snapshots */
     uint64_t snapshots;     /* installed */
@@ -127,8 +134,10 @@ struct world_summary {
     uint64_t snapshots; /* installed */
     uint64_t rollbacks;
     uint64_t rollback_timeouts;
-    uint64_t excused; /* 1: an invariant was violated after a rollback and its timeout */
-    uint64_t changes; /* requested membership changes */
+    uint64_t excused;     /* 1: an invariant was violated after a rollback and its timeout */
+    uint64_t changes;     /* requested membership changes */
+    uint64_t switchovers; /* requested */
+    struct failover_counts failover;
     uint64_t renewals;
     uint64_t late_renewals;
     uint64_t leases;  /* that ended */
@@ -163,6 +172,11 @@ static inline bool world_is_broken(const struct world *world)
 static inline bool world_has_bug(const struct world *world, enum world_bug bug)
 {
     return (world->options.bugs & (uint32_t)bug) != 0;
+}
+/* Whether the history can fork, so that the checks of failover/ replace those of the workloads. */
+static inline bool world_forks(const struct world *world)
+{
+    return world->options.regions == WORLD_FAILOVER;
 }
 static inline void world_earlier(uint64_t *next, uint64_t at_ns)
 {

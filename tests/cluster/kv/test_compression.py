@@ -6,7 +6,7 @@ import shutil
 
 from harness import messages
 from harness.erasure.cluster import deployment, put, records, rejection, send, start_with_subjects  # noqa: F401
-from harness.near_limits import LIMITS
+from harness.faults.near_limits import LIMITS
 
 
 def test_compressed_values_are_replicated_exported_and_restored(deployment, tmp_path):  # noqa: F811

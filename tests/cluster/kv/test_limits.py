@@ -8,7 +8,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.consistency import wait_equal
 from harness.messages import with_id
-from harness.near_limits import LIMITS, empty_transactions, if_absent, nested, packed, put, puts
+from harness.faults.near_limits import LIMITS, empty_transactions, if_absent, nested, packed, put, puts
 
 REJECTED = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.RESOURCE_EXHAUSTED,
             grpc.StatusCode.INTERNAL)

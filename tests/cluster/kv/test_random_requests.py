@@ -15,7 +15,7 @@ from harness.admin import metric
 from harness.cluster import Cluster, wait_for
 from harness.consistency import checks, wait_equal
 from harness.messages import with_id
-from harness.near_limits import LIMITS, empty_transactions, if_absent, nested, op, packed, put, puts
+from harness.faults.near_limits import LIMITS, empty_transactions, if_absent, nested, op, packed, put, puts
 
 SOAK = os.environ.get("STRONGROOM_SOAK")
 SECONDS = float(os.environ.get("STRONGROOM_RANDOM_S") or (3600 if SOAK else 8))

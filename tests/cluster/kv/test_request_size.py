@@ -10,7 +10,7 @@ from harness.erasure.cluster import records  # noqa: F401
 from harness.erasure.cluster import rejection  # noqa: F401
 from harness.erasure.cluster import start_with_subjects  # noqa: F401
 from harness.erasure.cluster import deployment  # noqa: F401
-from harness.near_limits import LIMITS
+from harness.faults.near_limits import LIMITS
 
 CEILING = LIMITS["REQUEST_BYTES_CEILING"]
 

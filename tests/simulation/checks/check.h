@@ -16,7 +16,7 @@
 #include "storage/mvcc/store.h"
 #include "storage/raftlog/raftlog.h"
 
-#define CHECK_MEMBERS_MAX 5
+#define CHECK_MEMBERS_MAX 6
 
 struct world;
 struct member;

@@ -137,8 +137,12 @@ void check_storage_opened(struct member *member, const struct sr_raftlog_state *
      * member becomes durable once its core has started. */
     bool initial_member = member->at < member->world->membership.initial_members;
     kept->written = initial_member && state->last_index == 0 ? 1 : state->last_index;
-    check_opened_state(member, state);
-    check_entries(member, state);
+    if (world_forks(member->world)) {
+        forks_check_state(member);
+    } else {
+        check_opened_state(member, state);
+        check_entries(member, state);
+    }
 }
 
 /* ---- Checks while running ---- */
@@ -171,7 +175,7 @@ void check_member(struct member *member)
     struct sr_consensus_info info;
     sr_core_info(member->core, &info);
     if (info.is_leader) {
-        check_leader(member, info.term);
+        (world_forks(member->world) ? forks_check_leader : check_leader)(member, info.term);
     }
     if (sr_store_durable_index(member->store) > sr_store_applied_index(member->store) ||
         sr_store_durable_index(member->store) > kept_of(member)->written) {

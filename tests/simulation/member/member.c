@@ -102,6 +102,9 @@ static void rejected(struct member *member, const struct sr_err *err)
     world_trace(world, "member %zu does not start: status %d", member->at + 1, err->status);
     if (member->disk.cut_came) {
         disk_cut(&member->disk);
+    } else if (member->is_fenced) {
+        member->start_at_ns = WORLD_NEVER;
+        return;
     } else if (err->status != SR_NO_SPACE) {
         world_violate(world, "member %zu does not start: %.300s", member->at + 1, err->text);
     }
@@ -123,10 +126,11 @@ bool member_start(struct member *member)
     member->runs++;
     member->record = (struct membership_view){0};
     member->hint = (struct membership_view){0};
-    member->builds_all_responses = world_chance(world, 2);
+    member->builds_all_responses = world_chance(world, 2) && !world_forks(world);
     member_log_reset(member);
     member_state_reset(member);
-    bool good = open_storage(member, &state, &err);
+    bool good =
+        open_storage(member, &state, &err) && failover_member_starts(member, &state, &err) == SR_OK;
     if (good) {
         check_storage_opened(member, &state);
         good = member_core_start(member, &state, &err);
@@ -173,6 +177,7 @@ void member_crash(struct member *member, bool power)
     struct world *world = member->world;
     sr_check(member->alive);
     power = power || member->disk.cut_came;
+    member->promotion.cluster_id = 0;
     world_trace(world, "member %zu %s", member->at + 1, power ? "loses power" : "is killed");
     /* The disk may have completed a write that the core has not been notified of. */
     if (member->group != NULL && !member->disk.dead && world_chance(world, 3)) {

@@ -16,6 +16,7 @@
 
 #include "node/consensus/core/core.h"
 #include "node/datadir/install.h"
+#include "node/failover/source.h"
 #include "proto/command.pb-c.h"
 #include "storage/mvcc/store.h"
 #include "storage/mvcc/view.h"
@@ -104,6 +105,12 @@ struct member {
     uint64_t entries_applied; /* across restarts */
 
     bool has_copy; /* of its directory, taken earlier in this run */
+
+    /* Promotions. */
+    struct sr_promotion_request promotion; /* for its next start */
+    bool is_detaching;
+    bool is_fenced;
+    bool has_stored_all_members; /* has flushed a membership in which all have published */
 
     /* Snapshots. */
     struct sr_datadir place;

@@ -3,6 +3,7 @@
  * Starts the consensus core of a member, gives it its environment, and passes it its inputs.
  */
 #include "base/alloc.h"
+#include "node/consensus/core/log_start.h"
 #include "tests/simulation/world.h"
 
 #define OWN_ORIGIN UINT64_C(0x0a11) /* of commands that no client loop proposes */
@@ -87,6 +88,8 @@ bool member_core_start(struct member *member, const struct sr_raftlog_state *sta
         .election_timeout_ms = world->config.raft.election_timeout_ms,
         .commit_delay_ms = world->config.raft.commit_delay_ms,
         .log_state = *state,
+        .promotion = sr_log_promotion(member->place.lineage->lineage),
+        .is_detached = member->place.lineage->detached,
         .log_bytes = sr_raftlog_disk_bytes(member->log),
         .log_retention_bytes = member->sizes.keep_bytes,
         .log_retention_entries = member->sizes.keep_entries,

@@ -95,6 +95,15 @@ WRAP(bool, sr_lease_find, (const struct sr_store *store, int64_t id, struct sr_l
 
 /* ---- Protocol steps ---- */
 
+/* A failure here stands for a crash just before the file is replaced. */
+WRAP(int, sr_lineage_file_write,
+     (const char *dir, const Strongroom__V1__LineageFile *file, struct sr_err *err))
+{
+    return current_world->faults.on && world_chance(current_world, 4)
+               ? sr_err_set(err, SR_NO_SPACE, "simulated")
+               : __real_sr_lineage_file_write(dir, file, err);
+}
+
 /* The leader proposes the expiry of each lease that this returns. */
 WRAP(size_t, sr_leases_find_expired,
      (struct sr_store * store, uint64_t now_ms, uint64_t again_ms, struct sr_lease *out,

@@ -39,12 +39,14 @@ void member_snapshot_init(struct member *member)
     place->cluster_id = WORLD_CLUSTER;
     place->member_id = member->id;
     place->keyring = member->keyring;
+    sr_check(sr_datadir_read_lineage(place, NULL) == SR_OK);
 }
 
 void member_snapshot_close(struct member *member)
 {
     char path[80];
     struct sr_err err;
+    sr_lineage_file_free(member->place.lineage);
     sr_check(sr_incoming_discard(&member->place, &err) == SR_OK);
     snprintf(path, sizeof(path), "%s/replaced", member->dir);
     if (access(path, F_OK) == 0) {

@@ -194,9 +194,15 @@ static void apply_one(struct member *member)
                                   .term = entry->term,
                                   .type = entry->type,
                                   .data = {entry->data.data, entry->data.size}};
-    check_entry(member, &content);
+    if (!world_forks(member->world)) {
+        check_entry(member, &content);
+    }
     if (apply_entry(member, entry, &err) != SR_OK) {
         member_fail(member, &err);
+    } else if (is_new && world_forks(member->world)) {
+        member->entries_applied++;
+        forks_check_state(member);
+        membership_applied(member);
     } else if (is_new) {
         member->entries_applied++;
         check_state(member);
@@ -265,6 +271,9 @@ void member_state_flush(struct member *member)
     world_trace(member->world, "member %zu flushes to %llu", member->at + 1,
                 (unsigned long long)sr_store_durable_index(member->store));
     member_api_flushed(member);
+    member->has_stored_all_members |=
+        member->record.published + 1 == 1u << member->world->count &&
+        sr_store_durable_index(member->store) == sr_store_applied_index(member->store);
     if (sr_store_compaction_pending(member->store)) {
         member->flush_at_ns = member->world->now_ns + WORLD_MS;
     }

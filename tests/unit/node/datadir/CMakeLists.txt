@@ -1,6 +1,5 @@
-add_executable(test_datadir test_datadir.c ${CMAKE_SOURCE_DIR}/node/datadir/datadir.c ${CMAKE_SOURCE_DIR}/node/datadir/lock.c
-    ${CMAKE_SOURCE_DIR}/node/datadir/format.c ${CMAKE_SOURCE_DIR}/node/datadir/bootstrap_file.c)
-target_link_libraries(test_datadir PRIVATE sr_config sr_encryption PkgConfig::cmocka)
+add_executable(test_datadir test_datadir.c)
+target_link_libraries(test_datadir PRIVATE sr_datadir PkgConfig::cmocka)
 add_test(NAME unit.datadir COMMAND test_datadir)
 set_tests_properties(unit.datadir PROPERTIES LABELS unit TIMEOUT 300)
 add_executable(test_datadir_install test_install.c ${CMAKE_SOURCE_DIR}/node/datadir/install.c)
