@@ -53,6 +53,15 @@ groups:
           summary: A member is lagging.
           description: "{{ $labels.member }} of {{ $labels.cluster }} is {{ $value }} entries behind the leader."
           runbook_url: "docs/operations/alerts.md#strongroommemberlagging"
+      - alert: StrongroomStandbyLag
+        # A promotion starts from the most advanced standby of a region.
+        expr: min by (cluster, cluster_id, region) (strongroom_standby_lag_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:leader) > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: All standbys of a region lack recent writes.
+          description: "A promotion of {{ $labels.cluster }} in {{ $labels.region }} would lose the writes of the last {{ $value | humanizeDuration }}."
+          runbook_url: "docs/operations/alerts.md#strongroomstandbylag"
       - alert: StrongroomLeaderChanges
         expr: max by (cluster, cluster_id) (increase(strongroom_leader_changes_total[10m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 10
         labels: {severity: warning}

@@ -7,7 +7,7 @@ add_executable(strongroom
     backup/backup.c backup/print.c backup/restore.c backup/restore_print.c backup/restore_test.c backup/source.c
     backup/verify.c
     cluster/drain.c cluster/import_etcd.c cluster/init.c cluster/init_files.c cluster/live_etcd.c cluster/member.c
-    cluster/promote.c
+    cluster/promote.c cluster/switchover.c
     cluster/record_policy.c cluster/recover.c cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c

@@ -82,6 +82,27 @@ static void put_column(const struct sr_admin_members *view, const char *name, co
     }
 }
 
+static void put_standby_lags(const struct sr_admin_members *view, struct sr_buf *page)
+{
+    const Strongroom__Membership *membership = view->membership;
+    sr_exposition_header(page, "standby_lag_seconds",
+                         "Age of the oldest committed write that this standby lacks.",
+                         SR_FAMILY_GAUGE);
+    for (size_t i = 0; membership != NULL && i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        const struct sr_member_progress *progress = sr_admin_progress(view, member->id);
+        if (member->standby && progress != NULL &&
+            view->progress_age_ms <= SR_PROGRESS_AGE_MS_MAX) {
+            struct sr_buf labels = {0};
+            sr_labels_add(&labels, "member", member->name);
+            sr_labels_add(&labels, "region", member->region);
+            sr_exposition_real(page, "standby_lag_seconds", (const char *)labels.data,
+                               (double)progress->lag_ms / 1000);
+            sr_buf_close(&labels);
+        }
+    }
+}
+
 static void put_alarms(const struct sr_admin_members *view, struct sr_buf *page)
 {
     const Strongroom__Membership *membership = view->membership;
@@ -121,6 +142,9 @@ void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page
                "Bytes that this member has received of a snapshot.", SNAPSHOT_BYTES, page);
     put_column(&view, "member_snapshot_size_bytes",
                "Estimated size of the snapshot being received; 0 if none.", SNAPSHOT_TOTAL, page);
+    put_standby_lags(&view, page);
+    sr_exposition_single(page, "is_standby", "Whether this node is a standby.", SR_FAMILY_GAUGE,
+                         view.is_standby);
     put_alarms(&view, page);
     put_one(page, sender_families, COUNT(sender_families), node->snapshot_sender);
     put_one(page, receiver_families, COUNT(receiver_families), node->snapshot_receiver);

@@ -7,10 +7,10 @@
 
 #include <string.h>
 
-#include "base/check.h"
 #include "node/cluster/member_health.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/cluster/cluster_command.h"
 
 void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_members *ret)
 {
@@ -19,6 +19,8 @@ void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_m
     if (sr_store_membership(node->store, &ret->membership, NULL) != SR_OK) {
         ret->membership = NULL;
     }
+    ret->is_standby =
+        ret->membership != NULL && sr_cluster_is_standby(ret->membership, node->member_id);
     ret->progress_count =
         sr_consensus_progress(node->consensus, ret->progress, &ret->progress_age_ms);
     ret->has_zones = ret->membership != NULL && ret->membership->epoch > 0 &&
@@ -49,17 +51,6 @@ const struct sr_member_progress *sr_admin_progress(const struct sr_admin_members
     return NULL;
 }
 
-const char *sr_admin_role_name(const struct sr_member_progress *progress)
-{
-    static const char *const names[] = {
-        [SR_ROLE_NONE] = "none", [SR_ROLE_LEARNER] = "learner", [SR_ROLE_VOTER] = "voter"};
-    if (progress == NULL) {
-        return "unknown";
-    }
-    sr_check((size_t)progress->role < sizeof(names) / sizeof(names[0]));
-    return names[progress->role];
-}
-
 bool sr_admin_is_current_voter(const struct sr_admin_options *node)
 {
     struct sr_admin_members view;
@@ -79,17 +70,18 @@ struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_
     struct sr_cluster_overview overview;
     node->overview(node->arg, &overview);
     int status = sr_store_failure(node->store, err);
-    return (struct sr_health){.store_status = status,
-                              .store_text = status == SR_OK ? "" : err->text,
-                              .has_leader = info.leader != 0,
-                              .is_learner = info.role == SR_ROLE_LEARNER,
-                              .has_space = sr_store_has_space(node->store),
-                              .log_full = info.log_full,
-                              .disk_stall_ms = info.disk_stall_ms,
-                              .quarantined = overview.quarantined,
-                              .alarm_corrupt = overview.alarms_corrupt > 0,
-                              .alarm_no_space = overview.alarms_no_space > 0,
-                              .stopping = atomic_load(node->stopping)};
+    return (struct sr_health){
+        .store_status = status,
+        .store_text = status == SR_OK ? "" : err->text,
+        .has_leader = info.leader != 0,
+        .is_learner = info.role == SR_ROLE_LEARNER,
+        .has_space = sr_store_has_space(node->store),
+        .log_full = info.log_full,
+        .disk_stall_ms = info.disk_stall_ms,
+        .quarantined = overview.quarantined,
+        .alarm_corrupt = overview.alarms_corrupt > overview.standby_alarms_corrupt,
+        .alarm_no_space = overview.alarms_no_space > overview.standby_alarms_no_space,
+        .stopping = atomic_load(node->stopping)};
 }
 
 void sr_admin_certificate_warnings(const struct sr_admin_options *node, struct sr_buf *page)

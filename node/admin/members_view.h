@@ -17,6 +17,7 @@ struct sr_admin_members {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t progress_count;
     uint64_t progress_age_ms; /* UINT64_MAX: no report yet */
+    bool is_standby;          /* this node */
     bool has_zones;           /* whether zones_survivable is known */
     int zones_survivable;     /* -1: quorum is already lost */
 };
@@ -27,8 +28,6 @@ void sr_admin_members_free(struct sr_admin_members *view);
 /* Returns the progress of @member, or NULL if the leader has not reported it. */
 const struct sr_member_progress *sr_admin_progress(const struct sr_admin_members *view,
                                                    uint64_t member);
-/* Returns "none", "learner", or "voter"; "unknown" if @progress is NULL. */
-const char *sr_admin_role_name(const struct sr_member_progress *progress);
 
 /* Whether the leader recently reported this node as a caught-up voter. */
 bool sr_admin_is_current_voter(const struct sr_admin_options *node);

@@ -144,6 +144,9 @@ static void put_consensus(const struct sr_admin_options *node, struct sr_buf *pa
     } gauges[] = {
         {"has_leader", "Whether this node has a leader.", info.leader != 0},
         {"is_leader", "Whether this node is the leader.", info.is_leader},
+        {"leader_silence_seconds",
+         "Time since this node last heard from a leader; 0 on the leader.",
+         info.leader_silence_ms / 1000},
         {"startup_unverified",
          "Whether the rollback check at startup still restricts this node's vote.",
          info.is_unverified},

@@ -10,12 +10,20 @@
 #include "node/cluster/member_health.h"
 #include "proto/member.h"
 
-static void put_progress(struct sr_json *json, const struct sr_admin_members *view,
-                         const struct sr_member_progress *progress)
+static const char *role_name(enum sr_role role, bool is_standby)
 {
-    static const char *const unknown[] = {"up",          "caught_up",   "rolled_back",
-                                          "match_index", "lag_entries", "snapshot"};
-    sr_json_text(json, "role", sr_admin_role_name(progress));
+    static const char *const names[] = {
+        [SR_ROLE_NONE] = "none", [SR_ROLE_LEARNER] = "learner", [SR_ROLE_VOTER] = "voter"};
+    return role == SR_ROLE_LEARNER && is_standby ? "standby" : names[role];
+}
+
+static void put_progress(struct sr_json *json, const struct sr_admin_members *view,
+                         const struct sr_member_progress *progress, bool is_standby)
+{
+    static const char *const unknown[] = {"up",     "caught_up",   "rolled_back", "match_index",
+                                          "lag_ms", "lag_entries", "snapshot"};
+    sr_json_text(json, "role",
+                 progress == NULL ? "unknown" : role_name(progress->role, is_standby));
     if (progress == NULL) {
         for (size_t i = 0; i < sizeof(unknown) / sizeof(unknown[0]); i++) {
             sr_json_null(json, unknown[i]);
@@ -26,6 +34,7 @@ static void put_progress(struct sr_json *json, const struct sr_admin_members *vi
     sr_json_bool(json, "caught_up", progress->caught_up);
     sr_json_bool(json, "rolled_back", progress->rolled_back);
     sr_json_number(json, "match_index", progress->match_index);
+    sr_json_number(json, "lag_ms", progress->lag_ms);
     int64_t lag = sr_member_lag(view->progress, view->progress_count, progress);
     if (lag < 0) {
         sr_json_null(json, "lag_entries");
@@ -66,11 +75,13 @@ static void put_members(struct sr_json *json, const struct sr_admin_options *nod
         sr_json_id(json, "id", member->id);
         sr_json_text(json, "name", member->name);
         sr_json_text(json, "zone", member->zone);
+        sr_json_text(json, "region", member->region);
         sr_json_text(json, "peer_address", member->peer_address);
         sr_json_bool(json, "leader", member->id == view->info.leader);
-        sr_json_text(json, "desired_role", member->voter ? "voter" : "learner");
+        sr_json_text(json, "desired_role",
+                     role_name(member->voter ? SR_ROLE_VOTER : SR_ROLE_LEARNER, member->standby));
         sr_json_number(json, "feature_level", member->feature_level);
-        put_progress(json, view, sr_admin_progress(view, member->id));
+        put_progress(json, view, sr_admin_progress(view, member->id), member->standby);
         put_version(json, node, member->id);
         sr_json_end(json, '}');
     }
@@ -139,18 +150,18 @@ static void put_certificates(struct sr_json *json, const struct sr_certificates 
     sr_json_end(json, ']');
 }
 
-static void put_consensus(struct sr_json *json, const struct sr_consensus_info *info)
+static void put_consensus(struct sr_json *json, const struct sr_consensus_info *info,
+                          bool is_standby)
 {
-    static const char *const roles[] = {
-        [SR_ROLE_NONE] = "none", [SR_ROLE_LEARNER] = "learner", [SR_ROLE_VOTER] = "voter"};
     sr_json_line(json, " ");
-    sr_json_text(json, "role", roles[info->role]);
+    sr_json_text(json, "role", role_name(info->role, is_standby));
     sr_json_bool(json, "is_leader", info->is_leader);
     if (info->leader == 0) {
         sr_json_null(json, "leader");
     } else {
         sr_json_id(json, "leader", info->leader);
     }
+    sr_json_number(json, "leader_silence_ms", info->leader_silence_ms);
     sr_json_number(json, "term", info->term);
     sr_json_number(json, "last_index", info->last_index);
     sr_json_number(json, "commit_index", info->commit_index);
@@ -166,7 +177,7 @@ static void put_node(struct sr_json *json, const struct sr_admin_options *node,
     sr_json_id(json, "id", node->member_id);
     sr_json_id(json, "cluster_id", node->cluster_id);
     sr_json_text(json, "version", STRONGROOM_VERSION);
-    put_consensus(json, &view->info);
+    put_consensus(json, &view->info, view->is_standby);
     sr_json_number(json, "durable_index", sr_store_durable_index(node->store));
     sr_json_integer(json, "revision", sr_store_revision(node->store));
     sr_json_integer(json, "compact_revision", sr_store_compact_revision(node->store));

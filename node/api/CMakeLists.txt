@@ -9,6 +9,7 @@ strongroom_library(sr_api
         auth/passwords.c auth/sessions.c
         backup/backup.c
         cluster/admin.c cluster/member_changes.c cluster/members.c cluster/members_view.c
+        cluster/switchover.c
         encryption/rotation.c
         erasure/erasure.c
         failover/failover.c

@@ -228,7 +228,8 @@ static bool has_any_alarm(const Strongroom__Membership *membership, uint64_t mem
            has_alarm(membership, member, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
 }
 
-/* Lists the members with their health as reported by the leader; none if that report is stale. */
+/* Lists the members with their health as reported by the leader; none if that report is stale. A
+ * voter that is becoming a standby does not count as a voter, so that it does not lead again. */
 static size_t collect_members(const struct sr_controller *controller,
                               const Strongroom__Membership *membership,
                               struct sr_zone_member out[SR_MEMBERS_MAX])
@@ -248,7 +249,7 @@ static size_t collect_members(const struct sr_controller *controller,
                 (struct sr_zone_member){.id = member->id,
                                         .name = member->name,
                                         .zone = member->zone,
-                                        .voter = progress[i].role == SR_ROLE_VOTER,
+                                        .voter = progress[i].role == SR_ROLE_VOTER && member->voter,
                                         .healthy = progress[i].up && progress[i].caught_up &&
                                                    !has_any_alarm(membership, member->id)};
         }

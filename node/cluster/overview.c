@@ -5,6 +5,7 @@
 #include "node/cluster/overview.h"
 
 #include "proto/rpc.pb-c.h"
+#include "storage/state/cluster/cluster_command.h"
 
 static const char *zone_of(const Strongroom__Membership *membership, uint64_t id)
 {
@@ -52,6 +53,9 @@ void sr_cluster_overview(struct sr_store *store, const struct sr_controller *con
         bool corrupt = membership->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT;
         ret->alarms_corrupt += corrupt;
         ret->alarms_no_space += !corrupt;
+        bool is_standby = sr_cluster_is_standby(membership, membership->alarms[i]->member_id);
+        ret->standby_alarms_corrupt += corrupt && is_standby;
+        ret->standby_alarms_no_space += !corrupt && is_standby;
     }
     if (membership->epoch > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX) {
         count_voters(membership, progress, progress_count, ret);

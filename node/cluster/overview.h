@@ -16,6 +16,8 @@ struct sr_cluster_overview {
     int zones_survivable;  /* see zones.h; also -1 without a recent progress report */
     size_t alarms_no_space;
     size_t alarms_corrupt;
+    size_t standby_alarms_no_space; /* those of standbys, which affect no other member */
+    size_t standby_alarms_corrupt;
     bool quarantined; /* this node, because its state has diverged */
     struct sr_controller_counts controller;
 };

@@ -337,3 +337,27 @@ enum sr_rule sr_rules_validate(const struct sr_zone_member *members, size_t coun
     }
     return rule;
 }
+
+enum sr_rule sr_rules_validate_switchover(const struct sr_zone_member *before,
+                                          const struct sr_zone_member *after, size_t count,
+                                          int zone_tolerance, char ret_text[SR_RULE_TEXT_MAX])
+{
+    for (size_t i = 0; i < count; i++) {
+        if (after[i].voter && !after[i].healthy) {
+            (void)snprintf(ret_text, SR_RULE_TEXT_MAX,
+                           "a switchover would make %s a voter, but it is down, lagging, or has an "
+                           "alarm: bring it back first",
+                           label(&after[i]));
+            return SR_RULE_QUORUM;
+        }
+    }
+    int tolerance = sr_zones_survivable(after, count);
+    if (tolerance < zone_tolerance && tolerance < sr_zones_survivable_at_best(before, count)) {
+        (void)snprintf(ret_text, SR_RULE_TEXT_MAX,
+                       "after a switchover, the cluster would lose quorum with the failure of %d "
+                       "zone%s: add standbys in other zones first",
+                       tolerance + 1, tolerance == 0 ? "" : "s");
+        return SR_RULE_ZONES;
+    }
+    return SR_RULE_NONE;
+}

@@ -42,6 +42,13 @@ enum sr_rule sr_rules_validate(const struct sr_zone_member *members, size_t coun
                                enum sr_rule_action action, uint64_t target, const char *target_zone,
                                int zone_tolerance, char ret_text[SR_RULE_TEXT_MAX]);
 
+/* Validates a switchover likewise. @before and @after list the same @count members, with the
+ * desired voters before and after it. All of the latter must be healthy, and must tolerate as many
+ * zone failures as the former could, or else @zone_tolerance. */
+enum sr_rule sr_rules_validate_switchover(const struct sr_zone_member *before,
+                                          const struct sr_zone_member *after, size_t count,
+                                          int zone_tolerance, char ret_text[SR_RULE_TEXT_MAX]);
+
 const char *sr_rule_name(enum sr_rule rule);                 /* "quorum", "zones" */
 const char *sr_rule_action_name(enum sr_rule_action action); /* "remove" and so on */
 

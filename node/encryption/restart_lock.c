@@ -75,16 +75,21 @@ static int read_membership(struct sr_rotation *rotation, Strongroom__Membership 
     return status;
 }
 
-/* SR_OK: this node may stop, according to the membership at rotation->lock_epoch. */
-static int check_restart(struct sr_rotation *rotation, struct sr_err *err)
+/* SR_OK: this node may stop, according to the membership at rotation->lock_epoch. A standby needs
+ * no lock, since no quorum depends on it. */
+static int check_restart(struct sr_rotation *rotation, bool *ret_needs_lock, struct sr_err *err)
 {
     Strongroom__Membership *membership = NULL;
     int status = read_membership(rotation, &membership, err);
     if (status != SR_OK) {
         return status;
     }
+    struct sr_consensus_info info;
+    sr_consensus_info(rotation->options.consensus, &info);
+    uint64_t self = rotation->options.dir->member_id;
+    *ret_needs_lock = !sr_cluster_is_standby(membership, self) || info.role == SR_ROLE_VOTER;
     const Strongroom__MemberInfo *holder =
-        sr_restart_lock_holder(membership, rotation->options.dir->member_id);
+        *ret_needs_lock ? sr_restart_lock_holder(membership, self) : NULL;
     if (atomic_load(rotation->options.stopping)) {
         status = sr_rotation_outcome(SR_API_STOPPED, err);
     } else if (holder != NULL &&
@@ -101,8 +106,9 @@ static int check_restart(struct sr_rotation *rotation, struct sr_err *err)
 
 int sr_rotation_request_restart(struct sr_rotation *rotation, bool acquire, struct sr_err *err)
 {
-    int status = check_restart(rotation, err);
-    if (status != SR_OK || !acquire) {
+    bool needs_lock = true;
+    int status = check_restart(rotation, &needs_lock, err);
+    if (status != SR_OK || !acquire || !needs_lock) {
         return status;
     }
     status = propose(rotation, rotation->lock_epoch, rotation->options.dir->member_id, err);
@@ -112,7 +118,7 @@ int sr_rotation_request_restart(struct sr_rotation *rotation, bool acquire, stru
     /* A member that received SIGTERM before it saw our lock does not wait for us. Check again when
      * the leader has had time to report it. */
     (void)sr_clock_sleep(rotation->config->raft.election_timeout_ms, &rotation->stop);
-    return check_restart(rotation, err);
+    return check_restart(rotation, &needs_lock, err);
 }
 
 static bool is_caught_up(const struct sr_rotation *rotation)

@@ -451,6 +451,13 @@ class Cluster:
                                            for member in status["members"].values())
         wait_for(caught_up, "all members to be caught up")
 
+    def wait_member(self, name, **fields):
+        """Waits until the member has these values in `strongroom status`, and returns all its fields."""
+        def matching():
+            member = self.members()["members"][name]
+            return fields.items() <= member.items() and member
+        return wait_for(matching, f"{name} to have {fields}")
+
     def check_alive(self):
         """Asserts that no started node has exited unexpectedly."""
         for node in self.nodes:

@@ -21,6 +21,7 @@ static const struct {
     {"restores", "When did a restore test last pass, and how long did it take?",
      report_restore_tests},
     {"zones", "What happens if a zone is lost now?", report_zones},
+    {"standbys", "What happens if the primary region is lost now?", report_standbys},
     {"keys", "When were keys rotated?", report_key_rotation},
     {"logins", "Who failed to log in?", report_logins},
     {"access", "Who can read what?", report_permissions},

@@ -88,6 +88,7 @@ void report_key_rotation(struct report *report);
 void report_erasure(struct report *report);
 void report_restore_tests(struct report *report);
 void report_zones(struct report *report);
+void report_standbys(struct report *report);
 void report_permissions(struct report *report);
 void report_tls(struct report *report);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds the report sections on restore tests and zone failures.
+ * Builds the report sections on restore tests, zone failures, and standbys.
  */
 #include <string.h>
 
@@ -9,6 +9,8 @@
 
 /* A restore test that is older needs attention. */
 #define RESTORE_TEST_DAYS_MAX 7
+/* Likewise for the lag of a standby, as in deploy/alerts.yaml. */
+#define STANDBY_LAG_MS_MAX 30000
 
 /* Returns the most recently tested backup at @target with the result @passed, or NULL. */
 static const Strongroom__BackupEntry *last_test(const Strongroom__BackupCatalog *catalog,
@@ -85,7 +87,7 @@ static void add_zone(struct report *report, json_t *rows, const char *zone)
         const Member *member = report->members->members[i];
         bool is_voter = member->role == STRONGROOM__V1__ROLE__VOTER;
         voters += is_voter;
-        if (strcmp(member->zone, zone) == 0) {
+        if (strcmp(member->zone, zone) == 0 && member->role != STRONGROOM__V1__ROLE__STANDBY) {
             json_array_append_new(lost, report_json_text(member_name(member)));
         } else {
             left += is_voter && member->up && member->caught_up && !member->rolled_back;
@@ -111,11 +113,52 @@ void report_zones(struct report *report)
     json_t *rows = report_add_table(report, "Zones", "strongroom status");
     for (size_t i = 0; i < members->n_members; i++) {
         size_t first = 0;
-        while (strcmp(members->members[first]->zone, members->members[i]->zone) != 0) {
+        while (first < i &&
+               (members->members[first]->role == STRONGROOM__V1__ROLE__STANDBY ||
+                strcmp(members->members[first]->zone, members->members[i]->zone) != 0)) {
             first++;
         }
-        if (first == i) {
+        if (first == i && members->members[i]->role != STRONGROOM__V1__ROLE__STANDBY) {
             add_zone(report, rows, members->members[i]->zone);
+        }
+    }
+}
+
+static void add_standby(struct report *report, json_t *rows, const Member *member)
+{
+    report_add_row(rows, "{so so so sb sI}", "standby", report_json_text(member_name(member)),
+                   "region", report_json_text(member->region), "zone",
+                   report_json_text(member->zone), "up", member->up, "lag_ms",
+                   (json_int_t)member->lag_ms);
+    if (!member->up || member->lag_ms > STANDBY_LAG_MS_MAX) {
+        report_add_finding(
+            report, REPORT_ATTENTION, "Standby %s is %s, and lacks the writes of the last %.1f s.",
+            member_name(member), member->up ? "lagging" : "down", (double)member->lag_ms / 1000);
+    }
+}
+
+void report_standbys(struct report *report)
+{
+    const Members *members = report->members;
+    const Member *best = members_best_standby(members);
+    if (best == NULL) {
+        report_add_finding(report, REPORT_OK,
+                           "The cluster has no standbys. After the loss of its region, it must be "
+                           "restored from a backup.");
+        return;
+    }
+    if (members->leader == 0 || !members->has_progress) {
+        report_add_finding(report, REPORT_UNKNOWN,
+                           "The queried node has no contact with a leader.");
+        return;
+    }
+    report_add_finding(report, REPORT_OK,
+                       "A promotion in region \"%s\" would lose the writes of the last %.1f s.",
+                       best->region, (double)best->lag_ms / 1000);
+    json_t *rows = report_add_table(report, "Standbys", "strongroom status");
+    for (size_t i = 0; i < members->n_members; i++) {
+        if (members->members[i]->desired_role == STRONGROOM__V1__ROLE__STANDBY) {
+            add_standby(report, rows, members->members[i]);
         }
     }
 }

@@ -18,9 +18,9 @@
 #define LABEL  "abcdefghijklmnopqrstuvwxyz0123456789-"
 
 /* Adds the node that @text describes. Returns why it is invalid, or NULL. */
-static const char *add_node(struct plan *plan, const char *text)
+static const char *add_node(struct plan *plan, const char *text, bool is_standby)
 {
-    struct machine node;
+    struct machine node = {.is_standby = is_standby};
     char rest = 0;
     if (sscanf(text, "%63[^,],%63[^,],%253[.:" LABEL "]%c", node.name, node.zone, node.host,
                &rest) != 3 ||
@@ -43,9 +43,10 @@ static const char *add_node(struct plan *plan, const char *text)
             return "another node has this name or host";
         }
     }
-    if (plan->count == NODES_MAX) {
-        return "more than five nodes";
+    if (is_standby ? plan->standby_count == STANDBYS_MAX : plan->count == VOTERS_MAX) {
+        return is_standby ? "more than three standbys" : "more than five nodes";
     }
+    plan->standby_count += is_standby;
     plan->nodes[plan->count++] = node;
     plan->ipv6 |= ipv6;
     return NULL;
@@ -53,12 +54,13 @@ static const char *add_node(struct plan *plan, const char *text)
 
 static void warn_of_risks(const struct plan *plan)
 {
-    for (size_t i = 0; i < plan->count; i++) {
+    size_t voters = plan->count - plan->standby_count;
+    for (size_t i = 0; i < voters; i++) {
         size_t left = 0;
-        for (size_t k = 0; k < plan->count; k++) {
+        for (size_t k = 0; k < voters; k++) {
             left += strcmp(plan->nodes[i].zone, plan->nodes[k].zone) != 0;
         }
-        if (left <= plan->count / 2) {
+        if (left <= voters / 2) {
             fprintf(stderr,
                     "warning: the cluster loses its quorum if zone %s fails: use more zones\n",
                     plan->nodes[i].zone);
@@ -150,7 +152,7 @@ static void prompt_missing(struct plan *plan)
     }
     bool complete = plan->count >= 3;
     while (!complete && prompt_line("Machine as NAME,ZONE,HOST (empty: no more)", line)) {
-        const char *error = add_node(plan, line);
+        const char *error = add_node(plan, line, false);
         if (error != NULL) {
             fprintf(stderr, "%s\n", error);
         }
@@ -178,7 +180,7 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
                           .history_ms = (uint64_t)option_number(ctx, "--history-days", 0) * DAY_MS};
     const char *node = NULL;
     while ((node = option_at(ctx, "--node", plan->count)) != NULL) {
-        const char *error = add_node(plan, node);
+        const char *error = add_node(plan, node, false);
         if (error != NULL) {
             return command_usage(ctx, "--node %s: %s", node, error);
         }
@@ -196,6 +198,30 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
     return record_policy_parse(ctx, &plan->policy);
 }
 
+/* Call after all voters were added. */
+static int read_standbys(const struct command_context *ctx, struct plan *plan)
+{
+    const char *node = NULL;
+    while ((node = option_at(ctx, "--standby", plan->standby_count)) != NULL) {
+        const char *error = add_node(plan, node, true);
+        if (error != NULL) {
+            return command_usage(ctx, "--standby %s: %s", node, error);
+        }
+    }
+    if (plan->standby_count == 0) {
+        return option_is_set(ctx, "--primary-region") || option_is_set(ctx, "--standby-region")
+                   ? command_usage(ctx, "--primary-region and --standby-region require --standby")
+                   : EXIT_DONE;
+    }
+    plan->primary_region = option_text(ctx, "--primary-region", "primary");
+    plan->standby_region = option_text(ctx, "--standby-region", "secondary");
+    if (!sr_is_name(plan->primary_region) || !sr_is_name(plan->standby_region) ||
+        strcmp(plan->primary_region, plan->standby_region) == 0) {
+        return command_usage(ctx, "the regions must be two different names of a-z, 0-9, and '-'");
+    }
+    return EXIT_DONE;
+}
+
 static int run_init(struct command_context *ctx)
 {
     struct plan plan;
@@ -210,6 +236,9 @@ static int run_init(struct command_context *ctx)
     }
     if (plan.count < 3 || plan.out == NULL) {
         return command_usage(ctx, "specify --out, and --node 3 to 5 times");
+    }
+    if (read_standbys(ctx, &plan) != EXIT_DONE) {
+        return EXIT_USAGE;
     }
     struct sr_err err = {0};
     if (!init_write(&plan, &err)) {
@@ -236,6 +265,10 @@ const struct command init_commands[] = {
         OPTIONS(OPTION("--name NAME", "the name of the cluster"),
                 OPTION("--node NAME,ZONE,HOST",
                        "a machine, 3 to 5 in all; HOST is a DNS name or an IP address"),
+                OPTION("--standby NAME,ZONE,HOST",
+                       "a standby in another region, up to 3; use 3 to stay fault tolerant there"),
+                OPTION("--primary-region NAME", "the region of the nodes (default: primary)"),
+                OPTION("--standby-region NAME", "that of the standbys (default: secondary)"),
                 OPTION("--out DIR", "the directory to create"),
                 OPTION("--service HOST",
                        "an additional DNS name for all nodes, such as a load balancer's"),

@@ -133,6 +133,11 @@ static bool write_configuration(const struct plan *plan, const char *name, struc
                 "    - name: \"%s\"\n      zone: \"%s\"\n      peer_address: \"%s:2380\"\n"
                 "      client_urls:\n        - https://%s:2379\n",
                 node->name, node->zone, node->url_host, node->url_host);
+        if (plan->standby_count > 0) {
+            fprintf(out, "      region: \"%s\"\n%s",
+                    node->is_standby ? plan->standby_region : plan->primary_region,
+                    node->is_standby ? "      role: standby\n" : "");
+        }
     }
     static const char *const ports[] = {"client", "peer", "admin"};
     for (int i = 0; i < 3; i++) {

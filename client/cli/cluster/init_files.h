@@ -11,7 +11,8 @@
 #include "base/err.h"
 #include "client/cli/cluster/record_policy.h"
 
-#define NODES_MAX        5
+#define VOTERS_MAX       5
+#define STANDBYS_MAX     3
 #define PASSWORD_LENGTH  "12"
 #define PASSWORD_CLASSES "3"
 #define PAGE_PORT        "2382" /* of admin.loopback_listen */
@@ -19,11 +20,14 @@
 struct machine {
     char name[64], zone[64], host[254];
     char url_host[256]; /* with brackets around an IPv6 address */
+    bool is_standby;
 };
 struct plan {
     const char *name, *out;
-    struct machine nodes[NODES_MAX];
+    struct machine nodes[VOTERS_MAX + STANDBYS_MAX]; /* the voters first */
     size_t count;
+    size_t standby_count;
+    const char *primary_region, *standby_region; /* both NULL without standbys */
     bool ipv6;
     const char *service;                                  /* a DNS name for all nodes, or NULL */
     const char *backup, *region, *endpoint, *credentials; /* each may be NULL */

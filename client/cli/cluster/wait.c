@@ -37,7 +37,10 @@ static int check_member(struct wait *wait, const Members *members, const Member 
         return not_ready(wait, member, "running, but not yet in contact with a leader");
     }
     if (member->role != member->desired_role) {
-        return not_ready(wait, member, "not a voter yet");
+        return not_ready(wait, member,
+                         member->desired_role == STRONGROOM__V1__ROLE__VOTER
+                             ? "not a voter yet"
+                             : "not in its final role yet");
     }
     if (!member->caught_up) {
         return not_ready(wait, member, "not caught up yet");

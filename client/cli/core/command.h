@@ -64,11 +64,11 @@ extern const struct command kv_commands[], blob_commands[], history_commands[], 
     erase_commands[], user_commands[], role_commands[], auth_commands[], audit_commands[],
     report_commands[], keygen_commands[], rotation_commands[], cert_commands[], status_commands[],
     member_commands[], wait_commands[], drain_commands[], init_commands[], reload_commands[],
-    seal_commands[], promote_commands[], export_lost_commands[], recover_commands[],
-    import_etcd_commands[], check_commands[], rebuild_commands[], unseal_commands[],
-    debug_commands[], backup_commands[], verify_commands[], restore_test_commands[],
-    restore_commands[], profile_commands[], proxy_commands[], dev_commands[], completion_commands[],
-    manual_commands[];
+    seal_commands[], switchover_commands[], promote_commands[], export_lost_commands[],
+    recover_commands[], import_etcd_commands[], check_commands[], rebuild_commands[],
+    unseal_commands[], debug_commands[], backup_commands[], verify_commands[],
+    restore_test_commands[], restore_commands[], profile_commands[], proxy_commands[],
+    dev_commands[], completion_commands[], manual_commands[];
 
 /* ---- Running a command ---- */
 

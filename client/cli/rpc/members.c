@@ -165,21 +165,26 @@ static void join_urls(const Member *member, char *out, size_t size)
 static void set_progress(struct output_table *table, size_t column, const Members *members,
                          const Member *member)
 {
+    char lag[48] = "";
+    if (member->desired_role == STRONGROOM__V1__ROLE__STANDBY) {
+        (void)snprintf(lag, sizeof(lag), ", lag %.1f s", (double)member->lag_ms / 1000);
+    }
     if (!members->has_progress) {
         output_table_set(table, column, "?");
     } else if (member->snapshot_total_bytes > 0) {
-        output_table_set(table, column, "snapshot %u%%",
-                         (unsigned)(100 * member->snapshot_bytes / member->snapshot_total_bytes));
+        output_table_set(table, column, "snapshot %u%%%s",
+                         (unsigned)(100 * member->snapshot_bytes / member->snapshot_total_bytes),
+                         lag);
     } else if (!member->up) {
-        output_table_set(table, column, "down");
+        output_table_set(table, column, "down%s", lag);
     } else if (member->rolled_back) {
-        output_table_set(table, column, "rolled back");
+        output_table_set(table, column, "rolled back%s", lag);
     } else if (member->caught_up) {
-        output_table_set(table, column, "caught up");
+        output_table_set(table, column, "caught up%s", lag);
     } else if (member->lag_entries == 0) {
-        output_table_set(table, column, "not ready");
+        output_table_set(table, column, "not ready%s", lag);
     } else {
-        output_table_set(table, column, "%" PRIu64 " behind", member->lag_entries);
+        output_table_set(table, column, "%" PRIu64 " behind%s", member->lag_entries, lag);
     }
 }
 
@@ -195,7 +200,8 @@ void members_print_table(const Members *members)
         output_table_row(&table);
         output_table_set(&table, 0, "%s", member_name(member));
         output_table_set(&table, 1, "%" PRIx64, member->id);
-        output_table_set(&table, 2, "%s", member->zone);
+        output_table_set(&table, 2, "%s%s%s", member->region, *member->region != 0 ? "/" : "",
+                         member->zone);
         output_table_set(&table, 3, "%s",
                          member->id == members->leader ? "leader" : member_role(member));
         set_progress(&table, 4, members, member);
@@ -220,6 +226,19 @@ static void print_scrub(const char *name, const Strongroom__V1__Scrub *scrub)
     puts("");
 }
 
+const Member *members_best_standby(const Members *members)
+{
+    const Member *best = NULL;
+    for (size_t i = 0; i < members->n_members; i++) {
+        const Member *member = members->members[i];
+        if (member->desired_role == STRONGROOM__V1__ROLE__STANDBY &&
+            (best == NULL || member->lag_ms < best->lag_ms)) {
+            best = member;
+        }
+    }
+    return best;
+}
+
 void members_print_summary(const Members *members)
 {
     const Member *leader = members_by_id(members, members->leader);
@@ -234,6 +253,13 @@ void members_print_summary(const Members *members)
         printf("zones survivable  %d\n", members->zone_failure_tolerance);
     } else {
         puts("zones survivable  unknown: no recent progress report from a leader");
+    }
+    const Member *standby = members_best_standby(members);
+    if (standby != NULL && members->has_progress) {
+        printf("standby lag (RPO) %.1f s on %s, region %s\n", (double)standby->lag_ms / 1000,
+               member_name(standby), standby->region);
+    } else if (standby != NULL) {
+        puts("standby lag (RPO) unknown");
     }
     printf("feature level     %u\n", members->feature_level);
     for (size_t i = 0; i < members->n_alarms; i++) {
@@ -305,6 +331,7 @@ static void print_member(struct sr_json *json, const Member *member, bool has_pr
     sr_json_bool(json, "rolled_back", member->rolled_back);
     sr_json_number(json, "match_index", member->match_index);
     print_if_known(json, "lag_entries", member->up || member->match_index > 0, member->lag_entries);
+    print_if_known(json, "lag_ms", has_progress, member->lag_ms);
     sr_json_text(json, "version", member->version);
     sr_json_number(json, "feature_level", member->feature_level);
     sr_json_number(json, "snapshot_bytes", member->snapshot_bytes);

@@ -19,6 +19,8 @@ const Member *members_find(const Members *members, const char *name_or_id);
 /* The same. If there is none, @err lists the existing members. */
 const Member *members_require(const Members *members, const char *name_or_id, struct sr_err *err);
 const Member *members_by_id(const Members *members, uint64_t id);
+/* Returns the standby with the least lag, or NULL if there is none. */
+const Member *members_best_standby(const Members *members);
 /* Stops calling @member, which is about to stop. Uses the other endpoints or, if there are none,
  * the client URLs of the other members. */
 void members_exclude_endpoint(struct sr_remote *remote, const Members *members,

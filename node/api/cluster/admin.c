@@ -145,6 +145,7 @@ static void add_progress(struct view *view, const struct sr_api *api,
             member->caught_up = one->caught_up && member->id != membership->restarting;
             member->rolled_back = one->rolled_back;
             member->match_index = one->match_index;
+            member->lag_ms = one->lag_ms;
             int64_t lag = sr_member_lag(progress, count, one);
             member->lag_entries = lag < 0 ? 0 : (uint64_t)lag;
             member->snapshot_bytes = one->snapshot_bytes;
@@ -467,6 +468,9 @@ static const struct api_method methods[] = {
      handle_member_update, .flags = ADMIN_ONLY, .audit_name = "cluster.update"},
     {"/strongroom.v1.Cluster/MemberPromote", &strongroom__v1__member_promote_request__descriptor,
      handle_member_promote, .flags = ADMIN_ONLY, .audit_name = "cluster.promote"},
+    {"/strongroom.v1.Cluster/Switchover", &strongroom__v1__switchover_request__descriptor,
+     api_switchover, .flags = ON_STANDBY | ADMIN_ONLY | LINEARIZABLE,
+     .audit_name = "cluster.switchover"},
     {"/strongroom.v1.Cluster/Drain", &strongroom__v1__drain_request__descriptor, handle_drain,
      .flags = ON_ANY | ADMIN_ONLY | AUDITED_ASYNC},
     {0},

@@ -72,4 +72,8 @@ void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Memb
 /* Responds to the changes that have taken effect or have waited long enough. */
 void api_changes_check(struct sr_api *api, uint64_t now_ns);
 
+/* ---- switchover.c ---- */
+
+api_handler api_switchover;
+
 #endif

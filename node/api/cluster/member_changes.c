@@ -106,6 +106,8 @@ static const char *name_of(const Strongroom__ClusterChange *change)
         return "update";
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTE:
         return "promote";
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_SWITCHOVER:
+        return "switchover";
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
         return "acquire restart lock";
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:

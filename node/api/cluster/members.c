@@ -232,9 +232,10 @@ static void tick_cluster(struct sr_api *api, uint64_t now_ns)
 }
 
 static const struct api_method methods[] = {
-    /* Patroni lists members before it logs in. */
+    /* Patroni lists members before it logs in. After a switchover, a client may know only standbys.
+     */
     {"/etcdserverpb.Cluster/MemberList", &etcdserverpb__member_list_request__descriptor,
-     handle_member_list, .flags = OPEN},
+     handle_member_list, .flags = OPEN | ON_STANDBY},
     {"/etcdserverpb.Cluster/MemberAdd", &etcdserverpb__member_add_request__descriptor,
      handle_member_add, .flags = ADMIN_ONLY, .audit_name = "cluster.add"},
     {"/etcdserverpb.Cluster/MemberRemove", &etcdserverpb__member_remove_request__descriptor,

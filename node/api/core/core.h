@@ -46,7 +46,8 @@ enum api_method_flags {
     BEFORE_PROMOTION = 1 << 17, /* on a node that has not applied its cluster's promotion yet */
     ON_ANY = ON_LEARNER | ON_QUARANTINED | BEFORE_PROMOTION,
     ON_FAILED_STORE = 1 << 2,
-    ALWAYS = 1 << 3, /* in every state, even while the node is being sealed */
+    ON_STANDBY = 1 << 20, /* ON_LEARNER includes this */
+    ALWAYS = 1 << 3,      /* in every state, even while the node is being sealed */
     /* The handler runs after a read index, so it sees all that was committed before the call. */
     LINEARIZABLE = 1 << 4,
     /* The client may send several messages. Only the first passes through the pipeline. */

@@ -6,7 +6,7 @@
  *        ▲                                              │
  *        └── response, or timeout ◄─────────── sent ◄───┘
  *
- * The follower receives ordinary AppendEntries messages, one batch at a time, and libraft processes
+ * The follower receives ordinary AppendEntries messages, and libraft processes
  * the responses as if it had sent the entries. Once the follower has reached libraft's snapshot
  * index, libraft continues from memory. A follower that has lost acknowledged entries catches up in
  * the same way.
@@ -16,14 +16,36 @@
  * after that index, the follower needs a snapshot first (retention.c). The follower also rejects
  * messages that libraft sends in the meantime. Such a rejection shows the length of its log, but
  * not how much of it matches.
+ *
+ * One batch per round trip is too slow for another region, so further batches follow without
+ * waiting for the response. Their number grows while responses are prompt, and shrinks otherwise,
+ * so that they do not queue up on a slow link. If one is lost, the follower also rejects the last
+ * one.
+ *
+ * A learner that lacks much of the in-memory log catches up in the same way. libraft would send it
+ * all at once, which blocks the loop and overflows the link's queue.
  */
+#include <string.h>
+
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
+#include "proto/budgets.h"
+
+/* Between batches that do not wait for a response. This limits them to 100 MiB/s. */
+#define PAUSE_MS 20
 
 void sr_core_catch_up_stop(struct sr_core_peer *peer)
 {
     peer->catch_up.state = SR_CATCH_UP_IDLE;
     peer->catch_up.ticket = 0;
+}
+
+bool sr_core_catch_up_is_far(const struct sr_core *core, const struct sr_core_peer *peer,
+                             uint64_t index)
+{
+    bool is_on_disk = index > core->snapshots.released || core->snapshots.released == 0;
+    return !sr_core_is_voter(core, peer->id) && is_on_disk &&
+           sr_log_samples_bytes_after(&core->samples, index) > sr_budget(SR_BUDGET_PEER_WRITES) / 2;
 }
 
 /* Starts a catch-up where libraft would send a snapshot. Called repeatedly while @peer lags. */
@@ -37,6 +59,23 @@ void sr_core_catch_up_wanted(struct sr_core *core, struct sr_core_peer *peer)
     catch_up->state = SR_CATCH_UP_WANTED;
     catch_up->next = peer->hint + 1;
     catch_up->taken = 0;
+    catch_up->in_flight_count = 0;
+    catch_up->window = 1;
+}
+
+static void acknowledge(const struct sr_core *core, struct sr_core_catch_up *catch_up,
+                        uint64_t index)
+{
+    catch_up->taken = index;
+    while (catch_up->in_flight_count > 0 && catch_up->in_flight[0].last <= index) {
+        if (core->now_ms - catch_up->in_flight[0].sent_ms <= sr_core_lag_ms_max(core)) {
+            catch_up->window += catch_up->window < SR_CORE_CATCH_UP_WINDOW;
+        } else {
+            catch_up->window -= catch_up->window > 1;
+        }
+        memmove(catch_up->in_flight, catch_up->in_flight + 1,
+                --catch_up->in_flight_count * sizeof(catch_up->in_flight[0]));
+    }
 }
 
 void sr_core_catch_up_result(struct sr_core *core, struct sr_core_peer *peer, uint64_t rejected,
@@ -45,7 +84,9 @@ void sr_core_catch_up_result(struct sr_core *core, struct sr_core_peer *peer, ui
     struct sr_core_catch_up *catch_up = &peer->catch_up;
     peer->hint = last_index;
     peer->hinted = true;
-    catch_up->taken = rejected == 0 ? last_index : catch_up->taken;
+    if (rejected == 0) {
+        acknowledge(core, catch_up, last_index);
+    }
     if (catch_up->state == SR_CATCH_UP_SNAPSHOT && last_index > catch_up->snapshot_hint) {
         catch_up->state = SR_CATCH_UP_WANTED; /* it has installed a snapshot */
         catch_up->next = last_index + 1;
@@ -53,7 +94,7 @@ void sr_core_catch_up_result(struct sr_core *core, struct sr_core_peer *peer, ui
         return;
     }
     if (rejected == 0 && last_index >= core->raft.trail.snapshot.index &&
-        last_index >= peer->lost) {
+        last_index >= peer->lost && !sr_core_catch_up_is_far(core, peer, last_index)) {
         sr_core_catch_up_stop(peer); /* libraft has the remaining entries in memory */
     } else if (catch_up->state == SR_CATCH_UP_SENT &&
                ((rejected == 0 && last_index >= catch_up->last) ||
@@ -76,6 +117,16 @@ static void fetch_entries(struct sr_core *core, struct sr_core_peer *peer)
     core->env.task_submit(core->env.arg, task);
 }
 
+static bool can_send_ahead(const struct sr_core *core, const struct sr_core_peer *peer)
+{
+    const struct sr_core_catch_up *catch_up = &peer->catch_up;
+    return catch_up->state == SR_CATCH_UP_SENT && catch_up->in_flight_count > 0 &&
+           catch_up->in_flight_count < catch_up->window &&
+           (catch_up->last < core->raft.trail.snapshot.index ||
+            sr_core_catch_up_is_far(core, peer, catch_up->last)) &&
+           core->now_ms - catch_up->sent_ms >= PAUSE_MS;
+}
+
 void sr_core_catch_up_step(struct sr_core *core)
 {
     for (size_t i = 0; i < core->peer_count; i++) {
@@ -87,6 +138,11 @@ void sr_core_catch_up_step(struct sr_core *core)
         if (!sr_core_is_leader(core) || !peer->up) {
             sr_core_catch_up_stop(peer);
         } else if (catch_up->state == SR_CATCH_UP_WANTED) {
+            catch_up->window = catch_up->in_flight_count > 0 ? 1 : catch_up->window; /* a loss */
+            catch_up->in_flight_count = 0;
+            fetch_entries(core, peer);
+        } else if (can_send_ahead(core, peer)) {
+            catch_up->next = catch_up->last + 1;
             fetch_entries(core, peer);
         } else if (catch_up->state == SR_CATCH_UP_SENT &&
                    core->now_ms - catch_up->sent_ms > 2 * core->options.election_timeout_ms) {
@@ -127,6 +183,10 @@ static void send_batch(struct sr_core *core, struct sr_core_peer *peer, struct s
     peer->catch_up.last = task->index - 1 + append.n_entries;
     peer->catch_up.sent_ms = core->now_ms;
     peer->catch_up.state = SR_CATCH_UP_SENT;
+    unsigned at = peer->catch_up.in_flight_count++;
+    sr_check(at < SR_CORE_CATCH_UP_WINDOW);
+    peer->catch_up.in_flight[at].last = peer->catch_up.last;
+    peer->catch_up.in_flight[at].sent_ms = core->now_ms;
     sr_core_encode_append(core, peer, &append);
     sr_free(entries);
 }

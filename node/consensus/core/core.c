@@ -141,6 +141,7 @@ int sr_core_start(const struct sr_core_options *options, struct sr_core **ret, s
     struct sr_core *core = sr_zalloc(sizeof(*core));
     init_options(core, options);
     update_time(core);
+    core->silent_since_ms = core->now_ms;
     core->reads.round = random_id(core);
     core->batches.next_id = random_id(core);
     sr_core_io_init(core);
@@ -340,6 +341,8 @@ static uint64_t active_leader(const struct sr_core *core)
 
 void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info)
 {
+    uint64_t contact_ms = core->leader_contact_ms > core->silent_since_ms ? core->leader_contact_ms
+                                                                          : core->silent_since_ms;
     *ret_info = (struct sr_consensus_info){
         .term = core->observed_term,
         .leader = core->leader,
@@ -354,6 +357,7 @@ void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info
         .commit_index = core->applies.seen,
         .applied_index = core->applies.applied,
         .log_full = core->log_full,
+        .leader_silence_ms = core->state == RAFT_LEADER ? 0 : core->now_ms - contact_ms,
         .is_unverified = !sr_core_rollback_can_campaign(core),
         .rolled_back = core->rollback.finding.member != 0,
     };

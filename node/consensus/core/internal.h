@@ -17,6 +17,14 @@ static inline bool sr_core_is_leader(const struct sr_core *core)
     return core->raft.state == RAFT_LEADER;
 }
 
+/* A member that acknowledges entries within this time keeps up with the leader. It covers a round
+ * trip to another region. */
+static inline uint64_t sr_core_lag_ms_max(const struct sr_core *core)
+{
+    return core->options.election_timeout_ms < 500 ? core->options.election_timeout_ms : 500;
+}
+
+/* core.c */
 void sr_core_raft_tick(struct sr_core *core); /* runs the election tick, then libraft's */
 bool sr_core_send(struct sr_core *core, struct sr_core_peer *peer,
                   const Strongroom__Envelope *envelope, const struct sr_bytes *payload,
@@ -50,8 +58,8 @@ bool sr_core_is_responsive(struct sr_core *core, uint64_t member);
 /* Whether a quorum must not depend on @member although it responds: it is shutting down, its disk
  * is full or stalled, or it cannot campaign yet. Only the leader knows this of other members. */
 bool sr_core_is_impaired(struct sr_core *core, uint64_t member);
-/* On the leader: whether @member responds, is not impaired, and lacks only a few entries, all of
- * which are in memory. */
+/* On the leader: whether @member responds, is not impaired, and lacks only a few entries or
+ * recent ones, all of which are in memory. */
 bool sr_core_caught_up(struct sr_core *core, uint64_t member);
 
 /* progress.c */
@@ -282,6 +290,10 @@ void sr_core_conflict_handle_reply(struct sr_core *core, struct sr_core_peer *pe
                                    const Strongroom__TermProbeReply *reply);
 
 /* catch_up.c */
+/* Whether @peer is a learner that gets the entries after @index from the disk, although they may be
+ * in memory. */
+bool sr_core_catch_up_is_far(const struct sr_core *core, const struct sr_core_peer *peer,
+                             uint64_t index);
 void sr_core_catch_up_wanted(struct sr_core *core, struct sr_core_peer *peer);
 void sr_core_catch_up_result(struct sr_core *core, struct sr_core_peer *peer, uint64_t rejected,
                              uint64_t last_index);

@@ -48,6 +48,7 @@ static void become_leader(struct sr_core *core, uint64_t term)
 static void become_follower(struct sr_core *core)
 {
     check_queue_empty(core);
+    core->silent_since_ms = core->now_ms;
     sr_core_batches_lost_leadership(core);
     for (size_t i = 0; i < core->peer_count; i++) {
         sr_core_catch_up_stop(&core->peers[i]);

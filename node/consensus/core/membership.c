@@ -83,9 +83,17 @@ bool sr_core_caught_up(struct sr_core *core, uint64_t member)
     }
     /* The samples cover only the retained log. A member whose last entry is no longer in memory may
      * lag by any amount, and may need a snapshot. */
-    return !sr_core_is_impaired(core, member) && sr_core_term_of(core, match) != 0 &&
-           raft_last_index(&core->raft) - match <= CAUGHT_UP_ENTRIES &&
-           sr_log_samples_bytes_after(&core->samples, match) <= CAUGHT_UP_BYTES;
+    if (sr_core_is_impaired(core, member) || sr_core_term_of(core, match) == 0) {
+        return false;
+    }
+    if (raft_last_index(&core->raft) - match <= CAUGHT_UP_ENTRIES &&
+        sr_log_samples_bytes_after(&core->samples, match) <= CAUGHT_UP_BYTES) {
+        return true;
+    }
+    /* Under load, more than that is in transit to another region. Only the entries of this term
+     * have exact commit times. */
+    uint64_t lag_ms = sr_commit_times_age(&core->progress.commit_times, match + 1, core->now_ms);
+    return match >= core->floor && lag_ms > 0 && lag_ms <= sr_core_lag_ms_max(core);
 }
 
 /* Whether @member could acknowledge a new entry soon. Lagging alone does not disqualify it. */

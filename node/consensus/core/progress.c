@@ -1,12 +1,32 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Distributes the replication progress of each member, which only the leader knows. It broadcasts a
- * report every second, and when a member goes up or down, so that an operator can query any node.
+ * report every second, and when a member goes up or down or changes its role, so that an operator
+ * can query any node.
+ *
+ * A member's lag is the age of the oldest committed entry that it lacks. Every node records commit
+ * times and the reported lags, so that a new leader can continue the lag of a member that is down.
  */
 #include "node/consensus/core/internal.h"
 
 #define PERIOD_MS    1000
 #define PAUSE_MS_MIN 50 /* between two reports */
+
+/* Updates and returns the lag of @peer, whose log matches up to @match; 0: it has not responded. */
+static uint64_t update_lag(struct sr_core *core, struct sr_core_peer *peer, uint64_t match)
+{
+    struct sr_core_lag *lag = &peer->lag;
+    uint64_t index = peer->lost != 0 ? peer->hint : match != 0 ? match : lag->index;
+    uint64_t lag_ms = sr_commit_times_age(&core->progress.commit_times, index + 1, core->now_ms);
+    uint64_t continued_ms = lag->lag_ms + (core->now_ms - lag->at_ms);
+    /* This node may have learned of the commits of earlier terms long after they happened. */
+    if (lag_ms > 0 && lag->lag_ms > 0 &&
+        (index == lag->index || (index < core->floor && continued_ms > lag_ms))) {
+        lag_ms = continued_ms;
+    }
+    *lag = (struct sr_core_lag){.index = index, .lag_ms = lag_ms, .at_ms = core->now_ms};
+    return lag_ms;
+}
 
 static void add_member(struct sr_core *core, uint64_t member)
 {
@@ -20,7 +40,7 @@ static void add_member(struct sr_core *core, uint64_t member)
         return; /* a full cluster, plus a member that is being removed */
     }
     struct sr_member_progress *one = &progress->members[progress->count++];
-    const struct sr_core_peer *peer = sr_core_peer(core, member);
+    struct sr_core_peer *peer = sr_core_peer(core, member);
     raft_index match = 0;
     *one = (struct sr_member_progress){.id = member, .role = sr_core_role(core, member)};
     one->up = sr_core_is_responsive(core, member);
@@ -30,6 +50,7 @@ static void add_member(struct sr_core *core, uint64_t member)
     one->match_index = raft_match_index(&core->raft, member, &match) == 0 ? match : 0;
     if (peer != NULL) {
         one->snapshot_bytes = peer->snapshot_bytes;
+        one->lag_ms = update_lag(core, peer, one->match_index);
         one->snapshot_total = peer->snapshot_total;
     }
 }
@@ -61,6 +82,7 @@ static void broadcast(struct sr_core *core)
         members[i].up = one->up;
         members[i].caught_up = one->caught_up;
         members[i].match_index = one->match_index;
+        members[i].lag_ms = one->lag_ms;
         members[i].snapshot_bytes = one->snapshot_bytes;
         members[i].snapshot_total = one->snapshot_total;
         members[i].rolled_back = one->rolled_back;
@@ -97,6 +119,7 @@ static bool has_changed(struct sr_core *core)
     for (size_t i = 0; i < core->progress.count; i++) {
         const struct sr_member_progress *reported = &core->progress.members[i];
         if (reported->up != sr_core_is_responsive(core, reported->id) ||
+            reported->role != sr_core_role(core, reported->id) ||
             (reported->caught_up ? sr_core_is_impaired(core, reported->id)
                                  : sr_core_caught_up(core, reported->id))) {
             return true;
@@ -108,6 +131,7 @@ static bool has_changed(struct sr_core *core)
 void sr_core_progress_step(struct sr_core *core)
 {
     uint64_t age_ms = core->now_ms - core->progress.reported_ms;
+    sr_commit_times_add(&core->progress.commit_times, core->applies.seen, core->now_ms);
     if (core->state == RAFT_LEADER && sr_core_is_leader(core) && age_ms >= PAUSE_MS_MIN &&
         (age_ms >= PERIOD_MS || has_changed(core)) && !awaits_responses(core)) {
         core->progress.reported_ms = core->now_ms;
@@ -132,10 +156,16 @@ void sr_core_progress_received(struct sr_core *core, const struct sr_core_peer *
             .up = one->up,
             .caught_up = one->caught_up,
             .match_index = one->match_index,
+            .lag_ms = one->lag_ms,
             .snapshot_bytes = one->snapshot_bytes,
             .snapshot_total = one->snapshot_total,
             .rolled_back = one->rolled_back,
         };
+        struct sr_core_peer *other = sr_core_peer(core, one->id);
+        if (other != NULL) {
+            uint64_t index = one->match_index != 0 ? one->match_index : other->lag.index;
+            other->lag = (struct sr_core_lag){index, one->lag_ms, core->now_ms};
+        }
     }
     progress->count = message->n_members;
     progress->at_ms = core->now_ms;

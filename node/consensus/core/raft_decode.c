@@ -256,6 +256,19 @@ static void detect_lost_entries(struct sr_core *core, struct sr_core_peer *peer,
     }
 }
 
+/* After a gap, a distant learner rejects every message of an entire round trip. Only the first of
+ * these rejections makes the leader send the entries again. */
+static void update_in_flight(const struct sr_core *core, struct sr_core_peer *peer,
+                             const Strongroom__AppendEntriesResult *message)
+{
+    if (message->rejected == 0) {
+        peer->sent_last = message->last_log_index >= peer->sent_last ? 0 : peer->sent_last;
+    } else if (sr_core_is_voter(core, peer->id) || message->rejected <= peer->sent_prev ||
+               core->now_ms - peer->sent_ms > sr_core_lag_ms_max(core)) {
+        peer->sent_last = 0;
+    }
+}
+
 /* Validates and delivers a follower's response. */
 static void decode_append_result(struct sr_core *core, struct sr_core_peer *peer,
                                  const Strongroom__AppendEntriesResult *message)
@@ -274,9 +287,7 @@ static void decode_append_result(struct sr_core *core, struct sr_core_peer *peer
     if (message->term == term && sr_core_is_leader(core)) {
         peer->responded_ms = core->now_ms;
         peer->impaired = message->impaired;
-        if (message->rejected != 0 || message->last_log_index >= peer->sent_last) {
-            peer->sent_last = 0; /* nothing is in flight any more */
-        }
+        update_in_flight(core, peer, message);
         sr_core_catch_up_result(core, peer, message->rejected, message->last_log_index);
         if (message->rejected == 0) {
             sr_core_rollback_record(peer, term, message->last_log_index);

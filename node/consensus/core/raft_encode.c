@@ -136,6 +136,13 @@ static void encode_append(struct sr_core *core, struct sr_core_peer *peer,
 {
     struct raft_append_entries sendable = *from;
     sendable.n_entries = sr_core_sendable(core, peer, from);
+    raft_index match = 0; /* the response to a heartbeat can report less than this */
+    (void)raft_match_index(&core->raft, peer->id, &match);
+    if (sr_core_catch_up_is_far(core, peer,
+                                peer->hinted && peer->hint > match ? peer->hint : match)) {
+        sendable.n_entries = 0;
+        sr_core_catch_up_wanted(core, peer);
+    }
     const struct raft_append_entries *append = &sendable;
     struct raft_append_entries rest = sendable;
     uint64_t last = append->prev_log_index + append->n_entries;

@@ -306,10 +306,12 @@ static void time_out(struct sr_core *core)
     check->since_ms = core->now_ms;
 }
 
-static bool is_isolated(const struct sr_core *core)
+/* Whether no other voter is reachable. Learners cannot help this node to form a quorum. */
+static bool is_isolated(struct sr_core *core)
 {
-    for (size_t i = 0; i < core->peer_count; i++) {
-        if (core->peers[i].up && core->peers[i].rollback.run != 0) {
+    for (size_t i = 0; i < core->rollback.voter_count; i++) {
+        const struct sr_core_peer *peer = sr_core_peer(core, core->rollback.voters[i]);
+        if (peer != NULL && peer->up && peer->rollback.run != 0) {
             return false;
         }
     }

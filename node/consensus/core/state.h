@@ -7,6 +7,7 @@
 #define SR_NODE_CONSENSUS_CORE_STATE_H
 
 #include "base/check.h"
+#include "node/consensus/core/commit_times.h"
 #include "node/consensus/core/core.h"
 #include "node/consensus/core/group_commit.h"
 #include "node/consensus/core/list.h"
@@ -24,6 +25,8 @@
 #define SR_CORE_FRAME_PAYLOAD_MAX ((size_t)4 * 1024 * 1024)
 /* Size of each batch that is read from the on-disk log for a lagging follower. */
 #define SR_CORE_CATCH_UP_BYTES ((size_t)2 * 1024 * 1024)
+/* Limit on such batches in flight to one follower. */
+#define SR_CORE_CATCH_UP_WINDOW 8
 
 /* ---- batches ---- */
 
@@ -160,11 +163,17 @@ struct sr_core_catch_up {
     enum sr_core_catch_up_state state;
     uint64_t ticket; /* of the current fetch */
     uint64_t next;   /* the index to fetch next */
-    uint64_t prev;   /* the entries (prev, last] were sent */
+    uint64_t prev;   /* the last batch had the entries (prev, last] */
     uint64_t last;
     uint64_t sent_ms;
     uint64_t snapshot_hint; /* the follower's last index when it needed a snapshot */
     uint64_t taken;         /* last index that the follower accepted in this catch-up */
+    struct {
+        uint64_t last;
+        uint64_t sent_ms;
+    } in_flight[SR_CORE_CATCH_UP_WINDOW]; /* oldest first */
+    unsigned in_flight_count;
+    unsigned window; /* the current limit on that count */
 };
 
 /* The log held while a follower receives and installs a snapshot: retention.c. */
@@ -213,6 +222,13 @@ struct sr_core_rollback {
     struct sr_rollback_finding finding; /* as on disk */
 };
 
+/* A peer's lag in the last progress report of any leader: progress.c. */
+struct sr_core_lag {
+    uint64_t index; /* its last entry */
+    uint64_t lag_ms;
+    uint64_t at_ms;
+};
+
 struct sr_core_peer {
     uint64_t id;
     char address[24];
@@ -253,6 +269,7 @@ struct sr_core_peer {
     struct sr_core_catch_up catch_up;
     struct sr_core_retention retention;
     struct sr_core_peer_rollback rollback;
+    struct sr_core_lag lag;
     uint64_t snapshot_bytes; /* received so far of a snapshot from this node */
     uint64_t snapshot_total;
 };
@@ -282,6 +299,7 @@ struct sr_core_progress {
     uint64_t at_ms;
     uint64_t reported_ms;
     uint64_t elected_ms; /* when this node last became the leader */
+    struct sr_commit_times commit_times;
 };
 
 /* What libraft loads when it starts. */
@@ -361,6 +379,7 @@ struct sr_core {
     uint64_t leader_contact_ms; /* the last entries or heartbeat of this term */
     uint64_t heard_leader;      /* the last member that acted as a leader, in any term, and when */
     uint64_t heard_leader_ms;
+    uint64_t silent_since_ms;   /* the start, or the end of this node's last leadership */
     uint64_t floor;
     uint64_t campaign_until_ms; /* after being deposed only by a higher term: election.c */
     struct sr_core_failover failover;

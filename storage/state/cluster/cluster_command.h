@@ -27,6 +27,7 @@ void sr_cluster_pack_response(const Strongroom__Membership *before,
 
 const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *membership,
                                                 uint64_t id); /* NULL: none */
+bool sr_cluster_is_standby(const Strongroom__Membership *membership, uint64_t id);
 
 /* Whether commands can produce @membership: members and alarms are valid, sorted, and unique, there
  * is a voter, and no list is too long. */

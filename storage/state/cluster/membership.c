@@ -35,10 +35,12 @@ static unsigned alarms_of(const Strongroom__Membership *membership, uint64_t own
     unsigned alarms = 0;
     for (size_t i = 0; i < membership->n_alarms; i++) {
         const Strongroom__AlarmInfo *alarm = membership->alarms[i];
+        bool is_standby = sr_cluster_is_standby(membership, alarm->member_id);
         if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE) {
             alarms |= SR_ALARM_NO_SPACE | (alarm->member_id == 0 ? SR_ALARM_NO_PUTS : 0u);
         } else if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
-            alarms |= SR_ALARM_CORRUPT | (alarm->member_id == own_id ? SR_ALARM_CORRUPT_HERE : 0u);
+            alarms |= (is_standby ? 0u : SR_ALARM_CORRUPT) |
+                      (alarm->member_id == own_id ? SR_ALARM_CORRUPT_HERE : 0u);
         }
     }
     return quorum_has_space(membership) ? alarms : alarms | SR_ALARM_NO_PUTS;
@@ -210,6 +212,12 @@ bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t i
         }
     }
     return false;
+}
+
+bool sr_cluster_is_standby(const Strongroom__Membership *membership, uint64_t id)
+{
+    const Strongroom__MemberInfo *member = sr_cluster_member(membership, id);
+    return member != NULL && member->standby;
 }
 
 unsigned sr_cluster_feature_level(const Strongroom__Membership *membership)

@@ -41,6 +41,19 @@ def test_init_prints_the_documented_commands():
     assert json.loads(run(*words.split(), "--json").stdout)["commands"] == rest.splitlines()
 
 
+def test_init_with_standbys():
+    three = [*INIT, "--node=c,c,c"]
+    standbys = [f"--standby=s{i},z{i},s{i}" for i in range(4)]
+    assert "more than three standbys" in run(*three, *standbys).stderr
+    assert "--node 3 to 5 times" in run(*INIT, *standbys[:3]).stderr
+    assert "two different names" in run(*three, standbys[0], "--standby-region=primary").stderr
+    assert "require --standby" in run(*three, "--standby-region=west").stderr
+    made = run(*three, *standbys[:3], "--standby-region=west")
+    assert made.returncode == 0 and "loses its quorum" not in made.stderr and "install.sh s2" in made.stdout
+    text = pathlib.Path("r/s2/strongroom.yaml").read_text()
+    assert (text.count('region: "primary"\n    - '), text.count('region: "west"\n      role: standby')) == (3, 3)
+
+
 def test_init_lists_disabled_features():
     printed = run(*INIT, "--node=c,c,c", "--subjects=person/*/").stdout
     assert re.findall(r"^# Off: .*?\((--.*?)\)", printed, re.M) == ["--backup", "--audit-reads"]

@@ -1,11 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests standbys: their role, their lag, and what an unreachable one means for the cluster."""
 
+import json
+import re
+import signal
+
 import pytest
 
-from harness.cluster import Cluster
-from harness.members import add
-from harness.members import wait_settled
+from harness.admin import admin, metric, page
+from harness.audit.report import Report
+from harness.cluster import Cluster, nested, wait_for
+from harness.consistency import checks, lose_entries, wait_equal
+from harness.encryption.rotation import keys
+from harness.encryption.seal import wait_sealed
+from harness.erasure import cluster as erasure
+from harness.members import add, wait_settled
 
 
 @pytest.fixture
@@ -16,6 +25,16 @@ def regions(tmp_path):
         yield cluster
     finally:
         cluster.close()
+
+
+def configure(node, settings):
+    config = nested(settings, node.config())
+    node.config = config.copy
+    node.write_config()
+
+
+def lag_s(node):
+    return float(re.search(r'standby_lag_seconds{member="s1",region="secondary"} (.*)', page(node, "metrics"))[1])
 
 
 def roles(cluster):
@@ -32,9 +51,93 @@ def test_standbys_receive_the_log_and_never_vote(regions):
     assert roles(regions) == {"n1": ("voter", "primary"), "s1": ("standby", "secondary"),
                               "s2": ("standby", "secondary")}
     assert "only a switchover or a promotion" in regions.strongroom("member", "promote", "s2", check=False).stderr
-    listed = regions.etcdctl_json("member", "list")["members"]
+    listed = regions.etcdctl_json("member", "list", nodes=[added])["members"]
     assert {member["name"] for member in listed if member.get("isLearner")} == {"s1", "s2"}
-    regions.still_serves()
+    regions.put("k", "v", nodes=regions.primary)
+    wait_equal(regions.nodes)
+    assert regions.etcdctl("get", "k", "--consistency=s", nodes=[added]).stdout == "k\nv\n"
+    for words in ("get", "k"), ("put", "k", "w"):
+        rejected = regions.etcdctl(*words, "--command-timeout=300ms", nodes=[added], check=False)
+        assert "rpc not supported for learner" in rejected.stderr
+    assert [admin(added, path)[0] for path in ("/readyz", "/readyz?voter=true")] == [200, 503]
+    assert (metric(added, "is_standby"), json.loads(page(added, "status"))["role"]) == (1, "standby")
     for node in *regions.secondary, added:
         node.kill()
     regions.still_serves()
+
+
+def test_an_unreachable_standby_delays_only_what_needs_it(regions):
+    voter, standby = regions.nodes
+    regions.storage.update(log_retention_bytes=0, log_segment_bytes=1 << 20)
+    for node in regions.nodes:
+        node.subjects = [erasure.PATTERN]
+        configure(node, {"cluster.consistency_check_interval": "1s", "cluster.sealers": ["app"]})
+    regions.start()
+    wait_for(lambda: erasure.status(voter).state.patterns, "the pattern")
+    erasure.put(voter, b"person/1/name", b"secret")
+    regions.wait_member("s1", lag_ms=0, caught_up=True)
+    Report(regions).expect("standbys", "ok", 'A promotion in region "secondary" would lose')
+
+    standby.process.send_signal(signal.SIGSTOP)
+    regions.wait_member("s1", up=False)
+    standby.kill()
+    passed = checks(regions)
+    regions.strongroom("erase", "person/1/", "--reason", "test", "--yes", "--no-wait")
+    for i in range(24):  # more than the leader keeps in its log
+        erasure.put(voter, b"large", bytes([i]) * (1 << 20))
+    wait_for(lambda: lag_s(voter) >= 3 and checks(regions) > passed, "the lag to grow, and a check without the standby")
+    assert re.search(r"standby lag \(RPO\) [3-9]|\(RPO\) \d\d", regions.strongroom("status").stdout)
+    assert re.search(r"secondary/x +standby +down, lag \d", regions.strongroom("member", "list").stdout)
+    Report(regions, "--timeout", "1").expect("standbys", "attention", "Standby s1 is down")
+    wait_for(lambda: any(one.destroyed for one in erasure.status(voter).state.members), "the voter to destroy the key")
+    assert erasure.status(voter).state.completed == 0
+    assert "s1: NOT RELOADED" in regions.strongroom("cluster", "reload", "--timeout", "1", check=False).stdout
+
+    standby.start()
+    erasure.wait_complete(voter, 1)
+    assert metric(voter, "snapshot_sends_total") >= 1
+    wait_equal(regions.nodes)
+    regions.wait_member("s1", lag_ms=0, caught_up=True)
+    before, epoch = {key["id"] for key in keys(regions, "data", standby)}, regions.members()["epoch"]
+    regions.strongroom("key", "rotate", "data", "s1")
+    regions.strongroom("key", "wait")
+    assert before and before.isdisjoint(key["id"] for key in keys(regions, "data", standby))
+    assert regions.members()["epoch"] == epoch  # it restarted without the restart lock
+    assert "s1: no changes" in regions.strongroom("cluster", "reload").stdout
+    regions.strongroom("cluster", "seal", nodes=[voter])
+    wait_sealed(standby)
+
+
+def test_a_diverged_standby_does_not_stop_writes(tmp_path, request):
+    cluster = Cluster(tmp_path, 1, standbys=2)
+    request.addfinalizer(cluster.close)
+    voter, _, diverged = cluster.nodes
+    configure(voter, {"cluster.consistency_check_interval": "1s"})
+    cluster.start()
+    lose_entries(cluster, diverged)
+    diverged.start()
+    wait_for(lambda: "node quarantined" in diverged.log(), "the standby to be quarantined")
+    cluster.put("k", "written", nodes=[voter])
+    assert [admin(node, "/health")[0] for node in (voter, diverged)] == [200, 503]
+    assert "has an alarm" in cluster.strongroom("cluster", "switchover", "--region", "secondary", check=False).stderr
+
+
+def test_standbys_must_be_in_allowed_regions(regions):
+    voter, standby = regions.nodes
+    key = regions.dir / "recovery.pub"
+    regions.strongroom("key", "generate", "recovery", "--out", key)
+    (regions.dir / "target").mkdir()
+    voter.backup = {"recovery_keys": [key], "allowed_regions": ["home"],
+                    "targets": [{"name": "t", "url": f"file://{regions.dir}/target", "region": "home"}]}
+    voter.write_config()
+    assert 'members[1].region: "secondary" is not in backup.allowed_regions' in voter.run_once("--check").stderr
+    voter.backup["allowed_regions"].append("secondary")
+    voter.write_config()
+    regions.start()
+    wait_settled(regions)
+    abroad = regions.new_node("s2", "y", regions.dir / "token", "abroad", standby=True)
+    words = "member", "add", "s2", "--zone", "y", "--peer-address", abroad.peer_address, "--standby", "--region"
+    assert "not an allowed region" in regions.strongroom(*words, "abroad", "--force", check=False).stderr
+    regions.strongroom(*words, "secondary", "--token-file", regions.dir / "token")
+    abroad.start()
+    assert abroad.wait_exit() != 0 and "region mismatch" in abroad.log()

@@ -30,6 +30,7 @@ CASES = {
     "MemberDown": (3, "member_up", "0", "1 1 0", {}),
     "MemberNotScraped": (6, "up", "0", "1", {"member_up": "1"}),
     "MemberLagging": (3, "member_caught_up", "0", "1", {"member_up": "1", "member_lag_entries": "900"}),
+    "StandbyLag": (3, 'standby_lag_seconds,member="s1"', "31", "29", {}),
     "LeaderChanges": (10, "leader_changes_total", "0+2", "0 5", {}),
     "AuditPolicyIncomplete": (7, "audit_policy_incomplete", "1", "1 0", {}),
     "AuditDisabled": (5, "audit_enabled", "1 0", "0", {}),

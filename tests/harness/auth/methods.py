@@ -122,6 +122,7 @@ METHODS = [
     ("strongroom.v1.Cluster/MemberRemove", field(1, 1), ROOT),
     ("strongroom.v1.Cluster/MemberUpdate", field(1, 1), ROOT),
     ("strongroom.v1.Cluster/MemberPromote", field(1, 1), ROOT),
+    ("strongroom.v1.Cluster/Switchover", field(1, b"nowhere"), ROOT),
     ("strongroom.v1.Cluster/Drain", field(1, 1), ROOT),
     ("strongroom.v1.Encryption/List", b"", ROOT),
     ("strongroom.v1.Encryption/Rotate", field(1, "none"), ROOT),

@@ -9,6 +9,7 @@ strongroom_test(consensus_catch_up test_catch_up.c consensus_sim)
 strongroom_test(consensus_rollback test_rollback.c consensus_sim)
 strongroom_test(consensus_decode test_decode.c consensus_sim)
 strongroom_test(consensus_members test_members.c consensus_sim)
+strongroom_test(consensus_standbys test_standbys.c consensus_sim)
 strongroom_test(consensus_components test_components.c consensus_sim)
 strongroom_test(consensus test_consensus.c sr_consensus sr_archive test_pki)
 # The applier runs over a fake store, so that only its threads are tested.
