@@ -72,7 +72,7 @@ bool routing_is_healthy(const struct endpoint *endpoint)
     return is_usable(endpoint) && !is_partitioned(endpoint);
 }
 
-/* A standby is far away, and rejects most calls. */
+/* A standby is far away, and rejects most calls while it lags. */
 static bool may_use_standby(const struct endpoint *endpoint, const struct call *call)
 {
     if (call_has(call, CALL_STALE)) {

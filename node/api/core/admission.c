@@ -6,7 +6,6 @@
 #include "node/api/core/internal.h"
 #include "proto/lineage.h"
 #include "storage/state/cluster/cluster.h"
-#include "storage/state/cluster/cluster_command.h"
 
 bool api_store_failed(struct sr_api *api)
 {
@@ -52,15 +51,6 @@ static bool is_promotion_pending(const struct sr_api_env *env)
     return promotion != NULL && sr_store_applied_index(env->store) <= promotion->last_index;
 }
 
-static bool is_standby(const struct sr_api *api)
-{
-    Strongroom__Membership *membership = NULL;
-    bool is = sr_store_membership(api->env->store, &membership, NULL) == SR_OK &&
-              sr_cluster_is_standby(membership, api->env->member_id);
-    strongroom__membership__free_unpacked(membership, NULL);
-    return is;
-}
-
 enum sr_api_error api_admit(struct sr_api *api, const struct sr_call *call, unsigned flags)
 {
     if ((flags & ALWAYS) != 0) {
@@ -84,8 +74,8 @@ enum sr_api_error api_admit(struct sr_api *api, const struct sr_call *call, unsi
     if ((flags & BEFORE_PROMOTION) == 0 && is_promotion_pending(api->env)) {
         return SR_API_PROMOTION_PENDING;
     }
-    if (!api->is_learner || (flags & ON_LEARNER) != 0) {
+    if (!api->is_learner || (flags & ON_LEARNER) != 0 || api->forwards) {
         return SR_API_NONE;
     }
-    return (flags & ON_STANDBY) != 0 && is_standby(api) ? SR_API_NONE : SR_API_NOT_FOR_LEARNER;
+    return (flags & ON_STANDBY) != 0 && api->is_standby ? SR_API_NONE : SR_API_NOT_FOR_LEARNER;
 }

@@ -37,8 +37,8 @@ static inline void *api_unconst(const void *pointer)
 
 /* ---- Services ---- */
 
-/* A method without flags is served only by healthy voters. Once authentication is enabled, it
- * requires a user with permission for the keys in the request. */
+/* A method without flags is served only by healthy voters, and standbys that have caught up. Once
+ * authentication is enabled, it requires a user with permission for the keys in the request. */
 enum api_method_flags {
     /* Admission: the other nodes that serve it. */
     ON_LEARNER = 1 << 0,
@@ -46,7 +46,7 @@ enum api_method_flags {
     BEFORE_PROMOTION = 1 << 17, /* on a node that has not applied its cluster's promotion yet */
     ON_ANY = ON_LEARNER | ON_QUARANTINED | BEFORE_PROMOTION,
     ON_FAILED_STORE = 1 << 2,
-    ON_STANDBY = 1 << 20, /* ON_LEARNER includes this */
+    ON_STANDBY = 1 << 20, /* also one that lags or has no leader; ON_LEARNER includes this */
     ALWAYS = 1 << 3,      /* in every state, even while the node is being sealed */
     /* The handler runs after a read index, so it sees all that was committed before the call. */
     LINEARIZABLE = 1 << 4,
@@ -267,8 +267,10 @@ struct sr_api {
     struct sr_msg wakeup; /* posted by api_schedule_poll */
     bool wakeup_posted;
     bool failure_logged;
-    bool is_learner;        /* as of the last tick */
-    bool is_draining;       /* new streams are rejected */
+    bool is_learner;  /* as of the last tick, like the next two */
+    bool is_standby;  /* a learner that is a standby, or that a switchover is making a voter */
+    bool forwards;    /* such a learner has caught up, and serves all calls as a follower does */
+    bool is_draining; /* new streams are rejected */
     uint64_t leaderless_ns; /* since when there has been no leader; 0: there is one */
     uint8_t identity[24];   /* the packed cluster ID and member ID of a response header */
     size_t identity_size;

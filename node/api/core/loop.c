@@ -6,6 +6,12 @@
 #include "node/api/core/internal.h"
 #include "node/api/core/prefetch.h"
 #include "storage/encryption/aead.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/cluster/cluster_command.h"
+
+/* Covers an election. Afterward, a standby without a leader rejects calls instead of holding them.
+ */
+#define STANDBY_PROGRESS_AGE_MS_MAX 4000
 
 static void handle_result(struct sr_api *api, struct sr_result *result)
 {
@@ -74,6 +80,29 @@ static void refresh_env(struct sr_api *api)
     }
 }
 
+/* Whether the leader reported within the last seconds that this node has caught up. */
+static bool is_current(const struct sr_api_env *env)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    uint64_t age_ms = 0;
+    size_t count = env->progress == NULL ? 0 : env->progress(env->arg, progress, &age_ms);
+    for (size_t i = 0; i < count; i++) {
+        if (progress[i].id == env->member_id) {
+            return progress[i].caught_up && age_ms <= STANDBY_PROGRESS_AGE_MS_MAX;
+        }
+    }
+    return false;
+}
+
+static bool is_standby(const struct sr_api_env *env)
+{
+    Strongroom__Membership *membership = NULL;
+    bool is = sr_store_membership(env->store, &membership, NULL) == SR_OK &&
+              sr_cluster_is_standby(membership, env->member_id);
+    strongroom__membership__free_unpacked(membership, NULL);
+    return is;
+}
+
 /* A joining member has no role at first. It counts as a learner from the start, so that it does not
  * serve calls and then reject them. */
 static void refresh_role(struct sr_api *api)
@@ -81,6 +110,9 @@ static void refresh_role(struct sr_api *api)
     struct sr_consensus_info info;
     sr_consensus_info(api->env->consensus, &info);
     api->is_learner = info.role != SR_ROLE_VOTER;
+    api->is_standby = api->is_learner && (api->is_standby || is_standby(api->env));
+    /* etcd's clients do not retry a write that a learner rejects (decision 0118). */
+    api->forwards = api->is_standby && is_current(api->env);
 }
 
 static void on_tick(void *arg, uint64_t now_ns)

@@ -56,14 +56,18 @@ def test_standbys_receive_the_log_and_never_vote(regions):
     regions.put("k", "v", nodes=regions.primary)
     wait_equal(regions.nodes)
     assert regions.etcdctl("get", "k", "--consistency=s", nodes=[added]).stdout == "k\nv\n"
-    for words in ("get", "k"), ("put", "k", "w"):
-        rejected = regions.etcdctl(*words, "--command-timeout=300ms", nodes=[added], check=False)
-        assert "rpc not supported for learner" in rejected.stderr
+    wait_for(lambda: regions.can_read(added), "the standby to forward calls")
+    regions.put("k", "w", nodes=[added])
     assert [admin(added, path)[0] for path in ("/readyz", "/readyz?voter=true")] == [200, 503]
     assert (metric(added, "is_standby"), json.loads(page(added, "status"))["role"]) == (1, "standby")
     for node in *regions.secondary, added:
         node.kill()
     regions.still_serves()
+    regions.primary[0].kill()
+    added.start()
+    rejected = wait_for(lambda: added.status() and regions.etcdctl("put", "k", "x", nodes=[added], check=False), "s2")
+    assert "rpc not supported for learner" in rejected.stderr
+    assert len(regions.etcdctl_json("member", "list", nodes=[added])["members"]) >= 2
 
 
 def test_an_unreachable_standby_delays_only_what_needs_it(regions):
@@ -82,7 +86,7 @@ def test_an_unreachable_standby_delays_only_what_needs_it(regions):
     regions.wait_member("s1", up=False)
     standby.kill()
     passed = checks(regions)
-    regions.strongroom("erase", "person/1/", "--reason", "test", "--yes", "--no-wait")
+    regions.strongroom("erase", "person/1/", "--reason", "test", "--yes", "--wait", "0", check=False)
     for i in range(24):  # more than the leader keeps in its log
         erasure.put(voter, b"large", bytes([i]) * (1 << 20))
     wait_for(lambda: lag_s(voter) >= 3 and checks(regions) > passed, "the lag to grow, and a check without the standby")
@@ -114,6 +118,7 @@ def test_a_diverged_standby_does_not_stop_writes(tmp_path, request):
     voter, _, diverged = cluster.nodes
     configure(voter, {"cluster.consistency_check_interval": "1s"})
     cluster.start()
+    wait_for(lambda: all(map(cluster.can_read, cluster.nodes)), "the standbys to forward calls")
     lose_entries(cluster, diverged)
     diverged.start()
     wait_for(lambda: "node quarantined" in diverged.log(), "the standby to be quarantined")

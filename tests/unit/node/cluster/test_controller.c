@@ -457,6 +457,23 @@ static void a_member_that_is_down_does_not_stop_it(void **state)
     assert_int_equal(counts().checks, 1);
 }
 
+/* Two of the three members are standbys, and only one of them is known to be down. */
+static void standbys_that_do_not_report_are_not_needed_for_a_majority(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        world.members[i]->region = text_of("west");
+        world.members[i]->voter = false;
+        world.members[i]->standby = true;
+    }
+    world.progress[0].up = false;
+    begin_check();
+    rounds(15);
+    assert_int_equal(counts().checks, 0);
+    rounds(10);
+    assert_int_equal(counts().checks, 1);
+}
+
 static void the_diverged_member_is_quarantined(void **state)
 {
     begin_check();
@@ -541,6 +558,18 @@ static void a_quarantined_member_does_not_lead(void **state)
     assert_int_equal(world.moved_to, 5);
 }
 
+static void leadership_does_not_move_to_a_voter_that_becomes_a_standby(void **state)
+{
+    world.members[0]->region = text_of("west");
+    world.members[0]->voter = false;
+    world.members[0]->standby = true;
+    world.leads = true;
+    rounds(1);
+    applied(*state, raise_alarm(FIXTURE_MEMBER, CORRUPT));
+    rounds(1);
+    assert_int_equal(world.moved_to, 6);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 /* ---- Space ---- */
@@ -614,6 +643,8 @@ int main(void)
         TEST(a_node_publishes_its_attributes),
         TEST(equal_replicas_are_counted),
         TEST(a_member_that_is_down_does_not_stop_it),
+        TEST(standbys_that_do_not_report_are_not_needed_for_a_majority),
+        TEST(leadership_does_not_move_to_a_voter_that_becomes_a_standby),
         TEST(the_diverged_member_is_quarantined),
         TEST(without_a_majority_no_member_is_quarantined),
         TEST(followers_report_but_do_not_compare),

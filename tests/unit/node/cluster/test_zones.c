@@ -324,9 +324,31 @@ static void no_allowed_change_loses_the_quorum(void **state)
     assert_true(evaluated > 1000);
 }
 
+static enum sr_rule switchover(const char *before, const char *after, int tolerance)
+{
+    char text[SR_RULE_TEXT_MAX];
+    struct drawn first = *draw(before); /* the zones of both are the same */
+    struct drawn *second = draw(after);
+    return sr_rules_validate_switchover(first.members, second->members, first.count, tolerance,
+                                        text);
+}
+
+static void a_switchover_needs_healthy_standbys_in_enough_zones(void **state)
+{
+    (void)state;
+    assert_int_equal(switchover("a b c- x* y* z*", "a* b* c*- x y z", 1), SR_RULE_NONE);
+    assert_int_equal(switchover("a b c x* y* z*-", "a* b* c* x y z-", 1), SR_RULE_QUORUM);
+    assert_int_equal(switchover("a b c x* x* z*", "a* b* c* x x z", 1), SR_RULE_ZONES);
+    assert_int_equal(switchover("a b c x*", "a* b* c* x", 1), SR_RULE_ZONES);
+    assert_int_equal(switchover("a x*", "a* x", 1), SR_RULE_NONE);
+    assert_int_equal(switchover("a b c d e x* y* z*", "a* b* c* d* e* x y z", 1), SR_RULE_NONE);
+    assert_int_equal(switchover("a b c d e x* y* z*", "a* b* c* d* e* x y z", 2), SR_RULE_ZONES);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_switchover_needs_healthy_standbys_in_enough_zones),
         cmocka_unit_test(zones_survivable),
         cmocka_unit_test(unhealthy_members_reduce_the_tolerance),
         cmocka_unit_test(learners_do_not_count),

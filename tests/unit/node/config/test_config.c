@@ -190,6 +190,27 @@ static void test_ids(void **state)
     sr_config_free(config);
 }
 
+/* Initial members that disagree on a role would start with different Raft configurations. */
+static void test_id_covers_roles_but_not_regions(void **state)
+{
+    (void)state;
+    char *one = edited("      zone: a\n", "      zone: a\n      region: east\n");
+    const char *at = strstr(one, "      zone: b\n");
+    struct sr_config *config = load_text(good);
+    for (int is_standby = 0; is_standby < 2; is_standby++) {
+        char *both = NULL;
+        assert_true(asprintf(&both, "%.*s      region: west\n      role: %s\n%s", (int)(at - one),
+                             one, is_standby ? "standby" : "voter", at) > 0);
+        struct sr_config *other = load_text(both);
+        assert_int_equal(other->cluster.members[1].standby, is_standby);
+        assert_int_equal(other->cluster.id != config->cluster.id, is_standby);
+        sr_config_free(other);
+        free(both);
+    }
+    sr_config_free(config);
+    free(one);
+}
+
 static void test_id_ignores_order(void **state)
 {
     (void)state;
@@ -327,6 +348,10 @@ static const struct wrong wrongs[] = {
     {"    - name: n1\n",
      "    - name: n123456789012345678901234567890123456789012345678901234567890123\n",
      "7: cluster.members[0].name: " NAME_RULE},
+    {"      zone: a\n", "      zone: a\n      region: East\n",
+     "9: cluster.members[0].region: " NAME_RULE},
+    {"      zone: b\n", "      zone: b\n      region: west\n      role: standby\n",
+     "7: cluster.members[0].region: required when a member is a standby"},
     {"      zone: a\n", "      zone: a_b\n", "8: cluster.members[0].zone: " NAME_RULE},
     {"    - name: n1\n", "    - name: n2\n",
      "11: cluster.members[1].name: \"n2\" is already used by cluster.members[0]"},
@@ -637,6 +662,7 @@ int main(void)
         cmocka_unit_test(test_backup),
         cmocka_unit_test(test_documented_backup),
         cmocka_unit_test(test_ids),
+        cmocka_unit_test(test_id_covers_roles_but_not_regions),
         cmocka_unit_test(test_id_ignores_order),
         cmocka_unit_test(test_invalid_files),
         cmocka_unit_test(test_not_a_mapping),
