@@ -68,6 +68,10 @@ static void pick_member(const uint8_t *op, struct picked *ret)
     member->zone = names[op[2] / 16 % COUNT(names)];
     member->peer_address = addresses[op[3] % COUNT(addresses)];
     member->voter = op[4] % 2 == 1;
+    member->standby = (op[4] & 0x10) != 0;
+    if ((op[4] & 0x08) != 0) {
+        member->region = names[op[3] / 16 % COUNT(names)];
+    }
     member->feature_level = op[4] / 2 % 4;
     member->n_client_urls = (op[4] & 0x80) != 0 ? op[5] % COUNT(ret->client_urls) : op[5] % 2;
     for (size_t i = 0; i < member->n_client_urls; i++) {
@@ -106,7 +110,7 @@ static size_t count_learners(const Strongroom__Membership *record)
 {
     size_t count = 0;
     for (size_t i = 0; i < record->n_members; i++) {
-        count += !record->members[i]->voter;
+        count += !record->members[i]->voter && !record->members[i]->standby;
     }
     return count;
 }
@@ -186,7 +190,7 @@ static size_t apply_op(struct run *run, const uint8_t *op, size_t size)
     Strongroom__ConsistencyCheck check = STRONGROOM__CONSISTENCY_CHECK__INIT;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     size_t used = 0;
-    change.change_case = (Strongroom__ClusterChange__ChangeCase)(3 + (op[0] & 0x0f) % 10);
+    change.change_case = (Strongroom__ClusterChange__ChangeCase)(3 + (op[0] & 0x0f) % 11);
     change.expected_epoch = (op[0] & 0x10) != 0 ? run->record->epoch : (op[0] & 0x20) != 0;
     if (change.change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT) {
         used = pick_init(op, size, &init, picked, members);
@@ -216,6 +220,9 @@ static size_t apply_op(struct run *run, const uint8_t *op, size_t size)
         break;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK:
         change.check = &check;
+        break;
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_SWITCHOVER:
+        change.switchover = names[op[2] % COUNT(names)];
         break;
     default:
         change.add = &picked[0].member;

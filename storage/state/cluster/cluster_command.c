@@ -149,6 +149,12 @@ const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *me
     return at < membership->n_members ? membership->members[at] : NULL;
 }
 
+bool sr_cluster_is_standby(const Strongroom__Membership *membership, uint64_t id)
+{
+    const Strongroom__MemberInfo *member = sr_cluster_member(membership, id);
+    return member != NULL && member->standby;
+}
+
 static bool is_removed(const Strongroom__Membership *membership, uint64_t id)
 {
     for (size_t i = 0; i < membership->n_removed; i++) {

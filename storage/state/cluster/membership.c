@@ -214,12 +214,6 @@ bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t i
     return false;
 }
 
-bool sr_cluster_is_standby(const Strongroom__Membership *membership, uint64_t id)
-{
-    const Strongroom__MemberInfo *member = sr_cluster_member(membership, id);
-    return member != NULL && member->standby;
-}
-
 unsigned sr_cluster_feature_level(const Strongroom__Membership *membership)
 {
     unsigned level = UINT_MAX;

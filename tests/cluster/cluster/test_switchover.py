@@ -11,9 +11,9 @@ from harness.audit import cluster as audited
 from harness.cluster import Cluster
 from harness.consistency import wait_equal
 from harness.faults.chaos import check_run
+from harness.faults.distance import separate
 from harness.linearizability.recorded import RecordedLoad
 from harness.members import wait_settled
-from harness.regions import separate
 
 
 @pytest.fixture(scope="module")
