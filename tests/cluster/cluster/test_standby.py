@@ -61,7 +61,7 @@ def test_standbys_receive_the_log_and_never_vote(regions):
     assert [admin(added, path)[0] for path in ("/readyz", "/readyz?voter=true")] == [200, 503]
     assert (metric(added, "is_standby"), json.loads(page(added, "status"))["role"]) == (1, "standby")
     for node in *regions.secondary, added:
-        node.kill()
+        assert node.stop() == 0
     regions.still_serves()
     regions.primary[0].kill()
     added.start()
