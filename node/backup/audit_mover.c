@@ -280,30 +280,61 @@ static int add_expired(void *arg, const struct sr_target_object *object, struct 
     return SR_OK;
 }
 
+int sr_audit_delete_segments(struct sr_target *target, uint64_t prefix_id, uint64_t until,
+                             bool *ret_done, struct sr_err *err)
+{
+    struct expired expired = {.until = until};
+    char name[SR_TARGET_NAME_MAX];
+    (void)snprintf(name, sizeof(name), SR_AUDIT_SEGMENT_PREFIX "%016" PRIx64 "/", prefix_id);
+    int status = sr_target_list(target, name, add_expired, &expired, err);
+    status = status == SR_LIMIT ? SR_OK : status;
+    for (size_t i = 0; status == SR_OK && i < expired.count; i++) {
+        sr_audit_segment_name(&expired.segments[i], name);
+        status = sr_target_remove(target, name, err);
+        status = status == SR_NOT_FOUND ? SR_OK : status; /* already deleted by another member */
+    }
+    *ret_done = status == SR_OK && expired.count < DELETE_BATCH;
+    return status;
+}
+
+static uint64_t expired_until(const Strongroom__V1__AuditState *state)
+{
+    struct sr_audit_prune_record expiry;
+    struct sr_err err = {0};
+    return state->expiry_record.len > 0 &&
+                   sr_audit_prune_record_open(state->expiry_record, &expiry, &err) == SR_OK
+               ? expiry.base.number
+               : 0;
+}
+
+uint64_t sr_audit_expired_until(struct sr_store *store)
+{
+    if (sr_store_audit_epoch(store) == 0) {
+        return 0;
+    }
+    Strongroom__V1__AuditState *state = sr_store_audit(store);
+    uint64_t until = expired_until(state);
+    sr_audit_state_free(state);
+    return until;
+}
+
 /* Delete one batch of this cluster's segments that end at or before the entry @until. */
 static void delete_expired(struct sr_audit_mover *mover, unsigned index,
                            const Strongroom__BackupCatalog *catalog, uint64_t until)
 {
     const char *target = mover->context->config->targets[index].name;
     struct sr_mover_target *at = &mover->targets[index];
-    struct expired expired = {.until = until};
     struct sr_err err = {0};
-    char name[SR_TARGET_NAME_MAX];
+    bool is_done = false;
     /* The first backup determines which prefix belongs to this cluster (prefix.h). */
     if (until <= at->deleted_until || now_ns(mover) < at->delete_ns ||
         sr_backup_newest(catalog, target, false) == NULL) {
         return;
     }
-    (void)snprintf(name, sizeof(name), SR_AUDIT_SEGMENT_PREFIX "%016" PRIx64 "/",
-                   sr_backup_prefix_id(catalog, target, mover->context->cluster_id));
-    int status = sr_target_list(at->target, name, add_expired, &expired, &err);
-    status = status == SR_LIMIT ? SR_OK : status;
-    for (size_t i = 0; status == SR_OK && i < expired.count; i++) {
-        sr_audit_segment_name(&expired.segments[i], name);
-        status = sr_target_remove(at->target, name, &err);
-        status = status == SR_NOT_FOUND ? SR_OK : status; /* already deleted by another member */
-    }
-    if (status == SR_OK && expired.count < DELETE_BATCH) {
+    int status = sr_audit_delete_segments(
+        at->target, sr_backup_prefix_id(catalog, target, mover->context->cluster_id), until,
+        &is_done, &err);
+    if (is_done) {
         at->deleted_until = until;
     } else if (status != SR_OK && status != SR_CLOSED) {
         at->delete_ns = now_ns(mover) + DELETE_RETRY_MS * MS_NS;
@@ -316,7 +347,6 @@ void sr_audit_mover_step(struct sr_audit_mover *mover)
 {
     const struct sr_backup_context *context = mover->context;
     Strongroom__BackupCatalog *catalog = NULL;
-    struct sr_audit_prune_record expiry;
     struct sr_err err = {0};
     if (sr_store_audit_epoch(context->store) == 0 ||
         context->env.rank(context->env.arg) == SR_RANK_NONE ||
@@ -327,11 +357,9 @@ void sr_audit_mover_step(struct sr_audit_mover *mover)
     if (state->policy->enabled) {
         move_if_due(mover, catalog);
     }
-    if (state->expiry_record.len > 0 &&
-        sr_audit_prune_record_open(state->expiry_record, &expiry, &err) == SR_OK) {
-        for (unsigned i = 0; i < context->config->targets_count; i++) {
-            delete_expired(mover, i, catalog, expiry.base.number);
-        }
+    uint64_t until = expired_until(state);
+    for (unsigned i = 0; i < context->config->targets_count; i++) {
+        delete_expired(mover, i, catalog, until);
     }
     sr_audit_state_free(state);
     strongroom__backup_catalog__free_unpacked(catalog, NULL);

@@ -38,4 +38,11 @@ void sr_audit_mover_step(struct sr_audit_mover *mover);
 void sr_audit_mover_cancel(struct sr_audit_mover *mover); /* thread-safe */
 void sr_audit_mover_close(struct sr_audit_mover *mover);  /* idempotent */
 
+/* Returns the last audit entry that has expired; 0: none has. */
+uint64_t sr_audit_expired_until(struct sr_store *store);
+/* Deletes one batch of the segments under @prefix_id that end at or before the entry @until.
+ * @ret_done: none is left. Fails with the target's error. */
+int sr_audit_delete_segments(struct sr_target *target, uint64_t prefix_id, uint64_t until,
+                             bool *ret_done, struct sr_err *err);
+
 #endif

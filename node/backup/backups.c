@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "node/backup/restore_test/restore_tests.h"
+#include "storage/state/backup/related.h"
 #include "storage/state/cluster/cluster.h"
 
 #define CHANGE_TIMEOUT_MS 5000
@@ -58,7 +59,8 @@ static enum sr_backup_rank rank(void *arg)
     const struct sr_backups *backups = arg;
     struct sr_consensus_info info;
     sr_consensus_info(backups->consensus, &info);
-    if (info.role != SR_ROLE_VOTER || info.leader == 0) {
+    if (info.role != SR_ROLE_VOTER || info.leader == 0 ||
+        !sr_backup_is_current(backups->store, backups->dir->current_cluster_id)) {
         return SR_RANK_NONE;
     }
     /* A single voter has no follower to defer to. */
@@ -102,6 +104,12 @@ static enum sr_api_error audit(void *arg, const Strongroom__V1__AuditChange *cha
                                     CHANGE_TIMEOUT_MS);
 }
 
+static void supersede(void *arg, const Strongroom__Lineage *lineage)
+{
+    const struct sr_backups *backups = arg;
+    sr_consensus_supersede(backups->consensus, lineage);
+}
+
 static void on_full_backup(void *arg, const char *target, uint64_t sequence)
 {
     const struct sr_backups *backups = arg;
@@ -125,12 +133,13 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
                                 .audit = audit,
                                 .on_full_backup = on_full_backup,
                                 .flush = flush,
+                                .supersede = supersede,
                                 .arg = backups};
     struct sr_backup_scheduler_options scheduler = {
         .config = config->backup,
         .cluster_name = config->cluster.name,
         .member_name = config->name,
-        .cluster_id = dir->cluster_id,
+        .cluster_id = dir->current_cluster_id,
         .member_id = dir->member_id,
         .store = backups->store,
         .env = env,
@@ -138,7 +147,7 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
     struct sr_restore_tests_options tests = {
         .config = config->backup,
         .member_name = config->name,
-        .cluster_id = dir->cluster_id,
+        .cluster_id = dir->current_cluster_id,
         .member_id = dir->member_id,
         .store = backups->store,
         .data_dir = dir->path,

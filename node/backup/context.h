@@ -13,12 +13,13 @@
 #include "node/backup/schedule.h"
 #include "node/config/backup.h"
 #include "proto/audit.pb-c.h"
+#include "proto/cluster.pb-c.h"
 #include "proto/subjects.pb-c.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/state/backup/backups.h"
 
 enum sr_backup_rank {
-    SR_RANK_NONE,     /* a learner, or without a leader: makes no backups */
+    SR_RANK_NONE,     /* a learner, without a leader, or during a promotion: makes no backups */
     SR_RANK_FOLLOWER, /* makes backups */
     SR_RANK_LEADER    /* makes backups only if no follower does, to limit its load */
 };
@@ -37,6 +38,9 @@ struct sr_backup_env {
     void (*on_full_backup)(void *arg, const char *target, uint64_t sequence);
     /* Starts flushing the state up to the applied entry @index. Optional. */
     void (*flush)(void *arg, uint64_t index);
+    /* Stops the node, or makes it follow the successor in @lineage. Only for a cluster with
+     * standbys. */
+    void (*supersede)(void *arg, const Strongroom__Lineage *lineage);
     void *arg;
 };
 
@@ -44,7 +48,7 @@ struct sr_backup_context {
     const struct sr_config_backup *config;
     const char *cluster_name;
     const char *member_name;
-    uint64_t cluster_id;
+    uint64_t cluster_id; /* the current one */
     uint64_t member_id;
     struct sr_store *store;
     struct sr_backup_env env;

@@ -122,8 +122,10 @@ static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__Back
 
 bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
-    bool due =
-        job->kind == SR_ARCHIVE_FULL ? is_full_due(job, catalog) : is_incremental_due(job, catalog);
+    /* The rotation follows within seconds, and would make another full backup due. */
+    bool due = !catalog->awaits_rotation &&
+               (job->kind == SR_ARCHIVE_FULL ? is_full_due(job, catalog)
+                                             : is_incremental_due(job, catalog));
     if (!due) {
         job->due_since_ns = 0;
     } else if (job->due_since_ns == 0) {

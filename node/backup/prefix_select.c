@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 #include "node/backup/prefix.h"
+#include "node/backup/related/related.h"
 #include "storage/encryption/aead.h"
 
 static int propose_prefix(const struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
@@ -52,6 +53,9 @@ int job_select_prefix(const struct sr_backup_job *job, const Strongroom__BackupC
         return SR_OK;
     }
     int status = sr_prefix_scan(job->target, prefix_id, job->kind, catalog, &found, err);
+    if (status == SR_OK && job->kind == SR_ARCHIVE_FULL) {
+        status = sr_related_add_predecessors(job->context, catalog, job->config->name, err);
+    }
     if (status == SR_OK && found.has_foreign) {
         status = choose_new_prefix(job, claim, prefix_id, err);
     } else if (status == SR_OK) {

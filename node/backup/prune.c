@@ -204,15 +204,7 @@ static void list_entries(struct prune *prune)
     for (size_t i = 0; i < prune->catalog->n_entry; i++) {
         const Strongroom__BackupEntry *entry = prune->catalog->entry[i];
         if (strcmp(entry->target, target) == 0) {
-            prune->list[prune->count++] = (struct sr_retained){
-                .sequence = entry->sequence,
-                .revision = entry->revision,
-                .started_ms = entry->started_ms,
-                .locked_until_ms = entry->locked_until_ms,
-                .tested = entry->test_passed,
-                .failed = entry->tested_ms > 0 && !entry->test_passed,
-                .missing_ms = entry->missing_ms,
-            };
+            prune->list[prune->count++] = sr_retained_of(entry);
         }
     }
 }

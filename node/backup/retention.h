@@ -28,6 +28,7 @@
 #include <stddef.h>
 
 #include "node/config/backup.h"
+#include "proto/backup.pb-c.h"
 
 struct sr_retained {
     uint64_t sequence;
@@ -40,6 +41,17 @@ struct sr_retained {
     uint64_t time_ms;    /* result: started_ms, clamped between its neighbors */
     bool keep;           /* result: keep it */
 };
+
+static inline struct sr_retained sr_retained_of(const Strongroom__BackupEntry *entry)
+{
+    return (struct sr_retained){.sequence = entry->sequence,
+                                .revision = entry->revision,
+                                .started_ms = entry->started_ms,
+                                .locked_until_ms = entry->locked_until_ms,
+                                .tested = entry->test_passed,
+                                .failed = entry->tested_ms > 0 && !entry->test_passed,
+                                .missing_ms = entry->missing_ms};
+}
 
 /* Fill in the results in @list, which is sorted by sequence, lowest first. Returns how many need
  * not be kept. */

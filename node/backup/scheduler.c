@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the threads of the backup scheduler: one for each job, the claim renewer, and the audit
- * mover. They poll for work every half second, and stop together.
+ * Runs the threads of the backup scheduler: one for each job, one for the related clusters at each
+ * target, the claim renewer, and the audit mover. They poll for work every half second, and stop
+ * together.
  */
 #include "node/backup/scheduler.h"
 
@@ -15,6 +16,7 @@
 #include "base/clock.h"
 #include "node/backup/audit_mover.h"
 #include "node/backup/job.h"
+#include "node/backup/related/related.h"
 #include "storage/snapshot/incremental.h"
 
 #define JOBS_MAX        (2 * SR_BACKUP_TARGETS_MAX)
@@ -27,7 +29,8 @@
 
 struct thread {
     struct sr_backup_scheduler *scheduler;
-    struct sr_backup_job *job; /* NULL: the renewer or the audit mover */
+    struct sr_backup_job *job; /* NULL: it runs no job */
+    struct sr_related_task *related;
     pthread_t id;
 };
 
@@ -36,7 +39,8 @@ struct sr_backup_scheduler {
     struct sr_backup_job jobs[JOBS_MAX];
     unsigned job_count;
     struct sr_audit_mover mover;
-    struct thread threads[JOBS_MAX + 2];
+    struct sr_related_task related[SR_BACKUP_TARGETS_MAX];
+    struct thread threads[JOBS_MAX + SR_BACKUP_TARGETS_MAX + 2];
     unsigned thread_count;
     pthread_mutex_t mutex;  /* guards what `changed` signals */
     pthread_cond_t changed; /* context.stopping, or a job's `requested` */
@@ -160,21 +164,34 @@ static void *run_mover(void *arg)
     return NULL;
 }
 
+static void *run_related(void *arg)
+{
+    const struct thread *thread = arg;
+    do { /* a node that restarts checks for a successor at once */
+        sr_marker_step(thread->related);
+        sr_related_step(thread->related);
+    } while (wait_for_tick(thread->scheduler, JOB_TICK_MS));
+    return NULL;
+}
+
 static void start_thread(struct sr_backup_scheduler *scheduler, void *(*run)(void *arg),
-                         struct sr_backup_job *job)
+                         struct sr_backup_job *job, struct sr_related_task *related)
 {
     struct thread *thread = &scheduler->threads[scheduler->thread_count++];
-    *thread = (struct thread){.scheduler = scheduler, .job = job};
+    *thread = (struct thread){.scheduler = scheduler, .job = job, .related = related};
     sr_check(pthread_create(&thread->id, NULL, run, thread) == 0);
 }
 
 void sr_backup_scheduler_start(struct sr_backup_scheduler *scheduler)
 {
     sr_check(scheduler->thread_count == 0);
-    start_thread(scheduler, run_jobs, NULL);
-    start_thread(scheduler, run_mover, NULL);
+    start_thread(scheduler, run_jobs, NULL, NULL);
+    start_thread(scheduler, run_mover, NULL, NULL);
     for (unsigned i = 0; i < scheduler->job_count; i++) {
-        start_thread(scheduler, run_jobs, &scheduler->jobs[i]);
+        start_thread(scheduler, run_jobs, &scheduler->jobs[i], NULL);
+    }
+    for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
+        start_thread(scheduler, run_related, NULL, &scheduler->related[i]);
     }
 }
 
@@ -192,6 +209,9 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
         if (scheduler->jobs[i].keys.separate_target != NULL) {
             sr_target_cancel(scheduler->jobs[i].keys.separate_target);
         }
+    }
+    for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
+        sr_related_cancel(&scheduler->related[i]);
     }
     sr_audit_mover_cancel(&scheduler->mover);
     for (unsigned i = 0; i < scheduler->thread_count; i++) {
@@ -218,6 +238,10 @@ static int open_jobs(struct sr_backup_scheduler *scheduler, struct sr_err *err)
         scheduler->job_count++;
         status = sr_backup_job_open(incremental, &scheduler->context, &config->targets[i],
                                     SR_ARCHIVE_INCREMENTAL, err);
+        if (status == SR_OK) {
+            status = sr_related_open(&scheduler->related[i], &scheduler->context,
+                                     &config->targets[i], err);
+        }
         if (status != SR_OK) {
             return status;
         }
@@ -225,6 +249,17 @@ static int open_jobs(struct sr_backup_scheduler *scheduler, struct sr_err *err)
         scheduler->job_count++;
     }
     return sr_audit_mover_open(&scheduler->mover, &scheduler->context, err);
+}
+
+static void close_jobs(struct sr_backup_scheduler *scheduler)
+{
+    for (unsigned i = 0; i < JOBS_MAX; i++) {
+        sr_backup_job_close(&scheduler->jobs[i]);
+    }
+    sr_audit_mover_close(&scheduler->mover);
+    for (unsigned i = 0; i < SR_BACKUP_TARGETS_MAX; i++) {
+        sr_related_close(&scheduler->related[i]);
+    }
 }
 
 static int read_keys(struct sr_backup_context *context, struct sr_err *err)
@@ -279,10 +314,7 @@ void sr_backup_scheduler_free(struct sr_backup_scheduler *scheduler)
         return;
     }
     sr_backup_scheduler_stop(scheduler);
-    for (unsigned i = 0; i < JOBS_MAX; i++) {
-        sr_backup_job_close(&scheduler->jobs[i]);
-    }
-    sr_audit_mover_close(&scheduler->mover);
+    close_jobs(scheduler);
     sr_time_samples_free(scheduler->context.samples);
     pthread_cond_destroy(&scheduler->changed);
     pthread_mutex_destroy(&scheduler->mutex);
@@ -335,10 +367,7 @@ bool sr_backup_scheduler_same_keys(const struct sr_backup_scheduler *a,
 void sr_backup_scheduler_retire(struct sr_backup_scheduler *scheduler,
                                 struct sr_backup_scheduler *successor)
 {
-    for (unsigned i = 0; i < JOBS_MAX; i++) {
-        sr_backup_job_close(&scheduler->jobs[i]);
-    }
-    sr_audit_mover_close(&scheduler->mover);
+    close_jobs(scheduler);
     if (successor != NULL) {
         sr_time_samples_free(successor->context.samples);
         successor->context.samples = scheduler->context.samples;

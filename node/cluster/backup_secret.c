@@ -2,7 +2,7 @@
  *
  * Creates the backup catalog with an initial secret if the cluster has none. After that, checks
  * each new membership once, and proposes a new secret if a member was removed since the current one
- * was generated.
+ * was generated. After any other rotation, it records when all standbys have the new secret.
  */
 #include "node/cluster/backup_secret.h"
 
@@ -76,32 +76,16 @@ static bool are_removals_committed(const struct sr_controller_env *env,
     return count > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX;
 }
 
-/* Returns the last removed member if the secret predates its removal, otherwise 0. */
-static uint64_t removal_needing_rotation(struct sr_store *store,
-                                         const Strongroom__Membership *membership)
-{
-    Strongroom__BackupCatalog *catalog = NULL;
-    uint64_t last = membership->n_removed == 0 ? 0 : membership->removed[membership->n_removed - 1];
-    if (last == 0 || sr_store_catalog(store, &catalog, NULL) != SR_OK) {
-        return 0;
-    }
-    uint64_t wanted = catalog->rotated_for == last ? 0 : last;
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
-    return wanted;
-}
-
 static enum sr_api_error propose_rotation(const struct sr_controller_options *options,
-                                          uint64_t removed)
+                                          Strongroom__BackupRotateSecret *wanted)
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    Strongroom__BackupRotateSecret wanted = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
     struct sr_backup_secret *secret = NULL;
     enum sr_api_error error = SR_API_BACKUP_NO_CATALOG;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET;
-    change.rotate_secret = &wanted;
-    wanted.removed = removed;
+    change.rotate_secret = wanted;
     if (sr_backup_secret_generate(&secret, NULL) == SR_OK) {
-        error = propose_secret(&options->env, secret, &change, &wanted.secret);
+        error = propose_secret(&options->env, secret, &change, &wanted->secret);
     }
     sr_backup_secret_free(secret);
     return error;
@@ -121,14 +105,73 @@ static void log_rotation(struct sr_store *store)
     strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
-static void rotate_secret(const struct sr_controller_options *options, uint64_t removed)
+/* Rotates the secret if it predates the last removal, or a promotion, which need not remove any
+ * member. Returns whether it proposed that. */
+static bool rotate_if_needed(const struct sr_controller_options *options,
+                             const Strongroom__Membership *membership)
 {
-    enum sr_api_error error = propose_rotation(options, removed);
-    if (error == SR_API_NONE) {
-        log_rotation(options->store);
-    } else {
-        log_result(error, "", "failed to rotate the backup secret after a member was removed");
+    Strongroom__BackupCatalog *catalog = NULL;
+    Strongroom__BackupRotateSecret wanted = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
+    uint64_t last = membership->n_removed == 0 ? 0 : membership->removed[membership->n_removed - 1];
+    if (sr_store_catalog(options->store, &catalog, NULL) != SR_OK) {
+        return false;
     }
+    wanted.removed = catalog->rotated_for == last ? 0 : last;
+    wanted.replaces_key = wanted.removed == 0 ? catalog->public_key : wanted.replaces_key;
+    bool is_needed = wanted.removed != 0 || catalog->awaits_rotation;
+    enum sr_api_error error = is_needed ? propose_rotation(options, &wanted) : SR_API_NONE;
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    if (error != SR_API_NONE) {
+        log_result(error, "", "failed to rotate the backup secret after a member was removed");
+    } else if (is_needed) {
+        log_rotation(options->store);
+    }
+    return is_needed;
+}
+
+/* ---- Standbys ---- */
+
+static bool do_standbys_have(const struct sr_controller_env *env,
+                             const Strongroom__Membership *membership, uint64_t index)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    uint64_t age_ms = 0;
+    size_t count = env->progress(env->arg, progress, &age_ms);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        bool has_entry = !membership->members[i]->standby;
+        for (size_t k = 0; k < count; k++) {
+            has_entry |=
+                progress[k].id == membership->members[i]->id && progress[k].match_index >= index;
+        }
+        if (!has_entry) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Ends the trust in successor markers that descend from a retired key, once no standby can be
+ * promoted with that key (decision 0122). The key may have been rotated because it leaked. */
+static void confirm_key(struct sr_backup_secret_task *state,
+                        const struct sr_controller_options *options,
+                        const Strongroom__Membership *membership)
+{
+    Strongroom__BackupCatalog *catalog = NULL;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    if (sr_store_catalog(options->store, &catalog, NULL) != SR_OK) {
+        return;
+    }
+    if (state->key_id != sr_get_u64(catalog->public_key.data)) {
+        state->key_id = sr_get_u64(catalog->public_key.data);
+        state->key_index = sr_store_applied_index(options->store);
+    }
+    if (catalog->unconfirmed_keys > 0 &&
+        do_standbys_have(&options->env, membership, state->key_index)) {
+        change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_CONFIRM_KEY;
+        change.confirm_key = catalog->public_key;
+        (void)options->env.backup(options->env.arg, &change); /* the next round retries */
+    }
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 /* ---- Controller task ---- */
@@ -153,13 +196,14 @@ void sr_backup_secret_tick(struct sr_backup_secret_task *state,
         }
         return;
     }
+    if (is_leader) {
+        confirm_key(state, options, membership);
+    }
     if (!is_leader || state->checked_epoch == membership->epoch ||
         !are_removals_committed(env, membership)) {
         return;
     }
-    uint64_t removed = removal_needing_rotation(options->store, membership);
-    if (removed != 0) {
-        rotate_secret(options, removed);
+    if (rotate_if_needed(options, membership)) {
         state->retry_after_ms = now_ms + RETRY_MS;
     } else {
         state->checked_epoch = membership->epoch;

@@ -13,6 +13,8 @@
 struct sr_backup_secret_task {
     uint64_t retry_after_ms;   /* earliest time of the next proposal */
     uint64_t missing_since_ms; /* when this node first found no catalog */
+    uint64_t key_id;           /* the first bytes of the public key, */
+    uint64_t key_index;        /* and an entry at or after the one that introduced it */
     uint64_t checked_epoch;    /* membership epoch for which no rotation is needed */
 };
 

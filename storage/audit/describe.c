@@ -73,7 +73,7 @@ static void add_text(struct sr_audit_description *description, const char *name,
     sr_audit_detail(description, name, "\"%s\"", quoted);
 }
 
-/* Member and lease IDs are printed in hexadecimal. */
+/* Cluster, member, and lease IDs are printed in hexadecimal. */
 static void add_number(struct sr_audit_description *description, const char *name, uint64_t value)
 {
     static const char *const ids[] = {

@@ -158,6 +158,24 @@ def test_minio_with_default_retention_gets_backups(fleet_on, tmp_path):
     assert sorted(restore(fleet, revision)) == [b"person/%d/a" % i for i in (2, 3, 4)]
 
 
+def test_retiring_a_predecessor_deletes_all_versions_of_its_keys_and_no_locked_backup(fleet_on):
+    fleet = fleet_on("Minio", lock=True)
+    cluster, [node] = fleet.cluster, fleet.cluster.nodes
+    node.backup["targets"][0].update(object_lock_mode="governance", object_lock_days=1)
+    start_with_people(fleet)
+    old = node.stored_cluster_id()
+    fleet.destroy()
+    locked = {key for key in fleet.s3.client.keys(fleet.s3.bucket) if f"{old}/" in key}
+    cluster.strongroom("backup", "restore", "--recovery-key", fleet.recovery_key, "--config", node.config_path)
+    for key in key_objects(fleet.s3):  # hide them behind a delete marker
+        assert fleet.s3.client.call("DELETE", f"/{fleet.s3.bucket}/{key}").status == 204
+    cluster.start()
+    assert "deleted when their locks expire" in cluster.strongroom("backup", "adopt", "--retire").stdout
+    assert locked and locked <= set(fleet.s3.client.keys(fleet.s3.bucket))
+    assert erase(cluster, "person/1/")["complete"]
+    assert readable(fleet) == [2, 3, 4]
+
+
 def test_minio_accepts_the_documented_actions(server_of):
     page = (pathlib.Path(__file__).resolve().parents[2] / "docs/operations/targets.md").read_text()
     actions = re.findall(r"`(s3:\w+)`", "".join(re.findall(r"^ +\|.*", page, re.MULTILINE)))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom backup create`, `list`, `status`, and `remove-target`. `create` records
- * how many full backups each target has, and then polls until each has one more.
+ * Implements `strongroom backup create`, `list`, `status`, `adopt`, and `remove-target`. `create`
+ * records how many full backups each target has, and then polls until each has one more.
  */
 #include "client/cli/backup/print.h"
 
@@ -16,10 +16,12 @@
 #include "base/clock.h"
 #include "client/cli/core/command.h"
 #include "client/cli/rpc/remote.h"
-#include "proto/limits.h"
+#include "client/cli/util/text.h"
+#include "storage/state/backup/related.h"
 
 #define DEFAULT_TIMEOUT_S 3600
 #define PAUSE_MS          200
+#define QUIET_POLLS       10 /* before `adopt` prints what it waits for */
 
 /* Fetches the backup catalog into the remote's arena. */
 static const BackupStatus *fetch_status(struct sr_remote *remote, struct sr_err *err)
@@ -89,12 +91,16 @@ static void warn_once(const char *subject, const char *reason, char last_warning
     }
 }
 
+static uint64_t wait_deadline_ns(const struct command_context *ctx)
+{
+    return sr_clock_monotonic_ns() +
+           (uint64_t)option_number(ctx, "--wait-timeout", DEFAULT_TIMEOUT_S) * UINT64_C(1000000000);
+}
+
 static int await_backups(struct command_context *ctx, const struct expected *expected)
 {
     struct sr_err *err = &ctx->err;
-    uint64_t deadline_ns =
-        sr_clock_monotonic_ns() +
-        (uint64_t)option_number(ctx, "--wait-timeout", DEFAULT_TIMEOUT_S) * UINT64_C(1000000000);
+    uint64_t deadline_ns = wait_deadline_ns(ctx);
     char last_warning[SR_BACKUP_TARGETS_MAX + 1][SR_ERR_TEXT_MAX] = {
         ""}; /* the last is for the cluster */
     while (sr_clock_monotonic_ns() < deadline_ns) {
@@ -138,6 +144,158 @@ static int create_backup(struct command_context *ctx)
                       "%s: full backup requested\n", expected.names[i]);
     }
     return no_wait ? EXIT_DONE : await_backups(ctx, &expected);
+}
+
+/* ---- adopt ---- */
+
+struct adoption {
+    uint64_t clusters[SR_BACKUP_RELATED_MAX];
+    size_t count;
+    uint64_t requests; /* in the catalog before this one; a lagging node still has that number */
+    uint64_t deadline_ns;
+};
+
+static uint64_t count_requests(const Strongroom__BackupCatalog *catalog)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < catalog->n_related; i++) {
+        count += catalog->related[i]->requests;
+    }
+    return count;
+}
+
+static bool is_selected(const struct adoption *adoption, uint64_t cluster_id)
+{
+    bool found = false;
+    for (size_t i = 0; i < adoption->count; i++) {
+        found = found || adoption->clusters[i] == cluster_id;
+    }
+    return found;
+}
+
+/* Members report the related clusters at a target before they make its first backup. */
+static bool has_backups(const BackupStatus *status, const struct adoption *adoption,
+                        struct sr_err *err)
+{
+    (void)adoption;
+    for (size_t i = 0; i < status->n_targets; i++) {
+        const Strongroom__BackupChain *chain =
+            backup_find_chain(status->catalog, status->targets[i]->name, 'F');
+        if (chain == NULL || chain->last_sequence == 0) {
+            (void)sr_err_set(err, SR_AGAIN, "%s: this cluster has no full backup there yet",
+                             status->targets[i]->name);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_handled(const BackupStatus *status, const struct adoption *adoption,
+                       struct sr_err *err)
+{
+    for (size_t i = 0; i < status->catalog->n_related; i++) {
+        const Strongroom__BackupRelated *related = status->catalog->related[i];
+        if (is_selected(adoption, related->cluster_id) &&
+            (related->handled < related->requests ||
+             count_requests(status->catalog) <= adoption->requests)) {
+            (void)sr_err_set(err, SR_AGAIN, "%s: cluster %016" PRIx64 ": %s", related->target,
+                             related->cluster_id,
+                             related->error[0] != 0 ? related->error : "deleting its objects");
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Polls until @is_ready. Returns NULL, with the reason in ctx->err, at the deadline. */
+static const BackupStatus *
+await_status(struct command_context *ctx, const struct adoption *adoption,
+             bool (*is_ready)(const BackupStatus *, const struct adoption *, struct sr_err *))
+{
+    char printed[SR_ERR_TEXT_MAX] = "";
+    for (unsigned polls = 0;; polls++) {
+        sr_arena_reset(&ctx->remote.arena);
+        const BackupStatus *status = fetch_status(&ctx->remote, &ctx->err);
+        if (status != NULL && is_ready(status, adoption, &ctx->err)) {
+            return status;
+        }
+        if ((status == NULL && ctx->err.status == SR_REJECTED) ||
+            sr_clock_monotonic_ns() >= adoption->deadline_ns) {
+            return NULL;
+        }
+        if (polls >= QUIET_POLLS && strcmp(printed, ctx->err.text) != 0) {
+            output_warning("%s; still waiting", ctx->err.text);
+            memcpy(printed, ctx->err.text, sizeof(printed));
+        }
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
+    }
+}
+
+static int print_adoption(struct command_context *ctx, const struct adoption *adoption,
+                          const Strongroom__BackupCatalog *catalog)
+{
+    const Strongroom__BackupRelated *rejected = NULL;
+    for (size_t i = 0; i < catalog->n_related; i++) {
+        const Strongroom__BackupRelated *related = catalog->related[i];
+        if (!is_selected(adoption, related->cluster_id)) {
+            continue;
+        }
+        if (!related->adopted) {
+            rejected = related;
+            continue;
+        }
+        output_result(json_pack("{ss ss so sI}", "done", "adopted", "target", related->target,
+                                "cluster", text_json_id(related->cluster_id), "backups",
+                                (json_int_t)related->backups),
+                      "%s: ", related->target);
+        if (!output_is_json()) {
+            backup_print_related(related);
+        }
+    }
+    return rejected == NULL
+               ? EXIT_DONE
+               : output_failure(ctx->command, EXIT_FAILED,
+                                "make sure that it is stopped for good and that you need nothing "
+                                "from its backups, "
+                                "then use --force",
+                                "%s: cluster %016" PRIx64 " is not adopted: %s", rejected->target,
+                                rejected->cluster_id, rejected->error);
+}
+
+static int adopt_clusters(struct command_context *ctx)
+{
+    struct adoption adoption = {.deadline_ns = wait_deadline_ns(ctx)};
+    int64_t only = 0;
+    if (ctx->args[0] != NULL && (!text_to_lease(ctx->args[0], &only) || only == 0)) {
+        return command_usage(ctx, "%s: must be up to 16 hexadecimal digits", ctx->args[0]);
+    }
+    (void)command_remote(ctx);
+    const BackupStatus *status = await_status(ctx, &adoption, has_backups);
+    if (status == NULL) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    for (size_t i = 0; i < status->catalog->n_related && i < SR_BACKUP_RELATED_MAX; i++) {
+        uint64_t id = status->catalog->related[i]->cluster_id;
+        if ((only == 0 || id == (uint64_t)only) && !is_selected(&adoption, id)) {
+            adoption.clusters[adoption.count++] = id;
+        }
+    }
+    if (adoption.count == 0) {
+        return output_failure(ctx->command, EXIT_FAILED,
+                              "`strongroom backup status` lists the related clusters",
+                              "no %srelated cluster is known", only != 0 ? "such " : "");
+    }
+    Strongroom__V1__BackupAdoptRequest request = STRONGROOM__V1__BACKUP_ADOPT_REQUEST__INIT;
+    adoption.requests = count_requests(status->catalog);
+    request.cluster_id = adoption.clusters;
+    request.n_cluster_id = adoption.count;
+    request.retire = option_is_set(ctx, "--retire");
+    request.force = option_is_set(ctx, "--force");
+    command_call(ctx, "/strongroom.v1.Backup/Adopt", REMOTE_CHANGE, &request.base,
+                 &strongroom__v1__backup_adopt_response__descriptor);
+    status = await_status(ctx, &adoption, is_handled);
+    return status == NULL ? sr_remote_fail(&ctx->remote, &ctx->err)
+                          : print_adoption(ctx, &adoption, status->catalog);
 }
 
 /* ---- list, status, remove-target ---- */
@@ -186,6 +344,20 @@ const struct command backup_commands[] = {
             "list the full backups and their restore test results", "", REMOTE_OPTIONS),
     COMMAND("backup status", "", show_status,
             "print the last backup, lag, and errors of each target", "", REMOTE_OPTIONS),
+    COMMAND("backup adopt", "[CLUSTER]", adopt_clusters,
+            "take over an old cluster's objects at the targets",
+            "Takes over the objects that related clusters, or only CLUSTER, have left at this "
+            "cluster's targets: those that it was restored, recovered, or promoted from, and "
+            "others that have its subject keys. "
+            "Their subject keys are deleted, so that erasures can complete. Their backups and "
+            "audit segments then expire like this cluster's own. "
+            "Nothing is deleted until this cluster has a tested backup at the target.",
+            OPTIONS(OPTION("--retire", "also delete their backups now, or when their locks expire"),
+                    OPTION("--force", "continue although their backups may have writes and audit "
+                                      "entries that this cluster lacks"),
+                    WAIT_TIMEOUT_OPTION(
+                        "exit with 1 after this time; the members continue (default: 1h)")),
+            REMOTE_OPTIONS),
     COMMAND("backup remove-target", "TARGET", remove_target, "remove a target from the catalog",
             "Removes a target from the catalog, which holds at most 8. Remove it from all "
             "configurations first. Its backups are not deleted.",

@@ -188,6 +188,18 @@ static void print_restore_test(const BackupStatus *status, const char *target)
     }
 }
 
+void backup_print_related(const Strongroom__BackupRelated *related)
+{
+    printf("%s %016" PRIx64 ": %" PRIu64 " backups, %s%s%s\n",
+           related->is_predecessor ? "predecessor" : "related cluster", related->cluster_id,
+           related->backups,
+           !related->adopted       ? "not adopted"
+           : related->backups == 0 ? "adopted"
+           : related->retire       ? "retired; they are deleted when their locks expire"
+                                   : "adopted; they expire like this cluster's own",
+           related->error[0] != 0 ? ": " : "", related->error);
+}
+
 static void print_target(const BackupStatus *status, const Strongroom__V1__BackupTarget *target)
 {
     size_t count = 0;
@@ -229,6 +241,12 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
                target->prefix_id);
     }
     print_restore_test(status, target->name);
+    for (size_t i = 0; i < status->catalog->n_related; i++) {
+        if (strcmp(status->catalog->related[i]->target, target->name) == 0) {
+            fputs("  ", stdout);
+            backup_print_related(status->catalog->related[i]);
+        }
+    }
 }
 
 /* Writes the fingerprint of the retired key at @index, newest first, or "" if there is none. */
@@ -307,6 +325,25 @@ static void put_restore_test(struct sr_json *json, const Strongroom__BackupEntry
     sr_json_end(json, '}');
 }
 
+static void put_related(struct sr_json *json, const Strongroom__BackupCatalog *catalog,
+                        const char *target)
+{
+    sr_json_begin(json, "related", '[');
+    for (size_t i = 0; i < catalog->n_related; i++) {
+        const Strongroom__BackupRelated *related = catalog->related[i];
+        if (strcmp(related->target, target) == 0) {
+            sr_json_begin(json, NULL, '{');
+            output_json_id(json, "cluster", related->cluster_id);
+            sr_json_bool(json, "predecessor", related->is_predecessor);
+            sr_json_number(json, "backups", related->backups);
+            sr_json_bool(json, "adopted", related->adopted);
+            sr_json_text(json, "error", related->error);
+            sr_json_end(json, '}');
+        }
+    }
+    sr_json_end(json, ']');
+}
+
 void backup_print_status_json(const BackupStatus *status)
 {
     struct sr_buf out = {0};
@@ -338,6 +375,7 @@ void backup_print_status_json(const BackupStatus *status)
         put_restore_test(&json, last_tested(status->catalog, target->name));
         put_chain(&json, status, target->name, 'F');
         put_chain(&json, status, target->name, 'C');
+        put_related(&json, status->catalog, target->name);
         sr_json_end(&json, '}');
     }
     sr_json_end(&json, ']');

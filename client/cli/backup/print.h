@@ -19,5 +19,7 @@ void backup_print_status_json(const BackupStatus *status);
 /* Returns the chain of @target, or NULL. @kind is 'F' for full or 'C' for incremental backups. */
 const Strongroom__BackupChain *backup_find_chain(const Strongroom__BackupCatalog *catalog,
                                                  const char *target, char kind);
+/* Prints one line about a related cluster at one target. */
+void backup_print_related(const Strongroom__BackupRelated *related);
 
 #endif

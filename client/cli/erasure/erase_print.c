@@ -90,6 +90,19 @@ uint64_t erase_last_expiry_ms(const Strongroom__V1__ErasureStatusResponse *statu
     return last_ms;
 }
 
+static json_t *print_related(const Strongroom__V1__ReadableBackup *backup)
+{
+    char date[SR_RFC3339_CHARS];
+    output_result(NULL,
+                  "  target %-12s the backups of the related cluster %016" PRIx64 ", until %s\n",
+                  backup->target, backup->cluster_id,
+                  backup->expires_ms != 0 ? sr_rfc3339_text(backup->expires_ms, date)
+                                          : "`strongroom backup adopt` lets them expire");
+    return json_pack("{ss ss so sI}", "target", backup->target, "type", "related", "cluster",
+                     text_json_id(backup->cluster_id), "expires_ms",
+                     (json_int_t)backup->expires_ms);
+}
+
 json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status)
 {
     json_t *list = json_array();
@@ -105,6 +118,10 @@ json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status
     }
     for (size_t i = 0; i < status->n_readable_backups; i++) {
         const Strongroom__V1__ReadableBackup *backup = status->readable_backups[i];
+        if (backup->cluster_id != 0) {
+            json_array_append_new(list, print_related(backup));
+            continue;
+        }
         char name[48] = "incremental backups up to";
         if (backup->sequence != 0) {
             (void)snprintf(name, sizeof(name), "full backup %" PRIu64 " of", backup->sequence);

@@ -8,10 +8,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/scheduler.h"
 #include "proto/backup_service.pb-c.h"
-#include "storage/state/backup/backups.h"
+#include "storage/state/backup/related.h"
 
 /* Returns NULL, and fails @call, if the catalog cannot be read. */
 static Strongroom__BackupCatalog *load_catalog(struct sr_api *api, struct sr_call *call)
@@ -170,6 +171,32 @@ static void handle_backup_remove_target(struct sr_api *api, struct sr_call *call
     api_propose(api, call, &command);
 }
 
+static void handle_backup_adopt(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Strongroom__V1__BackupAdoptRequest *request =
+        (const Strongroom__V1__BackupAdoptRequest *)message;
+    if (request->n_cluster_id == 0 || request->n_cluster_id > SR_BACKUP_RELATED_MAX) {
+        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT,
+                     "strongroom: cluster_id: must list the related clusters to adopt");
+        return;
+    }
+    Strongroom__BackupAdopt adopt = STRONGROOM__BACKUP_ADOPT__INIT;
+    adopt.cluster_id = request->cluster_id;
+    adopt.n_cluster_id = request->n_cluster_id;
+    adopt.retire = request->retire;
+    adopt.forced_ms = request->force ? sr_checked_clock(sr_clock_wall_ms()).earliest_ms : 0;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT;
+    change.adopt = &adopt;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
+    command.backup = &change;
+    sr_log(SR_LOG_INFO, "audit", "adoption of related clusters requested",
+           "actor=\"%s\" retire=%d forced=%d", call->actor, request->retire != 0,
+           request->force != 0);
+    api_propose(api, call, &command);
+}
+
 static const struct api_method methods[] = {
     {"/strongroom.v1.Backup/Status", &strongroom__v1__backup_status_request__descriptor,
      handle_backup_status, .flags = ON_ANY},
@@ -178,6 +205,8 @@ static const struct api_method methods[] = {
     {"/strongroom.v1.Backup/RemoveTarget",
      &strongroom__v1__backup_remove_target_request__descriptor, handle_backup_remove_target,
      .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Backup/Adopt", &strongroom__v1__backup_adopt_request__descriptor,
+     handle_backup_adopt, .flags = ADMIN_ONLY},
     {0},
 };
 

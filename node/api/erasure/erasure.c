@@ -115,6 +115,18 @@ static void handle_erasure_confirm(struct sr_api *api, struct sr_call *call,
     }
 }
 
+/* Omits the previous clusters of which no backup is left, so that clients do not warn of them. */
+static void drop_retired(Strongroom__ErasureState *state, const Strongroom__BackupCatalog *catalog)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < state->n_previous_clusters; i++) {
+        if (!sr_readable_cluster_is_gone(catalog, state->previous_clusters[i])) {
+            state->previous_clusters[kept++] = state->previous_clusters[i];
+        }
+    }
+    state->n_previous_clusters = kept;
+}
+
 static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
                                   ProtobufCMessage *message)
 {
@@ -146,6 +158,7 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     struct sr_readable_backups *readable =
         sr_readable_backups(config_of(api)->backup, catalog, response.state->legacy,
                             sr_checked_clock(sr_clock_wall_ms()).earliest_ms);
+    drop_retired(response.state, catalog);
     response.readable_backups = readable->list;
     response.n_readable_backups = readable->count;
     api_reply(api, call, sr_store_revision(store), &response.base);

@@ -114,6 +114,39 @@ static void add_incremental(struct sr_readable_backups *readable,
     }
 }
 
+/* The backups of a related cluster never expire before it is adopted. */
+static void add_related(struct sr_readable_backups *readable, const struct sr_config_backup *config,
+                        const Strongroom__BackupRelated *related)
+{
+    const struct sr_config_target *target = find_target(config, related->target);
+    Strongroom__V1__ReadableBackup backup = STRONGROOM__V1__READABLE_BACKUP__INIT;
+    Strongroom__BackupEntry newest = STRONGROOM__BACKUP_ENTRY__INIT;
+    backup.target = related->target;
+    backup.cluster_id = related->cluster_id;
+    if (target != NULL && related->adopted) {
+        newest.started_ms = related->newest_ms;
+        newest.locked_until_ms = related->newest_ms + (target->object_lock_days + 1) * DAY_MS;
+        backup.expires_ms = related->retire ? newest.locked_until_ms : expiry(config, &newest, 0);
+    }
+    if (related->backups > 0) {
+        add(readable, backup);
+    }
+}
+
+bool sr_readable_cluster_is_gone(const Strongroom__BackupCatalog *catalog, uint64_t cluster_id)
+{
+    bool had_backups = false;
+    bool is_gone = true;
+    for (size_t i = 0; i < catalog->n_related; i++) {
+        const Strongroom__BackupRelated *related = catalog->related[i];
+        if (related->cluster_id == cluster_id) {
+            had_backups = had_backups || related->newest_ms > 0;
+            is_gone = is_gone && related->adopted && related->backups == 0;
+        }
+    }
+    return had_backups && is_gone;
+}
+
 struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *config,
                                                 const Strongroom__BackupCatalog *catalog,
                                                 const Strongroom__LegacyErasure *erasure,
@@ -121,6 +154,9 @@ struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *c
 {
     struct sr_readable_backups *readable = sr_alloc(sizeof(*readable));
     readable->count = 0;
+    for (size_t i = 0; erasure != NULL && i < catalog->n_related; i++) {
+        add_related(readable, config, catalog->related[i]);
+    }
     if (erasure == NULL || erasure->index == 0) {
         return readable;
     }

@@ -10,8 +10,10 @@
 #include "proto/backup.pb-c.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/limits.h"
+#include "storage/state/backup/related.h"
 
-#define SR_READABLE_BACKUPS_MAX (SR_BACKUP_ENTRIES_MAX + SR_BACKUP_TARGETS_MAX)
+#define SR_READABLE_BACKUPS_MAX                                                                    \
+    (SR_BACKUP_ENTRIES_MAX + SR_BACKUP_TARGETS_MAX + SR_BACKUP_RELATED_MAX)
 
 struct sr_readable_backups {
     size_t count;
@@ -19,11 +21,15 @@ struct sr_readable_backups {
     Strongroom__V1__ReadableBackup items[SR_READABLE_BACKUPS_MAX];
 };
 
-/* The backups in @catalog from before @erasure, with their expiry by @config. Both of these may be
- * NULL. The result borrows from @catalog; release it with sr_free. */
+/* The backups in @catalog from before @erasure, and all those of related clusters, with their
+ * expiry by @config. Both of these may be NULL. The result borrows from @catalog; release it with
+ * sr_free. */
 struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *config,
                                                 const Strongroom__BackupCatalog *catalog,
                                                 const Strongroom__LegacyErasure *erasure,
                                                 uint64_t now_ms);
+/* Whether @cluster_id had backups at this cluster's targets, and all were deleted after its
+ * adoption. */
+bool sr_readable_cluster_is_gone(const Strongroom__BackupCatalog *catalog, uint64_t cluster_id);
 
 #endif

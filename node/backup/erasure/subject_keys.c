@@ -164,10 +164,11 @@ static void remove_older(struct round *round, struct sr_target *target, struct s
         round->is_held |= name->cluster_id == 0; /* it sorts first */
         if (name->cluster_id != round->desired.cluster_id ||
             (is_older(round, name) && name->point.rows > round->uploader->stored.point.rows)) {
-            (void)sr_err_set(problem, SR_EXISTS,
-                             "related cluster %016" PRIx64
-                             " also stores keys at this target: %s/%s",
-                             name->cluster_id, sr_target_title(target), name->text);
+            (void)sr_err_set(
+                problem, SR_EXISTS,
+                "related cluster %016" PRIx64
+                " also stores keys at this target (see strongroom backup adopt): %s/%s",
+                name->cluster_id, sr_target_title(target), name->text);
         } else if (proceed && is_older(round, name)) {
             int status = sr_target_remove(target, name->text, &err);
             proceed = status == SR_OK || status == SR_NOT_FOUND;

@@ -42,7 +42,7 @@ struct sr_plan_exclusion {
 
 /* What to restore. Zero or NULL: unspecified. Strings are borrowed for the call. */
 struct sr_restore_options {
-    uint64_t cluster_id;       /* which cluster; 0: the only one at the target */
+    uint64_t cluster_id;       /* which cluster; 0: the only one, or the successor of all others */
     const char *signed_by;     /* fingerprint of the required signer; manifests of others are
                                 * skipped */
     const uint8_t *public_key; /* the same, as SR_SIGNING_BYTES */

@@ -37,6 +37,7 @@ struct sr_planner {
     struct sr_plan *plan;
     struct sr_buf listed;         /* struct sr_object_parts for the manifests of all clusters */
     bool has_old_names;           /* the target has manifests that an earlier build named */
+    bool has_marker;              /* the listing has a successor marker */
     struct sr_object_parts *full; /* of the chosen cluster, by sequence; points into listed */
     size_t full_count;
     struct sr_object_parts *incrementals; /* likewise, by revision */

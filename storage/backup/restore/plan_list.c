@@ -14,6 +14,9 @@
 #include "base/check.h"
 #include "proto/level.h"
 #include "storage/backup/restore/plan_internal.h"
+#include "storage/backup/signers.h"
+#include "storage/backup/successor.h"
+#include "storage/encryption/signed.h"
 
 /* One month with an incremental backup every five seconds has half a million. */
 #define LISTED_MAX ((size_t)8 * 1000 * 1000)
@@ -51,6 +54,7 @@ static int add_name(void *arg, const struct sr_target_object *object, struct sr_
     if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
         sr_buf_append(&planner->listed, &parts, sizeof(parts));
     }
+    planner->has_marker |= strstr(object->name, SR_SUCCESSOR_OBJECT) != NULL;
     planner->has_old_names |= fnmatch("*/snapshots/*.srm", object->name, 0) == 0;
     return SR_OK;
 }
@@ -99,7 +103,114 @@ static void count_clusters(struct sr_planner *planner)
     }
 }
 
-static int choose_cluster(struct sr_planner *planner, struct sr_err *err)
+/* ---- Choosing the cluster ---- */
+
+/* Returns the end of the manifests of @cluster in the sorted list. */
+static struct sr_object_parts *end_of(const struct sr_planner *planner,
+                                      const struct sr_plan_cluster *cluster)
+{
+    size_t count = 0;
+    struct sr_object_parts *end = listed(planner, &count);
+    for (const struct sr_plan_cluster *at = planner->plan->clusters; at <= cluster; at++) {
+        end += at->incrementals + at->full_backups;
+    }
+    return end;
+}
+
+/* Returns the manifest with a valid signature by any key, or NULL. */
+static struct sr_manifest *read_manifest(const struct sr_planner *planner,
+                                         const struct sr_object_parts *parts)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    const struct sr_manifest_expect expect = {.name = name, .cluster_id = parts->cluster_id};
+    struct sr_manifest *manifest = NULL;
+    struct sr_err ignored = {0};
+    uint8_t *data = NULL;
+    size_t size = 0;
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_MANIFEST, name);
+    if (sr_target_get_bytes(planner->target, name, SR_SIGNED_BYTES_MAX, &data, &size, &ignored) ==
+        SR_OK) {
+        (void)sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored);
+    }
+    sr_free(data);
+    return manifest;
+}
+
+/* Whether the signer of @newest succeeds the signers of all full backups of @cluster, or of its
+ * last incremental one if it has none. A writer of the target can add manifests, so one is not
+ * enough.
+ * @ret_fingerprint: of the last of these signers. */
+static bool precedes(const struct sr_planner *planner, const struct sr_plan_cluster *cluster,
+                     const struct sr_manifest *newest,
+                     char ret_fingerprint[SR_FINGERPRINT_CHARS + 1])
+{
+    const struct sr_object_parts *end = end_of(planner, cluster);
+    bool is_earlier = true;
+    for (size_t i = cluster->full_backups > 0 ? cluster->full_backups : 1; is_earlier && i > 0;
+         i--) {
+        struct sr_manifest *manifest = read_manifest(planner, end - i);
+        is_earlier = manifest != NULL && sr_signers_include(newest, manifest->public_key);
+        if (is_earlier) {
+            sr_fingerprint(manifest->public_key, ret_fingerprint);
+        }
+        sr_manifest_free(manifest);
+    }
+    return is_earlier;
+}
+
+/* Finds the cluster that has succeeded all others through promotions; NULL: there is none. Only a
+ * promotion continues a key rotation chain under another cluster ID, and it raises the revision. */
+static const struct sr_plan_cluster *find_successor(const struct sr_planner *planner)
+{
+    struct sr_plan *plan = planner->plan;
+    const struct sr_plan_cluster *last = &plan->clusters[0];
+    char fingerprints[SR_PLAN_CLUSTERS_MAX][SR_FINGERPRINT_CHARS + 1];
+    for (size_t i = 1; i < plan->cluster_count; i++) {
+        last =
+            plan->clusters[i].newest_revision > last->newest_revision ? &plan->clusters[i] : last;
+    }
+    struct sr_manifest *newest =
+        last->full_backups > 0 && plan->cluster_count < SR_PLAN_CLUSTERS_MAX
+            ? read_manifest(planner, end_of(planner, last) - 1)
+            : NULL;
+    bool is_successor = newest != NULL;
+    for (size_t i = 0; is_successor && i < plan->cluster_count; i++) {
+        is_successor = &plan->clusters[i] == last ||
+                       precedes(planner, &plan->clusters[i], newest, fingerprints[i]);
+    }
+    sr_manifest_free(newest);
+    for (size_t i = 0; is_successor && i < plan->cluster_count; i++) {
+        if (&plan->clusters[i] != last) {
+            sr_plan_warn(
+                plan,
+                "using cluster %016" PRIx64 ", the successor of cluster %016" PRIx64
+                ", which was signed by %s; for an earlier state, specify that one with --cluster",
+                last->id, plan->clusters[i].id, fingerprints[i]);
+        }
+    }
+    return is_successor ? last : NULL;
+}
+
+/* Warns if the chosen cluster has a successor marker. The marker only informs, so any key will do.
+ */
+static void warn_of_marker(const struct sr_planner *planner)
+{
+    struct sr_successor marker;
+    struct sr_err ignored = {0};
+    if (sr_successor_get(planner->target, planner->plan->cluster_id, &marker, &ignored) == SR_OK) {
+        sr_plan_warn(planner->plan,
+                     "a marker names cluster %016" PRIx64 " as the successor of cluster %016" PRIx64
+                     "%s: writes since that promotion are not in these backups",
+                     marker.cluster_id, planner->plan->cluster_id,
+                     planner->options->cluster_id == 0 ? ", but it has no full backup here yet"
+                                                       : "");
+    }
+    sr_successor_close(&marker);
+}
+
+static int choose_cluster(struct sr_planner *planner, const struct sr_plan_cluster **ret,
+                          struct sr_err *err)
 {
     const struct sr_restore_options *options = planner->options;
     struct sr_plan *plan = planner->plan;
@@ -114,11 +225,15 @@ static int choose_cluster(struct sr_planner *planner, struct sr_err *err)
     if (plan->cluster_count == 0) {
         return sr_err_set(err, SR_NOT_FOUND, "%s: there are no backups", title);
     }
-    if (plan->cluster_count > 1) {
+    *ret = plan->cluster_count == 1 ? &plan->clusters[0] : find_successor(planner);
+    if (*ret == NULL) {
         return sr_err_set(err, SR_INVALID, "%s: there are %zu clusters: specify which one", title,
                           plan->cluster_count);
     }
-    plan->cluster_id = plan->clusters[0].id;
+    plan->cluster_id = (*ret)->id;
+    if (planner->has_marker) {
+        warn_of_marker(planner);
+    }
     return SR_OK;
 }
 
@@ -138,14 +253,14 @@ int sr_plan_list(struct sr_planner *planner, struct sr_err *err)
         qsort(list, count, sizeof(*list), by_cluster_and_kind);
     }
     count_clusters(planner);
-    status = choose_cluster(planner, err);
-    if (status == SR_OK) {
-        const struct sr_plan_cluster *cluster = &planner->plan->clusters[0];
-        planner->incrementals = list;
-        planner->incremental_count = cluster->incrementals;
-        planner->full = list + cluster->incrementals;
+    const struct sr_plan_cluster *cluster = NULL;
+    status = choose_cluster(planner, &cluster, err);
+    if (cluster != NULL) {
         planner->full_count = cluster->full_backups;
-        sr_check(planner->incremental_count + planner->full_count == count);
+        planner->full = end_of(planner, cluster) - cluster->full_backups;
+        planner->incremental_count = cluster->incrementals;
+        planner->incrementals = planner->full - cluster->incrementals;
+        sr_check(planner->full + planner->full_count <= list + count);
     }
     return status;
 }

@@ -21,6 +21,7 @@
 #include "proto/limits.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/encryption/curves.h"
+#include "storage/state/backup/related.h"
 
 /* The next catalog. It points into the current one and the command, copies only what changes, and
  * lives until it is packed. Its lists are sorted by target, then by kind or sequence. */
@@ -29,6 +30,7 @@ struct catalog_builder {
     Strongroom__BackupClaim *claims[SR_BACKUP_CHAINS_MAX];
     Strongroom__BackupChain *chains[SR_BACKUP_CHAINS_MAX];
     Strongroom__BackupEntry *entries[SR_BACKUP_ENTRIES_MAX];
+    Strongroom__BackupRelated *related[SR_BACKUP_RELATED_MAX];
     Strongroom__BackupClaim claim; /* the new version of the claim, chain or entry that changes */
     Strongroom__BackupChain chain;
     Strongroom__BackupEntry entry;
@@ -290,12 +292,20 @@ static enum sr_api_error apply_remove_target(struct catalog_builder *builder,
             builder->entries[entries++] = builder->entries[i];
         }
     }
+    size_t related = 0;
+    for (size_t i = 0; i < catalog->n_related; i++) {
+        if (strcmp(catalog->related[i]->target, removal->target) != 0) {
+            builder->related[related++] = catalog->related[i];
+        }
+    }
     if (chains == catalog->n_chain) { /* every claim and entry has a chain */
         return SR_API_BACKUP_NOT_FOUND;
     }
     catalog->n_claim = claims;
     catalog->n_chain = chains;
     catalog->n_entry = entries;
+    catalog->related = builder->related;
+    catalog->n_related = related;
     builder->changed = true;
     return SR_API_NONE;
 }

@@ -93,6 +93,11 @@ enum sr_api_error sr_backup_rotate_secret(const Strongroom__BackupCatalog *catal
     next.catalog.secret_sha256 = copy(next.digest, digest, SR_SHA256_BYTES);
     next.catalog.rotated_for = rotation->removed == 0 ? catalog->rotated_for : rotation->removed;
     next.catalog.secret_created_ms = 0;
+    next.catalog.awaits_rotation = false;
+    next.catalog.unconfirmed_keys += catalog->unconfirmed_keys < next.catalog.n_retired_keys;
+    if (rotation->removed != 0) {
+        next.catalog.unconfirmed_keys = 0; /* the removed member has them */
+    }
     return pack_next(&next.catalog, ret_packed);
 }
 

@@ -13,6 +13,7 @@
 #include "storage/encryption/curves.h"
 #include "storage/encryption/rotation_chain.h"
 #include "storage/state/backup/backup_command.h"
+#include "storage/state/backup/related.h"
 
 #define HASH_LABEL "strongroom archive secret"
 
@@ -170,6 +171,37 @@ static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
     return status;
 }
 
+/* Installs @packed, unless it is empty, with the current secret. Frees @before and @packed. */
+static int replace_catalog(struct sr_store *store, struct sr_statehash *hash,
+                           Strongroom__BackupCatalog *before, struct sr_buf *packed,
+                           struct sr_err *err)
+{
+    int status = SR_OK;
+    if (packed->size > 0) {
+        status = install_catalog(
+            store, hash, (struct sr_bytes){packed->data, packed->size},
+            sr_system_record_secret_ref(store->system_records[SR_SYSTEM_CATALOG]->secret), err);
+    }
+    strongroom__backup_catalog__free_unpacked(before, NULL);
+    sr_buf_close(packed);
+    return status;
+}
+
+static enum sr_api_error execute(const Strongroom__BackupCatalog *catalog,
+                                 const Strongroom__BackupChange *command, struct sr_buf *ret_packed)
+{
+    switch (command->change_case) {
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME:
+        return sr_backup_set_secret_time(catalog, command->set_secret_time, ret_packed);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_REPORT_RELATED:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_CONFIRM_KEY:
+        return sr_backup_execute_related(catalog, command, ret_packed);
+    default:
+        return sr_backup_execute(catalog, command, ret_packed);
+    }
+}
+
 static int apply_other(struct sr_store *store, struct sr_statehash *hash,
                        const Strongroom__BackupChange *command, enum sr_api_error *ret_error,
                        struct sr_err *err)
@@ -181,18 +213,21 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
     }
     Strongroom__BackupCatalog *before = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
     sr_check(before != NULL); /* validated when it was installed */
-    *ret_error = command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME
-                     ? sr_backup_set_secret_time(before, command->set_secret_time, &packed)
-                     : sr_backup_execute(before, command, &packed);
-    int status = SR_OK;
-    if (packed.size > 0) {
-        status = install_catalog(
-            store, hash, (struct sr_bytes){packed.data, packed.size},
-            sr_system_record_secret_ref(store->system_records[SR_SYSTEM_CATALOG]->secret), err);
+    *ret_error = execute(before, command, &packed);
+    return replace_catalog(store, hash, before, &packed, err);
+}
+
+int sr_backup_apply_promotion(struct sr_store *store, struct sr_statehash *hash,
+                              const Strongroom__Promotion *promotion, struct sr_err *err)
+{
+    struct sr_buf packed = {0};
+    if (store->system_records[SR_SYSTEM_CATALOG] == NULL) {
+        return SR_OK;
     }
-    strongroom__backup_catalog__free_unpacked(before, NULL);
-    sr_buf_close(&packed);
-    return status;
+    Strongroom__BackupCatalog *before = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
+    sr_check(before != NULL); /* validated when it was installed */
+    sr_backup_execute_promotion(before, promotion, &packed);
+    return replace_catalog(store, hash, before, &packed, err);
 }
 
 int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,

@@ -8,6 +8,7 @@
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/related.h"
 
 /* ---- Validation ---- */
 
@@ -64,7 +65,8 @@ static bool entries_are_valid(const Strongroom__BackupCatalog *catalog)
 
 static bool previous_keys_are_valid(const Strongroom__BackupCatalog *catalog)
 {
-    bool is_valid = catalog->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX;
+    bool is_valid = catalog->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX &&
+                    catalog->unconfirmed_keys <= catalog->n_retired_keys;
     for (size_t i = 0; is_valid && i < catalog->n_retired_keys; i++) {
         const Strongroom__BackupRetiredKey *previous = catalog->retired_keys[i];
         is_valid = previous->public_key.len == SR_SIGNING_BYTES &&
@@ -79,7 +81,8 @@ bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog)
     return catalog->epoch > 0 && catalog->public_key.len == SR_SIGNING_BYTES &&
            catalog->wrapping_key_id.len == SR_KEY_ID_BYTES &&
            catalog->secret_sha256.len == SR_SHA256_BYTES && previous_keys_are_valid(catalog) &&
-           chains_are_valid(catalog) && claims_are_valid(catalog) && entries_are_valid(catalog);
+           chains_are_valid(catalog) && claims_are_valid(catalog) && entries_are_valid(catalog) &&
+           catalog->n_related <= SR_BACKUP_RELATED_MAX;
 }
 
 /* ---- Queries ---- */

@@ -11,6 +11,7 @@
 #include "proto/limits.h"
 #include "proto/lineage.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/backup/catalog.h"
 #include "storage/state/cluster/cluster_command.h"
 #include "storage/state/cluster/membership.h"
 
@@ -91,6 +92,8 @@ static void build(struct builder *builder, const struct sr_state *state,
     Strongroom__Membership *next = &builder->membership;
     strongroom__membership__init(next);
     next->epoch = before->epoch + 1;
+    next->previous_clusters = before->previous_clusters;
+    next->n_previous_clusters = before->n_previous_clusters;
     build_lineage(builder, lineage);
     sr_promotion_complete(&builder->promotion, before, state->revision, state->timeline.commit_ms,
                           builder->others);
@@ -141,7 +144,9 @@ static int promote(struct sr_store *store, struct sr_statehash *hash,
     int status =
         sr_membership_install(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
     sr_buf_close(&packed);
-    return status;
+    return status == SR_OK
+               ? sr_backup_apply_promotion(store, hash, sr_lineage_last(next->lineage), err)
+               : status;
 }
 
 int sr_promotion_apply(struct sr_store *store, struct sr_statehash *hash,

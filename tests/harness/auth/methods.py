@@ -130,6 +130,7 @@ METHODS = [
     ("strongroom.v1.Backup/Status", b"", USERS),
     ("strongroom.v1.Backup/Create", b"", ROOT),
     ("strongroom.v1.Backup/RemoveTarget", field(1, "none"), ROOT),
+    ("strongroom.v1.Backup/Adopt", b"", ROOT),
     ("strongroom.v1.Auth/RoleChangeRule", field(1, "absent"), ROOT),
     ("strongroom.v1.Auth/RoleRules", field(1, "reader"), {"reader", "root"}),
     ("strongroom.v1.Auth/UserUnlock", field(1, "absent"), ROOT),

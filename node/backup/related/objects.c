@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Counts and deletes the objects of a related cluster. The retention rules treat its full backups
+ * as the oldest of this cluster's own. Its successor marker is never deleted.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "node/backup/audit_mover.h"
+#include "node/backup/related/related.h"
+#include "node/backup/retention.h"
+#include "storage/backup/restore/subject_keys.h"
+
+#define DAY_MS    UINT64_C(86400000)
+#define BATCH_MAX 256
+/* Later full backups are considered once earlier ones are deleted. */
+#define FULL_BACKUPS_MAX ((size_t)4 * SR_BACKUP_ENTRIES_MAX)
+
+static int add_to_survey(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct sr_related_survey *survey = arg;
+    struct sr_object_parts parts;
+    (void)err;
+    if (!sr_object_parse(object->name, &parts)) {
+        return SR_OK;
+    }
+    survey->newest_ms =
+        object->modified_ms > survey->newest_ms ? object->modified_ms : survey->newest_ms;
+    if (parts.type == SR_OBJECT_MANIFEST && parts.revision > survey->newest_revision) {
+        survey->newest_revision = parts.revision;
+    }
+    if (parts.type != SR_OBJECT_ARCHIVE) {
+        return SR_OK;
+    }
+    struct sr_retained full = {
+        .sequence = parts.sequence, .revision = parts.revision, .started_ms = object->modified_ms};
+    survey->backups++;
+    if (parts.kind == SR_ARCHIVE_FULL && survey->full.size < FULL_BACKUPS_MAX * sizeof(full)) {
+        sr_buf_append(&survey->full, &full, sizeof(full));
+    }
+    return SR_OK;
+}
+
+int sr_related_survey(const struct sr_related_task *task, uint64_t cluster_id,
+                      struct sr_related_survey *survey, struct sr_err *err)
+{
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    (void)snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", cluster_id);
+    sr_buf_clear(&survey->full);
+    *survey = (struct sr_related_survey){.full = survey->full};
+    return sr_target_list(task->target, prefix, add_to_survey, survey, err);
+}
+
+/* ---- Subject keys ---- */
+
+/* The uploader of this cluster's keys verifies afterward that no version is left. */
+static int delete_keys(struct sr_target *target, uint64_t lineage, uint64_t cluster_id,
+                       struct sr_err *err)
+{
+    struct sr_subject_keys_list list = {0};
+    struct sr_err ignored = {0};
+    int status = sr_subject_keys_list_versions(target, lineage, &list, &ignored) == SR_OK
+                     ? SR_OK
+                     : sr_subject_keys_list(target, lineage, &list, err);
+    for (size_t i = 0; status == SR_OK && i < list.count; i++) {
+        if (list.names[i].cluster_id == cluster_id) {
+            status = sr_target_remove(target, list.names[i].text, err);
+            status = status == SR_NOT_FOUND ? SR_OK : status;
+        }
+    }
+    sr_free(list.names);
+    return status;
+}
+
+static int delete_all_keys(const struct sr_related_task *task, uint64_t cluster_id,
+                           struct sr_err *err)
+{
+    Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
+    int status =
+        state->epoch == 0 ? SR_OK : delete_keys(task->target, state->lineage, cluster_id, err);
+    if (status == SR_OK && state->epoch > 0 && task->separate_target != NULL) {
+        status = delete_keys(task->separate_target, state->lineage, cluster_id, err);
+    }
+    sr_erasure_free(state);
+    return status;
+}
+
+/* ---- Backups ---- */
+
+struct deletion {
+    struct sr_related_task *task;
+    const Strongroom__BackupRelated *related;
+    uint64_t now_ms;
+    int64_t incremental_before; /* incremental backups with lower revisions are not needed */
+    struct sr_object_parts batch[BATCH_MAX];
+    size_t count;
+};
+
+/* SR_EXISTS, without @err: the object is locked. */
+static int delete_object(const struct deletion *deletion, const char *name, struct sr_err *err)
+{
+    struct sr_target_object object;
+    int status = sr_target_head(deletion->task->target, name, &object, err);
+    if (status == SR_OK && object.retain_until_ms > deletion->now_ms) {
+        return SR_EXISTS;
+    }
+    status = status == SR_OK ? sr_target_remove(deletion->task->target, name, err) : status;
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* The archive is deleted last, so that a backup is either complete or has no manifest. */
+static int delete_backup(const struct deletion *deletion, const struct sr_object_parts *parts,
+                         struct sr_err *err)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_MANIFEST, name);
+    int status = delete_object(deletion, name, err);
+    if (status == SR_OK && parts->kind == SR_ARCHIVE_FULL) {
+        sr_test_result_name(parts->cluster_id, parts->sequence, name);
+        status = delete_object(deletion, name, err);
+        status = status == SR_EXISTS ? SR_OK : status; /* it holds no records */
+    }
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_ARCHIVE, name);
+    return status == SR_OK ? delete_object(deletion, name, err) : status;
+}
+
+static int delete_full_backups(struct deletion *deletion, const Strongroom__BackupCatalog *catalog,
+                               const struct sr_related_survey *survey, struct sr_err *err)
+{
+    const struct sr_config_backup *config = deletion->task->context->config;
+    size_t theirs = survey->full.size / sizeof(struct sr_retained);
+    size_t count = theirs;
+    struct sr_retained *list = sr_calloc(theirs + catalog->n_entry + 1, sizeof(*list));
+    if (theirs > 0) {
+        memcpy(list, survey->full.data, survey->full.size);
+    }
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        if (strcmp(catalog->entry[i]->target, deletion->related->target) == 0) {
+            list[count++] = sr_retained_of(catalog->entry[i]);
+        }
+    }
+    (void)sr_retention_decide(config, list, count, deletion->now_ms);
+    deletion->incremental_before =
+        sr_retention_incremental_bound(config, list, count, deletion->now_ms);
+    int status = SR_OK;
+    for (size_t i = 0; status == SR_OK && i < theirs; i++) {
+        struct sr_object_parts parts = {.cluster_id = deletion->related->cluster_id,
+                                        .kind = SR_ARCHIVE_FULL,
+                                        .sequence = list[i].sequence,
+                                        .revision = list[i].revision};
+        status = list[i].keep && !deletion->related->retire ? SR_OK
+                                                            : delete_backup(deletion, &parts, err);
+        status = status == SR_EXISTS ? SR_OK : status;
+    }
+    sr_free(list);
+    return status;
+}
+
+/* Incremental backups are listed oldest first, and the listing stops at the first one to keep. */
+static int add_to_batch(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct deletion *deletion = arg;
+    uint64_t days = deletion->task->context->config->retention.incremental_days;
+    struct sr_object_parts parts;
+    (void)err;
+    if (!sr_object_parse(object->name, &parts) || parts.type != SR_OBJECT_ARCHIVE) {
+        return SR_OK;
+    }
+    bool is_expired = parts.revision < deletion->incremental_before &&
+                      object->modified_ms + days * DAY_MS < deletion->now_ms;
+    if (!is_expired && !deletion->related->retire) {
+        return SR_LIMIT;
+    }
+    deletion->batch[deletion->count++] = parts;
+    return deletion->count == BATCH_MAX ? SR_LIMIT : SR_OK;
+}
+
+static int delete_incrementals(struct deletion *deletion, struct sr_err *err)
+{
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    int status = SR_OK;
+    sr_object_prefix(deletion->related->cluster_id, SR_ARCHIVE_INCREMENTAL, prefix);
+    do {
+        sr_marker_step(deletion->task); /* the deletion can take hours */
+        deletion->count = 0;
+        status = sr_target_list(deletion->task->target, prefix, add_to_batch, deletion, err);
+        status = status == SR_LIMIT ? SR_OK : status;
+        for (size_t i = 0; status == SR_OK && i < deletion->count; i++) {
+            status = delete_backup(deletion, &deletion->batch[i], err);
+        }
+    } while (status == SR_OK && deletion->count == BATCH_MAX);
+    return status == SR_EXISTS ? SR_OK : status; /* the later ones are locked too */
+}
+
+/* ---- Audit segments ---- */
+
+/* This cluster's audit log continues in them, so they are deleted only when their entries expire.
+ */
+static int delete_segments(const struct sr_related_task *task, uint64_t cluster_id,
+                           struct sr_err *err)
+{
+    uint64_t until = sr_audit_expired_until(task->context->store);
+    int status = SR_OK;
+    for (bool is_done = until == 0; status == SR_OK && !is_done;) {
+        status = sr_audit_delete_segments(task->target, cluster_id, until, &is_done, err);
+    }
+    return status;
+}
+
+int sr_related_delete(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog,
+                      const Strongroom__BackupRelated *related,
+                      const struct sr_related_survey *survey, struct sr_err *err)
+{
+    const struct sr_backup_env *env = &task->context->env;
+    struct deletion deletion = {.task = task,
+                                .related = related,
+                                .now_ms = sr_checked_clock(env->wall_ms(env->arg)).earliest_ms};
+    int status = delete_all_keys(task, related->cluster_id, err);
+    status = status == SR_OK ? delete_full_backups(&deletion, catalog, survey, err) : status;
+    status = status == SR_OK ? delete_incrementals(&deletion, err) : status;
+    return status == SR_OK ? delete_segments(task, related->cluster_id, err) : status;
+}

@@ -1,0 +1,309 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reports the objects of related clusters to the catalog, and deletes those of adopted ones.
+ *
+ *   discover ──► count ──► adopted? ──► is it safe? ──► delete ──► count ──► report
+ *
+ * Safety is checked before every deletion, not only for the request, because the other cluster may
+ * be running: this one may be a test restore of it.
+ */
+#include "node/backup/related/related.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/log.h"
+#include "storage/backup/restore/subject_keys.h"
+#include "storage/state/backup/related.h"
+#include "storage/state/cluster/cluster.h"
+
+#define MS_NS              UINT64_C(1000000)
+#define REVIEW_INTERVAL_MS UINT64_C(3600000)
+
+int sr_related_open(struct sr_related_task *task, const struct sr_backup_context *context,
+                    const struct sr_config_target *config, struct sr_err *err)
+{
+    struct sr_target_config target = sr_config_target_of(context->config, config);
+    *task = (struct sr_related_task){.context = context, .config = config};
+    int status = sr_target_open(&target, &task->target, err);
+    return status == SR_OK
+               ? sr_config_open_subject_keys(context->config, config, &task->separate_target, err)
+               : status;
+}
+
+void sr_related_cancel(struct sr_related_task *task)
+{
+    sr_target_cancel(task->target);
+    if (task->separate_target != NULL) {
+        sr_target_cancel(task->separate_target);
+    }
+}
+
+void sr_related_close(struct sr_related_task *task)
+{
+    sr_target_close(task->target);
+    sr_target_close(task->separate_target);
+    task->target = task->separate_target = NULL;
+}
+
+/* ---- One related cluster ---- */
+
+/* The newest full backup that a restore can rely on; NULL: there is none. */
+static const Strongroom__BackupEntry *reliable_backup(const struct sr_related_task *task,
+                                                      const Strongroom__BackupCatalog *catalog)
+{
+    const Strongroom__BackupEntry *entry =
+        sr_backup_newest(catalog, task->config->name, task->context->config->restore_test_enabled);
+    return entry != NULL && entry->missing_ms == 0 && (entry->test_passed || entry->tested_ms == 0)
+               ? entry
+               : NULL;
+}
+
+static uint64_t oldest_backup_ms(const Strongroom__BackupCatalog *catalog, const char *target)
+{
+    size_t i = 0;
+    while (i < catalog->n_entry && strcmp(catalog->entry[i]->target, target) != 0) {
+        i++;
+    }
+    return i < catalog->n_entry ? catalog->entry[i]->finished_ms : 0;
+}
+
+/* SR_EXISTS: the backups in @survey may have writes or audit entries that this cluster lacks. */
+static int check_nothing_is_lost(const struct sr_related_task *task,
+                                 const Strongroom__BackupCatalog *catalog,
+                                 const Strongroom__BackupRelated *related,
+                                 const struct sr_related_survey *survey, struct sr_err *err)
+{
+    bool is_lost = false;
+    if (survey->backups == 0 ||
+        (related->forced_ms != 0 && survey->newest_ms <= related->forced_ms)) {
+        return SR_OK;
+    }
+    if (survey->newest_ms > oldest_backup_ms(catalog, related->target)) {
+        return sr_err_set(
+            err, SR_EXISTS,
+            "it has stored a backup after this cluster's first, so it may still be running");
+    }
+    if (!related->is_predecessor) {
+        return sr_err_set(
+            err, SR_EXISTS,
+            "this cluster does not descend from it, and may lack writes in its backups");
+    }
+    int status =
+        sr_backup_is_revision_lost(task->context->store, survey->newest_revision, &is_lost, err);
+    return is_lost ? sr_err_set(
+                         err, SR_EXISTS,
+                         "its backups have writes that this cluster lacks, up to revision %" PRId64,
+                         survey->newest_revision)
+                   : status;
+}
+
+/* SR_EXISTS: the request is rejected. */
+static int adopt(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog,
+                 const Strongroom__BackupRelated *related, struct sr_related_survey *survey,
+                 struct sr_err *err)
+{
+    if (reliable_backup(task, catalog) == NULL) {
+        return sr_err_set(err, SR_AGAIN,
+                          "this cluster has no tested full backup at the target yet");
+    }
+    int status = check_nothing_is_lost(task, catalog, related, survey, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    status = sr_related_delete(task, catalog, related, survey, err);
+    return status == SR_OK ? sr_related_survey(task, related->cluster_id, survey, err) : status;
+}
+
+/* Proposes @next, unless the catalog has the same. */
+static bool report(const struct sr_related_task *task, Strongroom__BackupRelated *next)
+{
+    const struct sr_backup_context *context = task->context;
+    Strongroom__BackupCatalog *catalog = NULL;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    if (sr_store_catalog(context->store, &catalog, NULL) != SR_OK) {
+        return false;
+    }
+    const Strongroom__BackupRelated *known =
+        sr_backup_related(catalog, next->target, next->cluster_id);
+    bool is_known = known != NULL && known->backups == next->backups &&
+                    known->newest_ms >= next->newest_ms && known->handled >= next->handled &&
+                    (!known->adopted || strcmp(known->error, next->error) == 0);
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    if (!is_known && next->error[0] != 0) {
+        sr_log(SR_LOG_WARN, "backup", "failed to adopt the objects of a related cluster",
+               "target=%s cluster=%016" PRIx64 " reason=\"%s\"", next->target, next->cluster_id,
+               next->error);
+    }
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_REPORT_RELATED;
+    change.report_related = next;
+    return is_known || context->env.change(context->env.arg, &change) == SR_API_NONE;
+}
+
+/* Returns false if it must be retried. */
+static bool review(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog,
+                   const Strongroom__BackupRelated *related)
+{
+    struct sr_related_survey survey = {0};
+    Strongroom__BackupRelated next = *related;
+    char error[SR_BACKUP_REASON_BYTES_MAX] = "";
+    struct sr_err err = {0};
+    int status = sr_related_survey(task, related->cluster_id, &survey, &err);
+    next.newest_ms = survey.newest_ms;
+    bool is_counted = status == SR_OK;
+    status =
+        status == SR_OK && related->adopted ? adopt(task, catalog, related, &survey, &err) : status;
+    bool is_handled = status == SR_OK || status == SR_EXISTS;
+    for (size_t i = 0; status != SR_OK && err.text[i] != 0 && i + 1 < sizeof(error); i++) {
+        error[i] = (char)(err.text[i] < ' ' || err.text[i] > '~'
+                              ? '?'
+                              : err.text[i]); /* it may quote the server */
+    }
+    next.backups = is_counted && is_handled ? survey.backups : related->backups;
+    next.handled = is_handled && related->adopted ? related->requests : 0;
+    next.error = error;
+    sr_buf_close(&survey.full);
+    bool has_news = status != SR_CLOSED && (is_counted || related->adopted);
+    return has_news && report(task, &next) && is_handled;
+}
+
+/* ---- Discovery ---- */
+
+/* Adds @cluster_id to the catalog, unless @catalog has it or is full. False: the proposal failed.
+ */
+static bool add(const struct sr_backup_context *context, const Strongroom__BackupCatalog *catalog,
+                char *target, uint64_t cluster_id, bool is_predecessor)
+{
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__BackupRelated related = STRONGROOM__BACKUP_RELATED__INIT;
+    if (cluster_id == 0 || cluster_id == context->cluster_id ||
+        catalog->n_related == SR_BACKUP_RELATED_MAX ||
+        sr_backup_related(catalog, target, cluster_id) != NULL) {
+        return true;
+    }
+    related.target = target;
+    related.cluster_id = cluster_id;
+    related.is_predecessor = is_predecessor;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_REPORT_RELATED;
+    change.report_related = &related;
+    enum sr_api_error error = context->env.change(context->env.arg, &change);
+    return error == SR_API_NONE || (is_predecessor && error == SR_API_BACKUP_CATALOG_FULL);
+}
+
+int sr_related_add_predecessors(const struct sr_backup_context *context,
+                                const Strongroom__BackupCatalog *catalog, char *target,
+                                struct sr_err *err)
+{
+    Strongroom__Membership *membership = NULL;
+    int status = sr_store_membership(context->store, &membership, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    const Strongroom__Lineage *lineage = membership->lineage;
+    Strongroom__ErasureState *state = sr_store_erasure(context->store);
+    bool is_added = true;
+    for (size_t i = 0; is_added && i < membership->n_previous_clusters; i++) {
+        is_added = add(context, catalog, target, membership->previous_clusters[i], true);
+    }
+    for (size_t i = 0; is_added && lineage != NULL && i < lineage->n_promotions; i++) {
+        is_added = add(context, catalog, target, lineage->promotions[i]->from_cluster_id, true);
+    }
+    /* Backups have no membership, so only this list reaches past a restore. */
+    for (size_t i = 0; is_added && i < state->n_previous_clusters; i++) {
+        is_added = add(context, catalog, target, state->previous_clusters[i], true);
+    }
+    sr_erasure_free(state);
+    strongroom__membership__free_unpacked(membership, NULL);
+    return is_added ? SR_OK
+                    : sr_err_set(err, SR_AGAIN, "failed to record the cluster's predecessors");
+}
+
+static void discover_at(const struct sr_related_task *task,
+                        const Strongroom__BackupCatalog *catalog, struct sr_target *target,
+                        uint64_t lineage)
+{
+    struct sr_subject_keys_list list = {0};
+    struct sr_err ignored = {0};
+    bool is_added = sr_subject_keys_list_versions(target, lineage, &list, &ignored) == SR_OK ||
+                    sr_subject_keys_list(target, lineage, &list, &ignored) == SR_OK;
+    for (size_t i = 0; is_added && i < list.count; i++) {
+        is_added = (i > 0 && list.names[i].cluster_id == list.names[i - 1].cluster_id) ||
+                   add(task->context, catalog, task->config->name, list.names[i].cluster_id, false);
+    }
+    sr_free(list.names);
+}
+
+/* Finds other clusters with this one's subject keys, such as an abandoned restore. The uploader of
+ * the keys reports an error while there are any. */
+static void discover(const struct sr_related_task *task, const Strongroom__BackupCatalog *catalog)
+{
+    Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
+    if (sr_erasure_target(state, task->config->name)->error[0] != 0) {
+        discover_at(task, catalog, task->target, state->lineage);
+        if (task->separate_target != NULL) {
+            discover_at(task, catalog, task->separate_target, state->lineage);
+        }
+    }
+    sr_erasure_free(state);
+}
+
+/* ---- Steps ---- */
+
+/* Makes a step due if its input has changed. */
+static void watch_changes(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog)
+{
+    const Strongroom__BackupEntry *reliable = reliable_backup(task, catalog);
+    uint64_t sequence = reliable != NULL ? reliable->sequence : 0;
+    int64_t problems = sr_gauge_read(&sr_store_metrics(task->context->store)->erasure_problems);
+    uint64_t requests = catalog->n_related; /* a new entry counts as one */
+    for (size_t i = 0; i < catalog->n_related; i++) {
+        requests += catalog->related[i]->requests;
+    }
+    if (requests != task->seen_requests || sequence != task->seen_sequence) {
+        task->review_ns = 0;
+    }
+    if (problems != task->seen_problems) {
+        task->discover_ns = 0;
+    }
+    task->seen_requests = requests;
+    task->seen_sequence = sequence;
+    task->seen_problems = problems;
+}
+
+static void run_due(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog)
+{
+    const struct sr_backup_context *context = task->context;
+    uint64_t now_ns = context->env.monotonic_ns(context->env.arg);
+    uint64_t retry_ns = now_ns + context->config->claim_timeout_ms * MS_NS;
+    watch_changes(task, catalog);
+    if (now_ns >= task->discover_ns) {
+        task->discover_ns = retry_ns;
+        discover(task, catalog);
+    }
+    if (now_ns < task->review_ns) {
+        return;
+    }
+    task->review_ns = now_ns + REVIEW_INTERVAL_MS * MS_NS;
+    for (size_t i = 0; i < catalog->n_related; i++) {
+        if (strcmp(catalog->related[i]->target, task->config->name) == 0 &&
+            !review(task, catalog, catalog->related[i])) {
+            task->review_ns = retry_ns;
+        }
+    }
+}
+
+void sr_related_step(struct sr_related_task *task)
+{
+    const struct sr_backup_context *context = task->context;
+    Strongroom__BackupCatalog *catalog = NULL;
+    if (context->env.rank(context->env.arg) == SR_RANK_NONE ||
+        sr_store_catalog(context->store, &catalog, NULL) != SR_OK) {
+        return;
+    }
+    if (sr_backup_chain(catalog, task->config->name, SR_ARCHIVE_FULL) != NULL) {
+        run_due(task, catalog);
+    }
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+}
