@@ -70,6 +70,14 @@ def test_a_cluster_without_backups_is_not_called_healthy(there, page):
     assert shown.startswith("Running without backups") and "Healthy" not in shown
 
 
+def test_a_standby_shows_the_writes_at_risk(there, page):
+    status = json.loads(there.page(there.nodes[0], "status"))
+    status["members"].append({**status["members"][0], "name": "s1", "region": "west", "leader": False, "role": "standby",
+                              "desired_role": "standby", "lag_ms": 45000})
+    shown = page.execute_script("render(arguments[0], [], ''); return document.body.innerText", status)
+    assert "Region west, zone" in shown and "s1 lacks the writes of the last 45 seconds" in shown
+
+
 def test_a_leader_without_quorum_is_not_healthy(there, page):
     status = {**json.loads(there.page(there.nodes[0], "status")), "leader": "1", "zones_survivable": None}
     assert "Needs attention" in page.execute_script("render(arguments[0], [], ''); return document.title", status)

@@ -45,7 +45,8 @@ def test_a_healthy_cluster_has_exactly_the_expected_findings(deployment, report)
     expected = [("encryption", "ok", "Without the keys below, yes."),
                 *(("encryption", "attention", f"The master key of {node.name} is on its machine.") for node in deployment.nodes),
                 ("log", "ok", "The hash chain is intact since"), ("record", "ok", f"Reads and writes of {RECORD} are recorded."),
-                ("restores", "ok", "In a restore test, the cluster downloads a backup"), ("access", "ok", "Authentication is enabled.")]
+                ("restores", "ok", "In a restore test, the cluster downloads a backup"),
+                ("standbys", "ok", "The cluster has no standbys."), ("access", "ok", "Authentication is enabled.")]
     found = [(section_id, one["result"], one["text"]) for section_id, section in report.sections.items() for one in section["findings"]]
     assert len(found) == len(expected), found
     assert [(*one[:2], one[2][:len(start)]) for one, (*_, start) in zip(found, expected)] == expected
