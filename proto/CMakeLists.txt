@@ -26,7 +26,7 @@ strongroom_library(sr_proto
 # The public API and what it imports, for other languages: protoc -I PREFIX/include/strongroom.
 include(GNUInstallDirs)
 set(public kv rpc watch authpb auth lock election
-    strongroom history erasure subjects audit archive backup_service backup encryption node)
+    strongroom history erasure subjects audit archive backup_service backup encryption node cluster promotion)
 list(TRANSFORM public APPEND .proto)
 install(FILES ${public} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/strongroom/proto)
 if(NOT STRONGROOM_CLIENT_ONLY)

@@ -16,6 +16,7 @@
 #include "proto/lease.pb-c.h"
 #include "proto/lock.pb-c.h"
 #include "proto/node.pb-c.h"
+#include "proto/promotion.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/strongroom.pb-c.h"
 #include "proto/watch.pb-c.h"
@@ -188,6 +189,10 @@ static const struct sr_gateway_method methods[] = {
     OWN("encryption/list", "Encryption/List", key_list, key_list),
     OWN("encryption/rotate", "Encryption/Rotate", key_rotate, key_list),
     OWN("encryption/rewrap", "Encryption/Rewrap", key_rewrap, key_list),
+    OWN("failover/status", "Failover/Status", failover_status, failover_status),
+    OWN("failover/detach", "Failover/Detach", detach, failover_status),
+    OWN("failover/attach", "Failover/Attach", attach, failover_status),
+    OWN("failover/promote", "Failover/Promote", promote, failover_status),
     OWN("node/seal", "Node/Seal", seal, seal),
     OWN("node/reload", "Node/Reload", reload, reload),
     OWN("node/tls-status", "Node/TlsStatus", tls_status, tls_status),

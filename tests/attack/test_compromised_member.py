@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that two healthy members keep running when a compromised member sends false claims about them."""
 
+import struct
 import subprocess
 import zlib
 
@@ -10,6 +11,7 @@ from attack.member import MEMBERS, Impostor, forward, frame, message, rejected_c
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 
 REMOVED = 1  # one of the rejection codes in Hello
+SUPERSEDED = 20  # a field of Envelope
 
 
 @pytest.fixture
@@ -45,6 +47,22 @@ def test_a_removal_claim_from_one_member_is_ignored(cluster, compromised):
     compromised.start()
     cluster.wait_ready()
     cluster.still_serves()
+
+
+def test_a_successor_is_ignored_without_standbys(cluster, compromised):
+    leader = cluster.wait_leader()
+    promotion = b"".join([fixed64(1, leader.status().header.cluster_id), fixed64(2, 1), message({3: "r", 5: 1 << 20}),
+                          fixed64(12, 1)])
+    before = rejected_count(leader)
+    with speak_as(cluster, compromised.name, leader, frame(SUPERSEDED, {1: promotion}),
+                  forward(leader.status().raftTerm, b"garbage")):
+        wait_for(lambda: rejected_count(leader) > before, "it to receive both")
+    assert "has a successor" not in leader.log()
+    cluster.still_serves()
+
+
+def fixed64(number, value):
+    return struct.pack("<BQ", number << 3 | 1, value)
 
 
 def test_the_data_of_a_removed_node_can_be_recovered(cluster, compromised, tmp_path):

@@ -145,6 +145,62 @@ static void is_found(uint32_t guards_off, uint32_t bugs, uint64_t seeds, const c
     fail_msg("not found in %llu runs", (unsigned long long)seeds);
 }
 
+static struct world_summary run_regions(enum world_regions regions, uint64_t seed, uint32_t bugs)
+{
+    struct world_options options = {.seed = seed,
+                                    .members = 6,
+                                    .regions = regions,
+                                    .ms = WORLD_RUN_MS,
+                                    .bugs = bugs,
+                                    .dir = directory};
+    struct world_summary summary;
+    world_run(&options, &summary);
+    return summary;
+}
+
+static void regions_are_promoted_and_switched(void **state)
+{
+    (void)state;
+    struct failover_counts sum = {0};
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        struct world_summary one = run_regions(WORLD_FAILOVER, seed, 0);
+        assert_string_equal(one.violation, "");
+        assert_true(seed > 1 || one.trace_hash == run_regions(WORLD_FAILOVER, seed, 0).trace_hash);
+        sum.promotions += one.failover.promotions;
+        sum.interrupted += one.failover.interrupted;
+        sum.followed += one.failover.followed;
+        sum.fenced += one.failover.fenced;
+    }
+    assert_true(sum.promotions >= 6 && sum.interrupted >= 6 && sum.followed >= 6 &&
+                sum.fenced >= 6);
+    struct world_summary switched = run_regions(WORLD_SWITCHOVER, 1, 0);
+    assert_string_equal(switched.violation, "");
+    assert_true(switched.switchovers > 0);
+}
+
+static void is_found_in_a_failover(uint32_t bug, const char *what)
+{
+    for (uint64_t seed = 1; seed <= 400; seed++) {
+        if (strstr(run_regions(WORLD_FAILOVER, seed, bug).violation, what) != NULL) {
+            printf("found with seed %llu\n", (unsigned long long)seed);
+            return;
+        }
+    }
+    fail_msg("not found");
+}
+
+static void a_lagging_source_is_found(void **state)
+{
+    (void)state;
+    is_found_in_a_failover(WORLD_BUG_ANY_SOURCE, "the source lacks");
+}
+
+static void a_second_successor_is_found(void **state)
+{
+    (void)state;
+    is_found_in_a_failover(WORLD_BUG_ANY_MINORITY, "two promoted clusters");
+}
+
 static void an_early_response_is_found(void **state)
 {
     (void)state;
@@ -280,6 +336,9 @@ int main(void)
         cmocka_unit_test(same_seed_gives_the_same_run),
         cmocka_unit_test(runs_are_not_idle),
         cmocka_unit_test(runs_include_membership_changes_and_snapshots),
+        cmocka_unit_test(regions_are_promoted_and_switched),
+        cmocka_unit_test(a_lagging_source_is_found),
+        cmocka_unit_test(a_second_successor_is_found),
         cmocka_unit_test(an_early_response_is_found),
         cmocka_unit_test(dropped_request_ids_are_found),
         cmocka_unit_test(a_disk_that_ignores_sync_is_found),

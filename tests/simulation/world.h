@@ -66,6 +66,8 @@ enum world_bug {
     WORLD_BUG_STALE_DENIAL = 1 << 10,         /* a member denies a call before it has caught up */
     WORLD_BUG_EARLY_UNLOCK = 1 << 11,         /* a client uses a lock that it has released */
     WORLD_BUG_AUDIT_GAP = 1 << 12,            /* some audit entries do not name their client */
+    WORLD_BUG_ANY_SOURCE = 1 << 13,   /* the source of a promotion is not the most advanced */
+    WORLD_BUG_ANY_MINORITY = 1 << 14, /* a promotion needs no majority of the region */
 };
 
 /* With regions, three members are voters at first, and the others standbys. */

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "proto/limits.h"
 #include "proto/lineage.h"
+#include "proto/rpc.pb-c.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/backup/catalog.h"
 #include "storage/state/cluster/cluster_command.h"
@@ -28,10 +29,24 @@ struct builder {
     uint64_t others[SR_MEMBERS_MAX];
 };
 
-/* The new cluster keeps the members of the promoted region, and the standbys of all others. */
-static bool is_kept(const Strongroom__MemberInfo *member, const Strongroom__Promotion *promotion)
+static bool is_quarantined(const Strongroom__Membership *membership, uint64_t id)
 {
-    return member->standby || strcmp(member->region, promotion->region) == 0;
+    for (size_t i = 0; i < membership->n_alarms; i++) {
+        if (membership->alarms[i]->member_id == id &&
+            membership->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The new cluster keeps the members of the promoted region, and the standbys of all others. A
+ * quarantined one is removed, because a voter's alarm would stop all writes. */
+static bool is_kept(const Strongroom__Membership *before, const Strongroom__MemberInfo *member,
+                    const Strongroom__Promotion *promotion)
+{
+    return (member->standby || strcmp(member->region, promotion->region) == 0) &&
+           (sr_promotion_has_voter(promotion, member->id) || !is_quarantined(before, member->id));
 }
 
 void sr_promotion_complete(Strongroom__Promotion *promotion, const Strongroom__Membership *before,
@@ -43,7 +58,7 @@ void sr_promotion_complete(Strongroom__Promotion *promotion, const Strongroom__M
     promotion->n_others = 0;
     for (size_t i = 0; i < before->n_members; i++) {
         const Strongroom__MemberInfo *member = before->members[i];
-        if (is_kept(member, promotion) && !sr_promotion_has_voter(promotion, member->id)) {
+        if (is_kept(before, member, promotion) && !sr_promotion_has_voter(promotion, member->id)) {
             others[promotion->n_others++] = member->id;
         }
     }
@@ -76,7 +91,7 @@ static void build_members(struct builder *builder, const Strongroom__Membership 
             member->voter = true;
             member->standby = false;
         }
-        if (is_kept(member, &builder->promotion)) {
+        if (is_kept(before, member, &builder->promotion)) {
             builder->member_pointers[next->n_members++] = member;
         } else {
             builder->removed[removed++] = member->id;

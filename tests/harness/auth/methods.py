@@ -117,6 +117,7 @@ METHODS = [
     ("strongroom.v1.Node/TlsStatus", b"", ROOT),
     ("strongroom.v1.Node/Reload", b"", ROOT),
     ("strongroom.v1.Node/Seal", b"", ALL),  # users are ignored, and this certificate is denied
+    *((f"strongroom.v1.Failover/{method}", b"", ALL) for method in ("Status", "Detach", "Attach", "Promote")),  # likewise
     ("strongroom.v1.Cluster/MemberStatus", b"", USERS),
     ("strongroom.v1.Cluster/MemberAdd", b"", ROOT),
     ("strongroom.v1.Cluster/MemberRemove", field(1, 1), ROOT),

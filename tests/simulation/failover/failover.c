@@ -239,8 +239,16 @@ static bool all_have_started(struct world *world)
     return is_done;
 }
 
+static bool has_begun(struct world *world)
+{
+    return world->failover.command.is_running;
+}
+
 void failover_settle(struct world *world)
 {
+    if (!has_begun(world) && world_run_until(world, 2 * WORLD_RUN_MS, has_begun)) {
+        (void)world_run_until(world, WORLD_RUN_MS / 2, NULL);
+    }
     faults_end(world);
     world->membership.leaving = true;
     world->failover.disaster_at_ns = WORLD_NEVER;

@@ -137,6 +137,7 @@ void operator_start(struct world *world, const char *region)
     command->at_ns = world->now_ns + world_random(world, 2000 * WORLD_MS);
     command->survey.region = region;
     command->survey.force = world_chance(world, 2);
+    command->survey.allows_minority = world_has_bug(world, WORLD_BUG_ANY_MINORITY);
     run_again(world);
 }
 
@@ -161,6 +162,11 @@ static void choose_step(struct world *world)
     run_survey(world);
     command->step = sr_failover_plan(&command->survey);
     command->calls = 0;
+    if (command->step.action == SR_FAILOVER_PROMOTE && world_has_bug(world, WORLD_BUG_ANY_SOURCE)) {
+        const sr_failover_status *source = command->step.members[0];
+        command->step.members[0] = command->step.members[command->step.count - 1];
+        command->step.members[command->step.count - 1] = source;
+    }
     world_trace(world, "operator's next step is %d: %.60s", (int)command->step.action,
                 command->step.reason != NULL ? command->step.reason : "");
     if (command->step.action == SR_FAILOVER_PROMOTE) {

@@ -297,6 +297,48 @@ static void a_switchover_swaps_the_roles_of_two_regions(void **state)
     assert_membership(fixture, "epoch 4: 1 n1/a V2, 2 n2/a V0, 3 n3/a S0, 4 n4/a S0, 5 n5/a L0");
 }
 
+/* The promotion of member 2 in the region "west", as the next entry. */
+static Strongroom__Command *promotion_of_west(const struct fixture *fixture)
+{
+    static uint64_t voters[] = {2};
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTION);
+    Strongroom__Lineage *lineage = command->cluster->promotion = commands_alloc(sizeof(*lineage));
+    Strongroom__Promotion *promotion = commands_alloc(sizeof(*promotion));
+    strongroom__lineage__init(lineage);
+    strongroom__promotion__init(promotion);
+    lineage->promotions = list_add(lineage->promotions, &lineage->n_promotions, promotion);
+    promotion->from_cluster_id = 1;
+    promotion->cluster_id = 2;
+    promotion->region = text_of("west");
+    promotion->term = COMMANDS_TERM;
+    promotion->last_index = sr_store_applied_index(fixture->store);
+    promotion->voters = voters;
+    promotion->n_voters = 1;
+    return command;
+}
+
+static void a_promotion_replaces_the_members_and_skips_revisions(void **state)
+{
+    struct fixture *fixture = *state;
+    Strongroom__MemberInfo *members[] = {in_region(1, "east", false), in_region(2, "west", true),
+                                         in_region(3, "west", true), in_region(4, "west", true),
+                                         in_region(5, "north", true)};
+    applied(fixture, init_members(5, members));
+    applied(fixture, raise_alarm(4, ETCDSERVERPB__ALARM_TYPE__CORRUPT));
+    int64_t last = applied(fixture, put_text("a", "1"));
+    Strongroom__Command *command = promotion_of_west(fixture);
+    command->cluster->promotion->promotions[0]->last_index--;
+    apply_fails(fixture, command, SR_API_MEMBER_INVALID);
+    command = promotion_of_west(fixture);
+    command->cluster->promotion->promotions[0]->region = text_of("south");
+    apply_fails(fixture, command, SR_API_MEMBER_INVALID); /* it would have no voter */
+
+    assert_int_equal(applied(fixture, promotion_of_west(fixture)), last + 1000000000);
+    apply_fails(fixture, promotion_of_west(fixture), SR_API_MEMBER_INVALID); /* not again */
+    assert_int_equal(applied(fixture, put_text("a", "2")), last + 1000000001);
+    assert_membership(fixture, "epoch 3: 2 n2/a V0, 3 n3/a V0, 5 n5/a S0; removed 1 4");
+}
+
 static void an_address_is_changed(void **state)
 {
     struct fixture *fixture = *state;
@@ -703,6 +745,7 @@ int main(void)
         commands_test(promotion_is_for_learners),
         commands_test(a_standby_is_not_a_learner),
         commands_test(a_switchover_swaps_the_roles_of_two_regions),
+        commands_test(a_promotion_replaces_the_members_and_skips_revisions),
         commands_test(an_address_is_changed),
         commands_test(a_member_publishes_its_attributes),
         commands_test(the_incarnation_of_a_member_never_changes),

@@ -1,0 +1,1 @@
+strongroom_test(failover_plan test_plan.c sr_failover)

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests the rules of a promotion in situations that the simulator rarely reaches.
+ */
+#include "tests/unit/cmocka.h"
+
+#include <string.h>
+
+#include "node/failover/plan.h"
+#include "node/failover/position.h"
+
+#define OLD_CLUSTER 7
+
+/* Member 1 is the voter in the region "east", and 2 to 4 are standbys in "west". */
+struct fixture {
+    Strongroom__Membership membership;
+    Strongroom__MemberInfo members[4];
+    Strongroom__MemberInfo *pointers[4];
+    sr_failover_status statuses[4];
+    Etcdserverpb__ResponseHeader headers[4];
+    struct sr_failover_survey survey;
+};
+
+static void init(struct fixture *fixture)
+{
+    static char east[] = "east";
+    static char west[] = "west";
+    *fixture = (struct fixture){.membership = STRONGROOM__MEMBERSHIP__INIT,
+                                .survey = {.region = west, .waited_ms = 60000}};
+    fixture->membership.epoch = 1;
+    fixture->membership.members = fixture->pointers;
+    for (size_t i = 0; i < 4; i++) {
+        Strongroom__MemberInfo *member = &fixture->members[i];
+        strongroom__member_info__init(member);
+        member->id = i + 1;
+        member->region = i == 0 ? east : west;
+        member->voter = i == 0;
+        member->standby = i > 0;
+        member->feature_level = 1;
+        fixture->pointers[fixture->membership.n_members++] = member;
+    }
+}
+
+static sr_failover_status *respond(struct fixture *fixture, uint64_t id,
+                                   struct sr_position position)
+{
+    sr_failover_status *status = &fixture->statuses[id - 1];
+    strongroom__v1__failover_status_response__init(status);
+    status->header = &fixture->headers[id - 1];
+    status->header->cluster_id = OLD_CLUSTER;
+    status->header->member_id = id;
+    status->membership = &fixture->membership;
+    status->detached = true;
+    status->term = position.term;
+    status->last_index = position.last_index;
+    status->last_term = position.last_term;
+    status->applied_index = position.applied_index;
+    status->applied_term = position.applied_term;
+    fixture->survey.statuses[fixture->survey.count++] = status;
+    return status;
+}
+
+static uint64_t source_of(const struct fixture *fixture)
+{
+    struct sr_failover_step step = sr_failover_plan(&fixture->survey);
+    assert_int_equal(step.action, SR_FAILOVER_PROMOTE);
+    return step.members[0]->header->member_id;
+}
+
+static void assert_rejected(const struct fixture *fixture, const char *reason)
+{
+    struct sr_failover_step step = sr_failover_plan(&fixture->survey);
+    assert_int_equal(step.action, SR_FAILOVER_REJECT);
+    assert_non_null(strstr(step.reason, reason));
+}
+
+static void the_most_advanced_log_is_the_source(void **state)
+{
+    struct fixture fixture;
+    (void)state;
+    init(&fixture);
+    respond(&fixture, 2, (struct sr_position){2, 90, 2, 50, 2});
+    respond(&fixture, 3, (struct sr_position){3, 61, 3, 10, 2});
+    respond(&fixture, 4, (struct sr_position){3, 60, 3, 60, 3});
+    assert_int_equal(source_of(&fixture), 3);
+}
+
+/* Raft thesis, figure 3.7: the leader of term 4 has committed an entry of term 2. */
+static void a_later_term_that_may_lack_an_applied_entry_is_no_source(void **state)
+{
+    struct fixture fixture;
+    (void)state;
+    init(&fixture);
+    respond(&fixture, 2, (struct sr_position){3, 11, 3, 10, 1});
+    respond(&fixture, 3, (struct sr_position){4, 11, 2, 11, 2});
+    assert_int_equal(source_of(&fixture), 3);
+}
+
+static void a_promotion_needs_a_majority_and_no_leader(void **state)
+{
+    struct fixture fixture;
+    struct sr_position position = {2, 9, 2, 9, 2};
+    (void)state;
+    init(&fixture);
+    respond(&fixture, 2, position);
+    assert_rejected(&fixture, "majority");
+    respond(&fixture, 3, position)->detached = false;
+    respond(&fixture, 1, position)->leader = 1; /* only the command reaches it */
+    assert_rejected(&fixture, "still has a quorum");
+    fixture.survey.waited_ms = 0;
+    assert_int_equal(sr_failover_plan(&fixture.survey).action, SR_FAILOVER_WAIT);
+    fixture.survey.force = true;
+    struct sr_failover_step step = sr_failover_plan(&fixture.survey);
+    assert_int_equal(step.action, SR_FAILOVER_DETACH);
+    assert_int_equal(step.count, 1);
+    assert_int_equal(step.members[0]->header->member_id, 3);
+    fixture.survey.region = "east";
+    assert_rejected(&fixture, "is the primary");
+}
+
+static void only_a_member_that_loses_nothing_follows(void **state)
+{
+    uint64_t voters[] = {2, 3};
+    uint64_t others[] = {4};
+    Strongroom__Promotion promotion = {.from_cluster_id = OLD_CLUSTER,
+                                       .cluster_id = 8,
+                                       .term = 1000,
+                                       .last_index = 20,
+                                       .last_term = 3,
+                                       .committed_index = 15,
+                                       .voters = voters,
+                                       .n_voters = 2,
+                                       .others = others,
+                                       .n_others = 1};
+    Strongroom__Promotion *promotions[] = {&promotion};
+    Strongroom__Lineage lineage = {.promotions = promotions, .n_promotions = 1};
+    static const struct {
+        uint64_t member;
+        struct sr_position position;
+        bool follows;
+    } cases[] = {
+        {1, {3, 10, 3, 10, 3}, false},     /* an old voter */
+        {4, {0, 0, 0, 0, 0}, true},        /* it has nothing */
+        {4, {3, 20, 3, 20, 3}, true},      /* it has the same */
+        {4, {2, 30, 2, 15, 2}, true},      /* its tail was never committed */
+        {4, {3, 21, 3, 15, 2}, false},     /* its log may have an acknowledged write */
+        {4, {4, 18, 4, 15, 2}, false},     /* likewise, of a later leader */
+        {4, {4, 17, 2, 17, 2}, false},     /* the source may have another entry 17 */
+        {3, {3, 21, 3, 21, 3}, false},     /* a snapshot has moved it ahead after it detached */
+        {3, {1000, 5, 1000, 4, 2}, false}, /* its entries could pass for the new cluster's */
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        if (sr_position_can_follow(&cases[i].position, cases[i].member, OLD_CLUSTER, &lineage) !=
+            cases[i].follows) {
+            fail_msg("case %zu", i);
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_most_advanced_log_is_the_source),
+        cmocka_unit_test(a_later_term_that_may_lack_an_applied_entry_is_no_source),
+        cmocka_unit_test(a_promotion_needs_a_majority_and_no_leader),
+        cmocka_unit_test(only_a_member_that_loses_nothing_follows),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
