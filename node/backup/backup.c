@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "storage/backup/signers.h"
+#include "storage/state/backup/related.h"
 
 #define DAY_MS UINT64_C(86400000)
 
@@ -225,6 +226,14 @@ static int sign(struct sr_backup *backup, struct sr_manifest_builder *builder,
     if (backup->kind == SR_ARCHIVE_FULL && manifest.n_retired_keys > 0) {
         manifest.n_renamed_sha256 = list_renamed(context->config, catalog, renamed);
         manifest.renamed_sha256 = renamed;
+    }
+    uint64_t predecessors[SR_BACKUP_RELATED_MAX];
+    manifest.predecessors = predecessors;
+    for (size_t i = 0; backup->kind == SR_ARCHIVE_FULL && i < catalog->n_related; i++) {
+        const Strongroom__BackupRelated *related = catalog->related[i];
+        if (related->is_predecessor && strcmp(related->target, backup->config->name) == 0) {
+            predecessors[manifest.n_predecessors++] = related->cluster_id;
+        }
     }
     status =
         sr_manifest_sign(&manifest, secret->signing_seed, ret_file, backup->manifest_sha256, err);

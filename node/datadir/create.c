@@ -71,7 +71,9 @@ static size_t list_previous(const struct sr_create_source *from,
     const Strongroom__Membership *membership = from->membership;
     const Strongroom__Lineage *lineage = membership != NULL ? membership->lineage : NULL;
     size_t count = 0;
-    for (size_t i = 0; membership != NULL && i < membership->n_previous_clusters; i++) {
+    size_t known = membership != NULL ? membership->n_previous_clusters : 0;
+    for (size_t i = known > SR_PREVIOUS_CLUSTERS_MAX ? known - SR_PREVIOUS_CLUSTERS_MAX : 0;
+         i < known; i++) {
         ret[count++] = membership->previous_clusters[i];
     }
     ret[count] = from->cluster_id;

@@ -95,11 +95,16 @@ int sr_restore_create(struct sr_restore *restore, struct sr_restored *ret, struc
     struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_restored created = {0};
     struct sr_store_point point = {0};
+    /* Backups have no membership, but their manifests list the cluster's predecessors. */
+    const struct sr_plan *plan = restore->plan;
+    const Strongroom__Manifest *newest = plan->full[plan->full_count - 1]->body;
+    Strongroom__Membership previous = STRONGROOM__MEMBERSHIP__INIT;
+    previous.previous_clusters = newest->predecessors;
+    previous.n_previous_clusters = newest->n_predecessors;
     int status = clear(restore, err);
     if (status == SR_OK) {
         status = sr_create_begin(&create, restore->config, restore->dest,
-                                 (struct sr_create_source){.cluster_id = restore->plan->cluster_id},
-                                 err);
+                                 (struct sr_create_source){plan->cluster_id, &previous}, err);
     }
     if (status == SR_OK) {
         describe_origin(restore, &create.origin);

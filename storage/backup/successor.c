@@ -113,7 +113,7 @@ static int open_marker(struct sr_bytes file, uint64_t cluster_id, struct sr_succ
         ret->lineage = unpack(&strongroom__lineage__descriptor, ret->body->lineage.data,
                               ret->body->lineage.len);
     }
-    if (ret->lineage == NULL || !is_valid(ret, cluster_id)) {
+    if (ret->body == NULL || ret->lineage == NULL || !is_valid(ret, cluster_id)) {
         return sr_err_set(err, SR_CORRUPT, "it is malformed, or was written for another cluster");
     }
     ret->cluster_id = sr_lineage_last(ret->lineage)->cluster_id;

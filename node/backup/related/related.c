@@ -202,7 +202,6 @@ int sr_related_add_predecessors(const struct sr_backup_context *context,
         return status;
     }
     const Strongroom__Lineage *lineage = membership->lineage;
-    Strongroom__ErasureState *state = sr_store_erasure(context->store);
     bool is_added = true;
     for (size_t i = 0; is_added && i < membership->n_previous_clusters; i++) {
         is_added = add(context, catalog, target, membership->previous_clusters[i], true);
@@ -210,11 +209,6 @@ int sr_related_add_predecessors(const struct sr_backup_context *context,
     for (size_t i = 0; is_added && lineage != NULL && i < lineage->n_promotions; i++) {
         is_added = add(context, catalog, target, lineage->promotions[i]->from_cluster_id, true);
     }
-    /* Backups have no membership, so only this list reaches past a restore. */
-    for (size_t i = 0; is_added && i < state->n_previous_clusters; i++) {
-        is_added = add(context, catalog, target, state->previous_clusters[i], true);
-    }
-    sr_erasure_free(state);
     strongroom__membership__free_unpacked(membership, NULL);
     return is_added ? SR_OK
                     : sr_err_set(err, SR_AGAIN, "failed to record the cluster's predecessors");

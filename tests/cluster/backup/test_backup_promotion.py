@@ -109,6 +109,7 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     assert deployment.restore().returncode == 0
     standby.standby = False  # its configuration now lists no other member
     assert records(deployment.start()) == {b"person/2/notes": b"notes of 2", b"person/3/notes": b"notes of 3"}
+    assert step(standby, "Status").membership.previous_clusters == [int(old, 16), int(new, 16)]
 
 
 def catalog(node):
