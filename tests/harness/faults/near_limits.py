@@ -6,7 +6,7 @@ import re
 
 from etcd3.etcdrpc import rpc_pb2
 
-LIMITS_H = pathlib.Path(__file__).resolve().parents[2] / "proto" / "limits.h"
+LIMITS_H = pathlib.Path(__file__).resolve().parents[3] / "proto" / "limits.h"
 
 
 def limits_of_requests():
