@@ -12,14 +12,13 @@
 int64_t sr_compactor_tick(struct sr_compactor *compactor, uint64_t now_ms, bool is_leader,
                           struct sr_compactor_input input)
 {
-    int64_t target = 0;
+    int64_t target = input.expired;
     uint64_t pause_ms = BY_REVISIONS_MS;
     if (compactor->retention_ms > 0) {
-        target = input.expired;
         uint64_t tenth_ms = compactor->retention_ms / 10;
         pause_ms = tenth_ms < BY_TIME_MS_MAX ? tenth_ms : BY_TIME_MS_MAX;
-    } else if (compactor->retention_revisions > 0) {
-        target = input.revision - (int64_t)compactor->retention_revisions;
+    } else if (compactor->retention_revisions == 0) {
+        return 0;
     }
     /* The first compaction is not delayed, or frequent restarts would prevent all of them. */
     if (!is_leader || target <= 0 || target <= input.compacted ||

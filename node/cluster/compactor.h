@@ -19,9 +19,8 @@ struct sr_compactor {
 
 /* The store's current revisions. */
 struct sr_compactor_input {
-    int64_t revision;
     int64_t compacted;
-    int64_t expired; /* the revision as of retention_ms ago; 0: unknown */
+    int64_t expired; /* the oldest revision to retain; 0 or less: none, or unknown */
 };
 
 /* Returns the revision to compact to, or 0. Call it once a second. @now_ms is monotonic and above

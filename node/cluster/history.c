@@ -27,19 +27,28 @@ static int64_t revision_at(struct sr_store *store, uint64_t time_ms)
     return status == SR_OK ? search.revision : 0;
 }
 
+/* Returns the revision of @count revisions ago, or 0 if it cannot be read now. */
+static int64_t revision_before(struct sr_store *store, uint64_t count)
+{
+    struct sr_view *view = NULL;
+    int64_t revision =
+        sr_view_open(store, &view, NULL) == SR_OK ? sr_revision_before(view, (int64_t)count) : 0;
+    sr_view_close(view);
+    return revision;
+}
+
 void sr_history_tick(struct sr_compactor *compactor, const struct sr_controller_options *options,
                      uint64_t now_ms, bool is_leader)
 {
     struct sr_store *store = options->store;
     uint64_t wall_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
     uint64_t retention_ms = compactor->retention_ms;
-    struct sr_compactor_input input = {
-        .revision = sr_store_revision(store),
-        .compacted = sr_store_compact_revision(store),
-    };
+    struct sr_compactor_input input = {.compacted = sr_store_compact_revision(store)};
     if (is_leader && retention_ms > 0 && wall_ms > retention_ms) {
         int64_t expired = revision_at(store, wall_ms - retention_ms);
         input.expired = expired > 1 ? expired : 0; /* revision 1 is the empty store */
+    } else if (is_leader && retention_ms == 0 && compactor->retention_revisions > 0) {
+        input.expired = revision_before(store, compactor->retention_revisions);
     }
     int64_t revision = sr_compactor_tick(compactor, now_ms, is_leader, input);
     if (revision == 0) {

@@ -74,3 +74,13 @@ int sr_time_search_step(struct sr_time_search *search, struct sr_view *view, siz
     }
     return status;
 }
+
+int64_t sr_revision_before(const struct sr_view *view, int64_t count)
+{
+    const struct sr_gap *gaps = view->state.timeline.gaps;
+    int64_t revision = view->state.revision - count;
+    for (size_t i = 0; i < SR_GAPS_MAX && revision < gaps[i].until; i++) {
+        revision -= gaps[i].until - gaps[i].after;
+    }
+    return revision;
+}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds the revision that was current at a given time (decision 0089).
+ * Finds the revision that was current at a given time, or some revisions ago (decision 0089).
  */
 #ifndef SR_STORAGE_STATE_HISTORY_TIME_SEARCH_H
 #define SR_STORAGE_STATE_HISTORY_TIME_SEARCH_H
@@ -20,5 +20,8 @@ struct sr_time_search {
  * compacted. Any other error means that the store has failed. */
 int sr_time_search_step(struct sr_time_search *search, struct sr_view *view, size_t work_max,
                         struct sr_err *err);
+/* Returns the revision that precedes that of @view by @count, not counting those that a restore or
+ * a promotion has skipped. It is below 1 if there are not that many. */
+int64_t sr_revision_before(const struct sr_view *view, int64_t count);
 
 #endif

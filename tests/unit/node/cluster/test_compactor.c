@@ -21,9 +21,9 @@ static void run_for(struct run *run, uint64_t ms, bool leads)
 {
     for (uint64_t end_ms = run->now_ms + ms; run->now_ms < end_ms; run->now_ms += 1000) {
         struct sr_compactor_input input = {
-            .revision = run->revision,
             .compacted = run->compacted,
-            .expired = run->revision - (int64_t)(run->compactor.retention_ms / 1000)};
+            .expired = run->revision - (int64_t)(run->compactor.retention_ms / 1000 +
+                                                 run->compactor.retention_revisions)};
         int64_t target = sr_compactor_tick(&run->compactor, run->now_ms + 1, leads, input);
         run->revision++;
         if (target != 0) {
@@ -97,7 +97,7 @@ static void nothing_new_needs_no_compaction(void **state)
     unsigned compactions = 0;
     (void)state;
     for (uint64_t now_ms = 1; now_ms < 60 * MINUTE_MS; now_ms += 1000) {
-        struct sr_compactor_input input = {7, compactions > 0 ? 7 : -1, 7};
+        struct sr_compactor_input input = {compactions > 0 ? 7 : -1, 7};
         compactions += sr_compactor_tick(&compactor, now_ms, true, input) > 0;
     }
     assert_int_equal(compactions, 1);
