@@ -65,9 +65,13 @@ int sr_node_detach(void *arg, bool is_detached, const char *actor, struct sr_err
     struct sr_node *node = arg;
     char detail[300];
     pthread_mutex_lock(&node->failover_mutex);
+    if (node->stopping || node->restarting) { /* consensus may be gone: see sr_node_stop */
+        pthread_mutex_unlock(&node->failover_mutex);
+        return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
+    }
     bool is_change = node->is_detached != is_detached;
-    int status = node->restarting ? sr_err_set(err, SR_AGAIN, "the node is restarting") : SR_OK;
-    if (status == SR_OK && is_change && is_detached) {
+    int status = SR_OK;
+    if (is_change && is_detached) {
         sr_consensus_detach(node->consensus, true);
         status = await_final_position(node, err);
     }

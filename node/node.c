@@ -380,9 +380,11 @@ void sr_node_stop(struct sr_node *node)
     sr_controller_loop_stop(node->controller);
     sr_backups_stop(node->backups);
     sr_snapshots_stop_fetching(node->snapshots);
+    pthread_mutex_lock(&node->failover_mutex); /* sr_node_detach outlives its call */
     if (node->consensus != NULL) {
         sr_consensus_stop(node->consensus);
     }
+    pthread_mutex_unlock(&node->failover_mutex);
     sr_clock_guard_stop(node->clock_guard);
     sr_scrubber_stop(node->scrubber);
     sr_restart_check_stop(node->restart_check);

@@ -25,13 +25,13 @@ def rejected_promotion(cluster, *options, nodes=None, client="failover"):
     return done.stderr
 
 
-def step(node, method, **fields):
+def step(node, method, timeout=WAIT_TIMEOUT_S, **fields):
     """Calls one method of strongroom.v1.Failover, and returns the node's status."""
     request = getattr(messages, "FailoverStatusRequest" if method == "Status" else f"{method}Request")(**fields)
     with node.channel(client="failover") as channel:
         call = channel.unary_unary(f"/strongroom.v1.Failover/{method}", type(request).SerializeToString,
                                    messages.FailoverStatusResponse.FromString)
-        return call(request, timeout=WAIT_TIMEOUT_S)
+        return call(request, timeout=timeout)
 
 
 def lose(nodes):
