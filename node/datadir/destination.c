@@ -367,3 +367,12 @@ void sr_destination_become_owner(const char *data_dir, const char *master_key_fi
         (void)!seteuid(dir.st_uid); /* on failure, continue as root */
     }
 }
+
+int sr_destination_restore_owner(const char *data_dir, const char *master_key_file,
+                                 struct sr_err *err)
+{
+    struct sr_destination dest;
+    int status = sr_destination_resolve(data_dir, master_key_file, "checking", &dest, err);
+    return status == SR_OK && dest.owner != 0 ? sr_destination_chown(&dest, dest.path, err)
+                                              : status;
+}

@@ -54,5 +54,8 @@ int sr_destination_chown(const struct sr_destination *dest, const char *path, st
  * command writes there. Does nothing unless run as root, or if the master key has a different
  * owner. */
 void sr_destination_become_owner(const char *data_dir, const char *master_key_file);
+/* Gives the files that root has created in @data_dir to the owner of that directory. SR_IO. */
+int sr_destination_restore_owner(const char *data_dir, const char *master_key_file,
+                                 struct sr_err *err);
 
 #endif

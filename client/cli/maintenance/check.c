@@ -21,17 +21,6 @@
 #include "node/datadir/recovery_source.h"
 #include "storage/snapshot/snapshot.h"
 
-/* If only root can read the master key, root has opened the data and may have created files. */
-static int restore_ownership(const struct sr_config *config, struct sr_err *err)
-{
-    struct sr_destination destination;
-    int status = sr_destination_resolve(config->data_dir, config->master_key_file, "checking",
-                                        &destination, err);
-    return status == SR_OK && destination.owner != 0
-               ? sr_destination_chown(&destination, destination.path, err)
-               : status;
-}
-
 static int check_node(const struct sr_config *config, struct sr_err *err)
 {
     static struct sr_recovery_source node; /* too large for the stack */
@@ -55,8 +44,11 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
     }
     bool was_opened = node.keyring != NULL;
     sr_recovery_source_close(&node);
+    /* If only root can read the master key, root has opened the data and may have created files. */
     int chown_status =
-        was_opened ? restore_ownership(config, status == SR_OK ? err : &(struct sr_err){0}) : SR_OK;
+        was_opened ? sr_destination_restore_owner(config->data_dir, config->master_key_file,
+                                                  status == SR_OK ? err : &(struct sr_err){0})
+                   : SR_OK;
     return status == SR_OK ? chown_status : status;
 }
 

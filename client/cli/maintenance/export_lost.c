@@ -9,6 +9,7 @@
 #include "client/cli/audit/audit_log.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/outfile.h"
+#include "node/datadir/destination.h"
 #include "node/datadir/recovery_source.h"
 #include "node/failover/startup.h"
 #include "proto/lineage.h"
@@ -75,7 +76,7 @@ static int print_writes(struct lost *lost)
         sr_buf_clear(&packed);
         status = sr_event_iter_next(iter, &work, &event, &lost->err);
         status = status == SR_OK ? sr_event_iter_pack(iter, &packed, true, &lost->err) : status;
-        if (status == SR_OK) {
+        if (status == SR_OK && packed.size > 0) { /* an invalid value is skipped */
             print_event(lost, &event, &packed);
         }
     }
@@ -169,8 +170,15 @@ static int fetch_successor(struct lost *lost)
     ctx->remote.is_node_lost = true;
     ctx->remote.skip_login = true;
     const Strongroom__V1__FailoverStatusResponse *status =
-        command_call(ctx, "/strongroom.v1.Failover/Status", REMOTE_READ, &request.base,
-                     &strongroom__v1__failover_status_response__descriptor);
+        (const Strongroom__V1__FailoverStatusResponse *)sr_remote_call(
+            command_remote(ctx), "/strongroom.v1.Failover/Status", REMOTE_READ, &request.base,
+            &strongroom__v1__failover_status_response__descriptor, NULL, &lost->err);
+    if (status == NULL) {
+        (void)sr_err_prefix(&lost->err,
+                            "this node has not learned of a promotion: start it, or query the new "
+                            "cluster with an administrator's certificate");
+        return SR_REJECTED;
+    }
     if (!sr_lineage_is_valid(status->lineage) ||
         sr_lineage_successor(status->lineage, lost->dir.current_cluster_id) == NULL) {
         return sr_err_set(&lost->err, SR_REJECTED,
@@ -222,6 +230,19 @@ static int export_directory(struct lost *lost)
     return code;
 }
 
+/* Opening the log may have created a segment, which the node must be able to read. */
+static void close_directory(struct lost *lost)
+{
+    bool was_opened = lost->source.keyring != NULL;
+    const char *path = lost->source.dir;
+    sr_datadir_close(&lost->dir);
+    sr_recovery_source_close(&lost->source);
+    if (was_opened && sr_destination_restore_owner(path, command_config(lost->ctx)->master_key_file,
+                                                   &lost->err) != SR_OK) {
+        output_warning("%s", lost->err.text);
+    }
+}
+
 static int run_export_lost(struct command_context *ctx)
 {
     static struct lost lost = {.dir.lock_fd = -1}; /* too large for the stack */
@@ -235,8 +256,7 @@ static int run_export_lost(struct command_context *ctx)
         fputs("the new cluster has all writes of this node, which joins it when it starts\n",
               stderr);
     }
-    sr_datadir_close(&lost.dir);
-    sr_recovery_source_close(&lost.source);
+    close_directory(&lost);
     return code;
 }
 
