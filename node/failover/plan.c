@@ -15,6 +15,8 @@
 #define LEADER_WAIT_MS 5000
 /* For an election that the region may be able to hold. Longer than the default rollback timeout. */
 #define ELECTION_WAIT_MS 15000
+/* For a member that responds, but cannot detach, as with a full disk. */
+#define DETACH_WAIT_MS 5000
 
 /* The region's members that responded. */
 struct region {
@@ -114,9 +116,12 @@ static struct sr_failover_step finish(const struct region *region, const sr_fail
     if (promotion == NULL || strcmp(promotion->region, region->name) != 0) {
         return step_of(SR_FAILOVER_REJECT, "this region is the primary, and has a leader");
     }
-    if (sr_lineage_term(leader->membership->lineage) < promotion->term || region->has_followers ||
-        leader->voters_ready < region->count) {
-        return step_of(SR_FAILOVER_WAIT, "the new cluster's voters have not caught up");
+    if (sr_lineage_term(leader->membership->lineage) < promotion->term) {
+        return step_of(SR_FAILOVER_WAIT, "a majority of the new voters has not caught up");
+    }
+    if (region->has_followers || leader->voters_ready < region->count) {
+        return step_of(SR_FAILOVER_WAIT, "the new cluster serves, and clients can move to it, but "
+                                         "not all of its voters have caught up");
     }
     return (struct sr_failover_step){.action = SR_FAILOVER_DONE, .members = {leader}, .count = 1};
 }
@@ -193,15 +198,24 @@ static struct sr_failover_step choose_source(const struct region *region)
     return step;
 }
 
-static struct sr_failover_step detach_or_promote(const struct region *region)
+/* A member that does not detach in time is treated like one that does not respond. */
+static struct sr_failover_step detach_or_promote(const struct sr_failover_survey *survey,
+                                                 const struct region *region)
 {
-    struct sr_failover_step step = {.action = SR_FAILOVER_DETACH};
+    struct sr_failover_step step =
+        step_of(SR_FAILOVER_DETACH, "a standby has not detached; check its disk");
+    struct region detached = {.name = region->name, .newest = region->newest};
     for (size_t i = 0; i < region->count; i++) {
-        if (!region->members[i]->detached) {
+        if (region->members[i]->detached) {
+            detached.members[detached.count++] = region->members[i];
+        } else {
             step.members[step.count++] = region->members[i];
         }
     }
-    return step.count > 0 ? step : choose_source(region);
+    bool are_enough = detached.count > 0 && (survey->allows_minority || is_majority(&detached));
+    return step.count == 0 || (are_enough && survey->detaching_ms >= DETACH_WAIT_MS)
+               ? choose_source(&detached)
+               : step;
 }
 
 struct sr_failover_step sr_failover_plan(const struct sr_failover_survey *survey)
@@ -225,9 +239,13 @@ struct sr_failover_step sr_failover_plan(const struct sr_failover_survey *survey
                        "switchover`, or --force to stop it and lose its latest writes");
     }
     if (!survey->allows_minority && !is_majority(&region)) {
-        return step_of(survey->waited_ms < LEADER_WAIT_MS ? SR_FAILOVER_WAIT : SR_FAILOVER_REJECT,
-                       "a majority of the region's standbys must respond: start the others, or "
-                       "make sure that they can never run again and use --i-know-they-are-gone");
+        return step_of(
+            survey->waited_ms < LEADER_WAIT_MS ? SR_FAILOVER_WAIT : SR_FAILOVER_REJECT,
+            may_elect_leader(&region)
+                ? "this region has the voters, and a majority of them does not respond: to fail "
+                  "over to another region, name it with --region"
+                : "a majority of the region's standbys must respond: start the others, or "
+                  "make sure that they can never run again and use --i-know-they-are-gone");
     }
-    return detach_or_promote(&region);
+    return detach_or_promote(survey, &region);
 }

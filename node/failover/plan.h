@@ -20,15 +20,16 @@ struct sr_failover_survey {
     /* Of the members that responded, in any region. Each has a header and a membership. */
     const sr_failover_status *statuses[SR_MEMBERS_MAX];
     size_t count;
-    uint64_t waited_ms;   /* since the command started */
-    bool has_promoted;    /* this run has already promoted a source */
-    bool force;           /* although a leader in another region is active */
-    bool allows_minority; /* the operator confirms that the other members of the region are gone */
+    uint64_t waited_ms;    /* since the command started */
+    uint64_t detaching_ms; /* since its first step SR_FAILOVER_DETACH; 0: there was none */
+    bool has_promoted;     /* this run has already promoted a source */
+    bool force;            /* although a leader in another region is active */
+    bool allows_minority;  /* the operator confirms that the other members of the region are gone */
 };
 
 enum sr_failover_action {
     SR_FAILOVER_WAIT,    /* survey again; see `reason` */
-    SR_FAILOVER_DETACH,  /* the members */
+    SR_FAILOVER_DETACH,  /* the members; see `reason` if that takes long */
     SR_FAILOVER_PROMOTE, /* the first of the members, with all of them as voters */
     SR_FAILOVER_DONE,    /* the first of the members has the result in its membership */
     SR_FAILOVER_REJECT   /* see `reason` */

@@ -18,8 +18,14 @@
 #define SERVICE "/strongroom.v1.Failover/"
 /* A lost region does not respond at all, and each survey waits this long for it. */
 #define SURVEY_TIMEOUT_MS 1500
-#define PAUSE_MS          50
-#define WAIT_SECONDS      60
+/* A standby continues to detach after the call has timed out. */
+#define DETACH_TIMEOUT_MS 2500
+/* libstrongroom drops a connection, and fails its calls, after five seconds without a leader. */
+#define CONNECTION_MS_MAX 2000
+/* A wait that takes this long is reported. */
+#define REPORT_MS    3000
+#define PAUSE_MS     50
+#define WAIT_SECONDS 60
 
 struct peer {
     const Strongroom__MemberInfo *member;
@@ -27,6 +33,7 @@ struct peer {
     const sr_failover_status *status; /* NULL: no response in the last survey; see err */
     struct sr_err err;
     bool is_skipped; /* it is in another region, and did not respond before */
+    uint64_t connected_ns;
     pthread_t thread;
 };
 
@@ -35,6 +42,9 @@ struct promote {
     struct peer peers[SR_MEMBERS_MAX];
     size_t count;
     struct sr_failover_survey survey;
+    uint64_t detach_ns; /* when it first detached a member; 0: not yet */
+    const char *reason; /* of the last step */
+    uint64_t report_ms; /* when to report that, like survey.waited_ms */
 };
 
 /* ---- Calls ---- */
@@ -63,6 +73,12 @@ static const sr_failover_status *fetch_status(struct sr_remote *remote, struct s
 static void *survey_peer(void *arg)
 {
     struct peer *peer = arg;
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    if (now_ns - peer->connected_ns > CONNECTION_MS_MAX * UINT64_C(1000000)) {
+        strongroom_close(peer->remote.client);
+        peer->remote.client = NULL;
+        peer->connected_ns = now_ns;
+    }
     sr_arena_reset(&peer->remote.arena);
     peer->remote.timeout_ms = SURVEY_TIMEOUT_MS;
     peer->status = peer->is_skipped ? NULL : fetch_status(&peer->remote, &peer->err);
@@ -103,10 +119,10 @@ static struct peer *peer_of(struct promote *promote, const sr_failover_status *s
 }
 
 /* Returns an exit code. A member that cannot be reached is left to the next survey. */
-static int change(struct promote *promote, struct peer *peer, const char *method,
-                  const ProtobufCMessage *request)
+static int change(struct peer *peer, const char *method, const ProtobufCMessage *request,
+                  unsigned timeout_ms)
 {
-    peer->remote.timeout_ms = promote->ctx->remote.timeout_ms;
+    peer->remote.timeout_ms = timeout_ms;
     return call(&peer->remote, method, request, &peer->err) == NULL &&
                    peer->remote.code == STRONGROOM_DENIED
                ? sr_remote_fail(&peer->remote, &peer->err)
@@ -118,12 +134,13 @@ static int change(struct promote *promote, struct peer *peer, const char *method
 static int detach(struct promote *promote, const struct sr_failover_step *step)
 {
     int code = EXIT_DONE;
+    promote->detach_ns = promote->detach_ns == 0 ? sr_clock_monotonic_ns() : promote->detach_ns;
     for (size_t i = 0; code == EXIT_DONE && i < step->count; i++) {
         Strongroom__V1__DetachRequest request = STRONGROOM__V1__DETACH_REQUEST__INIT;
         struct peer *peer = peer_of(promote, step->members[i]);
         request.cluster_id = step->members[i]->header->cluster_id;
         request.force = promote->survey.force;
-        code = change(promote, peer, SERVICE "Detach", &request.base);
+        code = change(peer, SERVICE "Detach", &request.base, DETACH_TIMEOUT_MS);
         if (peer->remote.code != STRONGROOM_OK) {
             promote->ctx->err = peer->err;
         }
@@ -143,7 +160,7 @@ static int promote_source(struct promote *promote, const struct sr_failover_step
     request.voters = voters;
     request.n_voters = step->count;
     request.force = promote->survey.force;
-    int code = change(promote, source, SERVICE "Promote", &request.base);
+    int code = change(source, SERVICE "Promote", &request.base, promote->ctx->remote.timeout_ms);
     promote->survey.has_promoted = true; /* even without a response */
     if (source->remote.code != STRONGROOM_OK) {
         promote->ctx->err = source->err;
@@ -151,13 +168,12 @@ static int promote_source(struct promote *promote, const struct sr_failover_step
     return code;
 }
 
-static void warn_of_missing(const struct promote *promote)
+static void warn_of_missing(const struct promote *promote, const char *consequence)
 {
     for (const struct peer *peer = promote->peers; peer < promote->peers + promote->count; peer++) {
         if (peer->status == NULL && is_local(promote, peer)) {
-            output_warning("%s did not respond (%s). When it returns, it joins the new cluster, or "
-                           "stops if it has later writes",
-                           peer->member->name, peer->err.text);
+            output_warning("%s did not respond (%s)%s", peer->member->name, peer->err.text,
+                           consequence);
         }
     }
 }
@@ -172,7 +188,8 @@ static void report(const struct promote *promote, const sr_failover_status *lead
     char promoted[SR_RFC3339_CHARS];
     (void)sr_rfc3339_text(promotion->revision_time_ms, last);
     (void)sr_rfc3339_text(promotion->time_ms, promoted);
-    warn_of_missing(promote);
+    warn_of_missing(promote,
+                    ". When it returns, it joins the new cluster, or stops if it has later writes");
     output_result(
         json_pack("{ss so so ss ss sI ss sI sI}", "region", promotion->region, "cluster",
                   text_json_id(promotion->cluster_id), "from_cluster",
@@ -190,6 +207,17 @@ static void report(const struct promote *promote, const sr_failover_status *lead
         promotion->revision, last, promotion->from_cluster_id, leader->header->revision);
 }
 
+static void report_wait(struct promote *promote, const char *reason)
+{
+    if (reason != promote->reason) {
+        promote->reason = reason;
+        promote->report_ms = promote->survey.waited_ms + REPORT_MS;
+    } else if (reason != NULL && promote->survey.waited_ms >= promote->report_ms) {
+        promote->report_ms = UINT64_MAX;
+        output_warning("waiting: %s", reason);
+    }
+}
+
 static int run_steps(struct promote *promote)
 {
     struct command_context *ctx = promote->ctx;
@@ -198,13 +226,17 @@ static int run_steps(struct promote *promote)
     int code = EXIT_DONE;
     while (code == EXIT_DONE) {
         run_survey(promote);
-        promote->survey.waited_ms = (sr_clock_monotonic_ns() - start_ns) / 1000000;
+        uint64_t now_ns = sr_clock_monotonic_ns();
+        promote->survey.waited_ms = (now_ns - start_ns) / 1000000;
+        promote->survey.detaching_ms =
+            promote->detach_ns == 0 ? 0 : (now_ns - promote->detach_ns) / 1000000;
         struct sr_failover_step step = sr_failover_plan(&promote->survey);
         if (step.action == SR_FAILOVER_DONE) {
             report(promote, step.members[0]);
             break;
         }
         if (step.action == SR_FAILOVER_REJECT) {
+            warn_of_missing(promote, "");
             return output_failure(ctx->command, EXIT_FAILED, "see docs/operations/failover.md",
                                   "%s", step.reason);
         }
@@ -215,6 +247,7 @@ static int run_steps(struct promote *promote)
                                   step.reason != NULL && ctx->err.text[0] != 0 ? "; " : "",
                                   ctx->err.text);
         }
+        report_wait(promote, step.reason);
         code = step.action == SR_FAILOVER_DETACH    ? detach(promote, &step)
                : step.action == SR_FAILOVER_PROMOTE ? promote_source(promote, &step)
                                                     : EXIT_DONE;

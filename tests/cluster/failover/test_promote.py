@@ -3,7 +3,11 @@
 tests/simulation interrupts a promotion at every step."""
 
 import json
+import os
+import shutil
 import signal
+import socket
+import time
 
 import grpc
 import pytest
@@ -14,6 +18,7 @@ from harness.cluster import Cluster, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, erase, put, records, rejection
 from harness.failover import EXIT_SUPERSEDED, REVISION_BUMP, lose, promote, rejected_promotion, step
+from harness.faults.disk_errors import faults  # noqa: F401
 from harness.members import wait_settled
 
 
@@ -22,11 +27,13 @@ def make(tmp_path):
     """Returns a function that starts a cluster with two regions, an audit log, and subjects."""
     clusters = []
 
-    def start(voters, standbys, **options):
+    def start(voters, standbys, preload=None, **options):
         cluster = Cluster(tmp_path, voters, standbys=standbys, **options)
         clusters.append(cluster)
         for node in cluster.nodes:
             node.subjects = [PATTERN]
+            if preload:
+                node.environment = {"LD_PRELOAD": str(preload), "STRONGROOM_FAULTS": str(node.dir / "faults")}
         audit.configure(cluster.nodes)
         cluster.start()
         wait_settled(cluster)
@@ -170,8 +177,8 @@ def test_a_primary_with_a_quorum_needs_force_and_then_acknowledges_no_write(make
     assert "forced=1" in audit.search(cluster, "--operation", "cluster.promotion")[0]["detail"]
 
 
-def test_an_unfinished_promotion_survives_a_restart_and_can_be_canceled(make):
-    cluster = make(1, 1)
+def test_an_unfinished_promotion_survives_a_restart_and_can_be_canceled(make, faults):  # noqa: F811
+    cluster = make(1, 1, faults)
     [n1], [s1] = cluster.primary, cluster.secondary
     detached = step(s1, "Detach", cluster_id=s1.status().header.cluster_id, force=True)
     put(n1, b"a", b"1")
@@ -185,10 +192,38 @@ def test_an_unfinished_promotion_survives_a_restart_and_can_be_canceled(make):
     wait_for(lambda: audit.search(cluster, "--operation", "node.attach"), "the audit entry")
     assert "by failover" in audit.search(cluster, "--operation", "node.detach")[0]["detail"]
 
+    (s1.dir / "faults").write_text("sync lineage 0\n")  # it is stopped while it detaches
+
+    def is_detaching():
+        with pytest.raises(grpc.RpcError):
+            step(s1, "Detach", timeout=0.5, cluster_id=again.header.cluster_id, force=True)
+        return (s1.data_dir / "lineage.new").exists()
+
+    wait_for(is_detaching, "the write of the file")
+    s1.process.terminate()
+    time.sleep(1)  # for the shutdown to get as far as it can
+    socket.create_connection((s1.address, s1.peer_port)).close()  # consensus is still in use
+    (s1.dir / "faults").unlink()
+    assert s1.wait_exit() == 0
+
+
+def test_a_standby_that_cannot_detach_is_left_out(make, faults):  # noqa: F811
+    cluster = make(1, 3, faults)
+    s1 = cluster.secondary[0]
+    replicate(cluster)
+    (s1.dir / "faults").write_text("write lineage 28\n")
+    lose(cluster.primary)
+    assert promote(cluster)["voters"] == 2
+    assert s1.wait_exit() == 1 and "No space left" in s1.log()
+    (s1.dir / "faults").unlink()
+    s1.start()
+    cluster.strongroom("member", "wait", "s1", nodes=cluster.secondary[1:])
+
 
 def test_standbys_that_missed_the_promotion_follow_it_unless_they_are_ahead(make):
-    cluster = make(1, 3)
+    cluster = make(1, 3, storage={"history_retention_revisions": 1000})
     [n1], (s1, s2, s3) = cluster.primary, cluster.secondary
+    first = put(n1, b"a", b"0")
     put(n1, b"a", b"1")
     replicate(cluster)
     s1.stop()
@@ -200,6 +235,11 @@ def test_standbys_that_missed_the_promotion_follow_it_unless_they_are_ahead(make
     wait_for(s1.status, "s1")
     assert "majority" in rejected_promotion(cluster, nodes=[s1])
     assert promote(cluster, "--i-know-they-are-gone", nodes=[s1])["voters"] == 1
+    owner = os.geteuid() or 1234  # the export must leave the files to the service's user
+    for path in (s2.data_dir, *s2.data_dir.rglob("*")):
+        shutil.chown(path, owner)
+    assert export_lost(cluster, s2) == []
+    assert {path.stat().st_uid for path in s2.data_dir.rglob("*")} == {owner}
     (s1.data_dir / "lineage").unlink()  # the state has a copy
     s1.stop()
     for node in cluster.secondary:
@@ -213,3 +253,4 @@ def test_standbys_that_missed_the_promotion_follow_it_unless_they_are_ahead(make
     s3.start()
     cluster.strongroom("member", "wait", "s3", nodes=[s1])
     assert roles(cluster)["s3"] == "voter"
+    assert records(s1, revision=first) == {b"a": b"0"}  # the skipped revisions do not count as retained ones

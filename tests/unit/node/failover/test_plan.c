@@ -118,6 +118,34 @@ static void a_promotion_needs_a_majority_and_no_leader(void **state)
     assert_rejected(&fixture, "is the primary");
 }
 
+static void a_member_that_cannot_detach_is_left_out_of_a_majority(void **state)
+{
+    struct fixture fixture;
+    (void)state;
+    init(&fixture);
+    respond(&fixture, 2, (struct sr_position){2, 9, 2, 9, 2})->detached = false;
+    respond(&fixture, 3, (struct sr_position){2, 8, 2, 8, 2});
+    fixture.survey.detaching_ms = 60000;
+    assert_int_equal(sr_failover_plan(&fixture.survey).action, SR_FAILOVER_DETACH);
+    respond(&fixture, 4, (struct sr_position){2, 7, 2, 7, 2});
+    assert_int_equal(source_of(&fixture), 3);
+    assert_int_equal(sr_failover_plan(&fixture.survey).count, 2);
+    fixture.survey.detaching_ms = 1000;
+    assert_int_equal(sr_failover_plan(&fixture.survey).action, SR_FAILOVER_DETACH);
+}
+
+/* The operator means the standbys, and must not be advised to promote this voter alone. */
+static void a_survivor_of_the_primary_region_refers_to_the_other(void **state)
+{
+    struct fixture fixture;
+    (void)state;
+    init(&fixture);
+    fixture.members[1].region = fixture.members[0].region;
+    fixture.survey.region = "east";
+    respond(&fixture, 1, (struct sr_position){2, 9, 2, 9, 2});
+    assert_rejected(&fixture, "--region");
+}
+
 static void only_a_member_that_loses_nothing_follows(void **state)
 {
     uint64_t voters[] = {2, 3};
@@ -164,6 +192,8 @@ int main(void)
         cmocka_unit_test(the_most_advanced_log_is_the_source),
         cmocka_unit_test(a_later_term_that_may_lack_an_applied_entry_is_no_source),
         cmocka_unit_test(a_promotion_needs_a_majority_and_no_leader),
+        cmocka_unit_test(a_member_that_cannot_detach_is_left_out_of_a_majority),
+        cmocka_unit_test(a_survivor_of_the_primary_region_refers_to_the_other),
         cmocka_unit_test(only_a_member_that_loses_nothing_follows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
