@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the rules of a promotion. Two rules prevent two clusters in one region: the voters are
- * a majority of the region's members, and a member follows only one successor of its cluster.
+ * Implements the rules of a promotion. Two rules prevent two clusters in one region: each quorum of
+ * the new voters is a majority of the region's members, and a member follows only one successor of
+ * its cluster.
  */
 #include "node/failover/plan.h"
 
@@ -151,14 +152,15 @@ static bool may_elect_leader(const struct region *region)
     return sr_cluster_member(newest->membership, newest->header->member_id)->voter;
 }
 
-static bool is_majority(const struct region *region)
+/* A majority is not enough: of five members, two sets of three voters can have disjoint quorums. */
+static bool are_enough(const struct region *region)
 {
     const Strongroom__Membership *membership = region->newest->membership;
     size_t all = 0;
     for (size_t i = 0; i < membership->n_members; i++) {
         all += can_take_part(region->name, region->newest, membership->members[i]->id);
     }
-    return region->count > all / 2;
+    return region->count / 2 + 1 > all / 2;
 }
 
 static struct sr_position position_of(const sr_failover_status *status)
@@ -212,8 +214,8 @@ static struct sr_failover_step detach_or_promote(const struct sr_failover_survey
             step.members[step.count++] = region->members[i];
         }
     }
-    bool are_enough = detached.count > 0 && (survey->allows_minority || is_majority(&detached));
-    return step.count == 0 || (are_enough && survey->detaching_ms >= DETACH_WAIT_MS)
+    bool can_start = detached.count > 0 && (survey->allows_minority || are_enough(&detached));
+    return step.count == 0 || (can_start && survey->detaching_ms >= DETACH_WAIT_MS)
                ? choose_source(&detached)
                : step;
 }
@@ -238,14 +240,15 @@ struct sr_failover_step sr_failover_plan(const struct sr_failover_survey *survey
                        "the primary region still has a quorum: use `strongroom cluster "
                        "switchover`, or --force to stop it and lose its latest writes");
     }
-    if (!survey->allows_minority && !is_majority(&region)) {
+    if (!survey->allows_minority && !are_enough(&region)) {
         return step_of(
             survey->waited_ms < LEADER_WAIT_MS ? SR_FAILOVER_WAIT : SR_FAILOVER_REJECT,
             may_elect_leader(&region)
-                ? "this region has the voters, and a majority of them does not respond: to fail "
-                  "over to another region, name it with --region"
-                : "a majority of the region's standbys must respond: start the others, or "
-                  "make sure that they can never run again and use --i-know-they-are-gone");
+                ? "this region has the voters, but no majority: to fail over to another region, "
+                  "name it with --region"
+                : "too few standbys respond to make the new quorum a majority of the region: start "
+                  "the others, or make sure that they can never run again and use "
+                  "--i-know-they-are-gone");
     }
     return detach_or_promote(survey, &region);
 }

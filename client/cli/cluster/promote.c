@@ -367,14 +367,15 @@ const struct command promote_commands[] = {
         "has. Members of the old cluster stop for good when they learn of the new one. If the "
         "command is interrupted, run it again.\n"
         "Needs no quorum. The client certificate must be in cluster.failover_operators.",
-        OPTIONS(OPTION("--region NAME", "the region to promote (default: that of the endpoint)"),
-                OPTION("--force", "promote although the primary region still has a quorum; its "
-                                  "latest writes are lost"),
-                OPTION("--i-know-they-are-gone",
-                       "continue without a majority of the region's standbys; if the others are "
-                       "promoted too, two clusters with different data will exist"),
-                OPTION("--cancel", "make the standbys of an unfinished promotion follow the old "
-                                   "leader again"),
-                WAIT_TIMEOUT_OPTION("stop waiting after this time (default: 60s)")),
+        OPTIONS(
+            OPTION("--region NAME", "the region to promote (default: that of the endpoint)"),
+            OPTION("--force", "promote although the primary region still has a quorum; its "
+                              "latest writes are lost"),
+            OPTION("--i-know-they-are-gone",
+                   "continue although too few of the region's standbys respond; if the others are "
+                   "promoted too, two clusters with different data will exist"),
+            OPTION("--cancel", "make the standbys of an unfinished promotion follow the old "
+                               "leader again"),
+            WAIT_TIMEOUT_OPTION("stop waiting after this time (default: 60s)")),
         REMOTE_OPTIONS),
     {0}};

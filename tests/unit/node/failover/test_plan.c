@@ -10,14 +10,16 @@
 #include "node/failover/position.h"
 
 #define OLD_CLUSTER 7
+#define MEMBERS     6
 
-/* Member 1 is the voter in the region "east", and 2 to 4 are standbys in "west". */
+/* Member 1 is the voter in the region "east", and 2 to 4 are standbys in "west". The others are
+ * unused. */
 struct fixture {
     Strongroom__Membership membership;
-    Strongroom__MemberInfo members[4];
-    Strongroom__MemberInfo *pointers[4];
-    sr_failover_status statuses[4];
-    Etcdserverpb__ResponseHeader headers[4];
+    Strongroom__MemberInfo members[MEMBERS];
+    Strongroom__MemberInfo *pointers[MEMBERS];
+    sr_failover_status statuses[MEMBERS];
+    Etcdserverpb__ResponseHeader headers[MEMBERS];
     struct sr_failover_survey survey;
 };
 
@@ -29,7 +31,7 @@ static void init(struct fixture *fixture)
                                 .survey = {.region = west, .waited_ms = 60000}};
     fixture->membership.epoch = 1;
     fixture->membership.members = fixture->pointers;
-    for (size_t i = 0; i < 4; i++) {
+    for (size_t i = 0; i < MEMBERS; i++) {
         Strongroom__MemberInfo *member = &fixture->members[i];
         strongroom__member_info__init(member);
         member->id = i + 1;
@@ -37,8 +39,9 @@ static void init(struct fixture *fixture)
         member->voter = i == 0;
         member->standby = i > 0;
         member->feature_level = 1;
-        fixture->pointers[fixture->membership.n_members++] = member;
+        fixture->pointers[i] = member;
     }
+    fixture->membership.n_members = 4;
 }
 
 static sr_failover_status *respond(struct fixture *fixture, uint64_t id,
@@ -118,6 +121,22 @@ static void a_promotion_needs_a_majority_and_no_leader(void **state)
     assert_rejected(&fixture, "is the primary");
 }
 
+/* Members 2 and 3 may be the quorum of a promotion in which 4 has detached too. */
+static void a_quorum_of_the_new_voters_is_a_majority_of_the_region(void **state)
+{
+    struct fixture fixture;
+    struct sr_position position = {2, 9, 2, 9, 2};
+    (void)state;
+    init(&fixture);
+    fixture.membership.n_members = MEMBERS;
+    for (uint64_t id = 4; id <= MEMBERS; id++) {
+        respond(&fixture, id, position);
+    }
+    assert_rejected(&fixture, "too few");
+    respond(&fixture, 3, position);
+    assert_int_equal(source_of(&fixture), 4);
+}
+
 static void a_member_that_cannot_detach_is_left_out_of_a_majority(void **state)
 {
     struct fixture fixture;
@@ -192,6 +211,7 @@ int main(void)
         cmocka_unit_test(the_most_advanced_log_is_the_source),
         cmocka_unit_test(a_later_term_that_may_lack_an_applied_entry_is_no_source),
         cmocka_unit_test(a_promotion_needs_a_majority_and_no_leader),
+        cmocka_unit_test(a_quorum_of_the_new_voters_is_a_majority_of_the_region),
         cmocka_unit_test(a_member_that_cannot_detach_is_left_out_of_a_majority),
         cmocka_unit_test(a_survivor_of_the_primary_region_refers_to_the_other),
         cmocka_unit_test(only_a_member_that_loses_nothing_follows),
