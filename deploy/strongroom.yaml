@@ -15,7 +15,7 @@ data_dir: /var/lib/strongroom
 # client.max_connections, storage.memtable_bytes, and storage.index_buffer_entries.
 # memory_limit_bytes: 268435456
 
-# Keys are rotated at the limits below, where 0 means never, or with `strongroom key rotate`.
+# Keys are rotated at their max_age or max_uses, where 0 means never, or with `strongroom key rotate`.
 encryption:
   # The master key wraps the node's keyring. Without it, data_dir cannot be decrypted. It has 32 bytes,
   # or 64 hexadecimal digits as `strongroom key generate master` writes them. Exactly one of file,
@@ -37,14 +37,14 @@ encryption:
   # A use is one encrypted record or log frame. Each node lowers both limits by up to a tenth, so that
   # the nodes do not rotate at the same time.
   data_key:
-    max_age: 365d
-    max_uses: 4294967296
+    max_age: 365d # the age at which the key is rotated
+    max_uses: 4294967296 # the number of uses at which it is rotated
   # The backup secret encrypts and signs backups; a use is one backup. The leader's settings apply. Each
   # rotation changes the fingerprint, and --signed-by with an old fingerprint finds only old backups.
   # Set max_age only if an operator records each new fingerprint.
   backup_secret:
-    max_age: 0
-    max_uses: 100000000
+    max_age: 0 # the age at which the secret is rotated
+    max_uses: 100000000 # the number of uses at which it is rotated
   # The rate at which the database is re-encrypted with a new data key.
   reencrypt_bytes_per_second: 8388608
   # Record keys are encrypted by Strongroom's own code, which uses the processor's AES instructions.
@@ -55,12 +55,12 @@ encryption:
 # member IDs are derived from the names, so a node cannot be started on another cluster's data by
 # mistake. Names, zones, and regions have 1 to 63 characters of a-z, 0-9, and '-'.
 cluster:
-  name: records # required
+  name: records # identifies the cluster in metrics and backups; required
   # 1 to 9 members. Three members in three zones tolerate the loss of one zone. Required.
   members:
-    - name: n1 # also a DNS name in the SAN of its certificate
-      zone: a
-      # Optional, but required for all members if one is a standby.
+    - name: n1 # the member's name, which is also a DNS name in the SAN of its certificate
+      zone: a # the member's failure domain, such as a data center
+      # The member's region. Optional, but required for all members if one is a standby.
       # region: eu-central-1
       # voter, or standby: a copy in another region that does not vote (docs/operations/standby.md).
       # This is the role at the bootstrap. Do not change it later, not even after a switchover.
@@ -79,11 +79,11 @@ cluster:
       client_urls:
         - https://n3.zone-c.example:2379
   # How long a node with an empty data_dir waits for members of an existing cluster before it takes
-  # part in a bootstrap, 0 to 10m. A bootstrap also needs all members above, each with an empty
+  # part in a bootstrap, 0 to 10m. A bootstrap also needs all of cluster.members, each with an empty
   # data_dir: see docs/operations/bootstrap.md.
   bootstrap_delay: 5s
   # For a node that joins an existing cluster, after `strongroom member add` or `etcdctl member add`.
-  # The members above then list only this node; the cluster sends the others. After the join, data_dir
+  # cluster.members then lists only this node; the cluster sends the others. After the join, data_dir
   # has the membership, and this section is ignored.
   # join:
   #   # 1 to 9 existing members. The host of each address must be in that member's certificate.
@@ -121,13 +121,13 @@ cluster:
 # The client port: gRPC and JSON over TLS 1.3. By default, clients need a certificate from the CA. Its
 # common name, or else its SPIFFE ID, identifies the client, also in administrators and sealers.
 client:
-  listen: 0.0.0.0:2379 # required
-  tls: # required
-    # On every port, changed files are loaded within seconds, without a restart.
+  listen: 0.0.0.0:2379 # the address that clients connect to; required
+  # On every port, changed files are loaded within seconds, without a restart. Required.
+  tls:
     certificate: /etc/strongroom/tls/n1.crt # PEM chain, starting with the node's certificate
     private_key: /etc/strongroom/tls/n1.key # PEM, readable by its owner only
     ca: /etc/strongroom/tls/ca.crt # PEM; one or more trusted roots or intermediates
-    # Revocation lists of those CAs, in PEM. Every port has this key and the next. Default: none.
+    # Revocation lists of those CAs, in PEM. Every port has this key and crl_expired. Default: none.
     # crl: /etc/strongroom/tls/ca.crl
     # When a list has expired: reject new connections with certificates from its CA, or only warn.
     crl_expired: reject
@@ -153,7 +153,7 @@ client:
 
 # The peer port: mutual TLS 1.3. Each certificate has its member's name as a DNS name in the SAN.
 peer:
-  listen: 0.0.0.0:2380 # required
+  listen: 0.0.0.0:2380 # the address that members connect to; required
   tls: # required; may be the same files as for the client port
     certificate: /etc/strongroom/tls/n1.crt
     private_key: /etc/strongroom/tls/n1.key
@@ -161,13 +161,14 @@ peer:
   # Addresses that override those in the membership. Use them only when so many members have moved that
   # there is no quorum to update it (docs/operations/change-address.md).
   # address_overrides:
-  #   - name: n2
-  #     peer_address: 10.0.2.7:2380
+  #   - name: n2 # the member
+  #     peer_address: 10.0.2.7:2380 # where this node connects to it
 
+# Elections, the Raft log, and snapshots.
 raft:
   # Followers start an election after one to two times this long without a message from the leader,
-  # 150ms to 1m. 1s tolerates distant regions; strongroom init writes 500ms, for the zones of one region.
-  # If the leader's process exits, they do not wait. Use the same value on all members.
+  # 150ms to 1m. 1s tolerates distant regions; `strongroom cluster init` writes 500ms, for the zones of
+  # one region. If the leader's process exits, they do not wait. Use the same value on all members.
   election_timeout: 1s
   # How often timeouts are checked, 5ms to 1s, and at most a third of election_timeout.
   tick_interval: 50ms
@@ -183,8 +184,9 @@ raft:
   # The size of a log segment file, 64 KiB to 1 GiB. Smaller segments free the disk in smaller steps.
   log_segment_bytes: 16777216
   # How much applied log is kept for lagging members: up to 1 TiB, but never more than a quarter of the
-  # disk, and up to 1,000,000,000 entries (0: no limit). A member that is further behind gets a snapshot.
+  # disk. A member that is further behind gets a snapshot.
   log_retention_bytes: 1073741824
+  # The same limit in entries, up to 1,000,000,000. 0: no limit.
   log_retention_entries: 2000000
   # The log is written with direct I/O in 512-byte sectors if the disk supports that. Some disks with
   # larger sectors do it slowly. If log syncs are slow, try true.
@@ -195,7 +197,7 @@ raft:
 
 # The admin port, for operators and Prometheus: /, /livez, /readyz, /health, and /metrics over HTTP.
 admin:
-  # Any address other than a loopback address requires tls.
+  # Default: 127.0.0.1:2381. Any address other than a loopback address requires tls.
   listen: 127.0.0.1:2381
   # With tls, clients need a certificate from the CA. Default: plain HTTP.
   # tls:
@@ -210,14 +212,15 @@ admin:
   # `strongroom cluster init` sets it. Default: none.
   # loopback_listen: 127.0.0.1:2382
 
+# The database, its history, and its integrity checks.
 storage:
   # The address space reserved for the database file, and so its maximum size, 64 MiB to 64 TiB. It
   # uses neither memory nor disk. Default: 1 TiB.
   # max_db_bytes: 1099511627776
-  # Applied changes are buffered in memory, and flushed in one transaction at either limit or after 2s.
-  # Until then the Raft log makes them durable. 16 to 1000000 entries, and 64 KiB to 4 GiB. The node
-  # uses up to twice this much memory.
+  # Applied changes are buffered in memory, and flushed in one transaction at this many entries, 16 to
+  # 1000000, or after 2s. Until then the Raft log makes them durable.
   memtable_entries: 25000
+  # The buffered changes are also flushed at this size, 64 KiB to 4 GiB. The node uses up to twice this much memory.
   memtable_bytes: 33554432
   # The database index is updated in batches of this many entries, 16 to 10000000. Larger batches write
   # less per change, but take 300 bytes of memory per entry and make startup slower.
@@ -235,6 +238,7 @@ storage:
   # 0 for both, only clients compact. The leader compacts every hour, or every tenth of the duration if
   # that is shorter, or every 5 minutes by revisions. Use the same values on all members.
   history_retention: 30d
+  # The number of revisions that are kept, instead of history_retention.
   history_retention_revisions: 0
   # Startup checks every page of a database up to this size, and this much of the Raft log; at most
   # 1 TiB. The scrub checks the rest. 0: always check everything, which takes seconds per gigabyte.
@@ -264,18 +268,21 @@ audit:
 auth:
   # Authentication is always on: this node serves no records without it, the leader enables it, and
   # `auth disable` is rejected. The user root is created without a password: a client certificate with
-  # that common name is the administrator. `strongroom cluster init` writes true, and 12 and 3 below.
+  # that common name is the administrator. `strongroom cluster init` writes true.
   required: false
-  # The minimum length of new passwords, at most 128. Unless it is 0, common passwords are rejected too.
+  # The minimum length of new passwords, at most 128. Unless it is 0, common passwords and the user's name
+  # are rejected too. `strongroom cluster init` writes 12.
   password_min_length: 0
-  # How many of lowercase letters, uppercase letters, digits, and other characters they must use, 0 to 4.
+  # How many of lowercase letters, uppercase letters, digits, and other characters a new password must use,
+  # 0 to 4. `strongroom cluster init` writes 3.
   password_min_classes: 0
   # A user is locked out after this many consecutive wrong passwords, at most 1000. 0: never.
   max_login_attempts: 10
-  # 1s to 1d. `strongroom user unlock` lifts a lockout early.
+  # How long a lockout lasts, 1s to 1d. `strongroom user unlock` lifts a lockout early.
   lockout_duration: 15m
-  # A token expires when it has not been used for the first duration, or at the second. 1s to 365d.
+  # A token expires when it has not been used for this long, 1s to 365d.
   token_idle_timeout: 15m
+  # A token expires at this age even if it is in use, 1s to 365d.
   token_max_age: 1d
 
 # The values below a subject are encrypted with that subject's own key, which `strongroom erase` destroys
@@ -291,8 +298,8 @@ erasure:
 
 # The log goes to standard error. It never contains record keys, values, or secrets.
 log:
-  level: info # debug, info, warn, error
-  format: logfmt # or json
+  level: info # the lowest level that is logged: debug, info, warn, or error
+  format: logfmt # the format of each line: logfmt or json
 
 # Encrypted and signed full backups, and incremental backups between them, are uploaded to the targets.
 # Without this section nothing is backed up. Use the same section on all nodes: one of them makes each
@@ -304,14 +311,15 @@ log:
 #     - /etc/strongroom/recovery.pub
 #   # A target or a standby in another region, or without a region, is rejected. Default: any region.
 #   allowed_regions: [eu-central-1, eu-west-3]
-#   # When full backups are made: at up to 24 ascending times of day in UTC, or at an interval of 1s to
-#   # 7d. The default is five a day. A missed backup is made as soon as a node is available.
+#   # When full backups are made: at up to 24 ascending times of day in UTC.
+#   # The default is five a day. A missed backup is made as soon as a node is available.
 #   full_times: ["01:00", "06:00", "11:00", "16:00", "21:00"]
+#   # The interval between full backups, 1s to 7d, instead of full_times.
 #   # full_interval: 4h48m
 #   # The schedule is shifted by up to this much, 0 to 1h. The offset is derived from the cluster's names,
 #   # so that clusters that share a target do not upload at the same time.
 #   jitter: 30m
-#   # 200ms to 1d. This is about how much is lost if all zones are lost (the RPO).
+#   # The interval between incremental backups, 200ms to 1d. About this much is lost with all zones (the RPO).
 #   incremental_interval: 10s
 #   # Another node takes over a backup whose claim has not been renewed for this long, 1s to 1h.
 #   claim_timeout: 30s
@@ -320,55 +328,57 @@ log:
 #   # disk; with less, the test is postponed and a metric reports that. Results of
 #   # `strongroom backup test` on another machine are imported even if this is disabled.
 #   restore_test:
-#     enabled: true
-#     min_interval: 0 # between two tests of one target, 0 to 7d
+#     enabled: true # whether the nodes run restore tests
+#     min_interval: 0 # the shortest time between two tests of one target, 0 to 7d
 #   # The full backups that are kept: the last few, and one for each of the most recent days, months, and
 #   # years that have any (the newest, or the newest tested one). The newest tested backup and locked
 #   # objects are always kept. Incremental backups and their full backup are kept for incremental_days, so
 #   # that any time in that period can be restored, and longer while no newer full backup is tested.
 #   retention:
-#     last: 10 # 1 to 500
-#     daily: 14 # 0 to 400
-#     monthly: 12 # 0 to 400
-#     yearly: 10 # 0 to 100
-#     incremental_days: 35 # 0 to 36500
+#     last: 10 # the most recent full backups, 1 to 500
+#     daily: 14 # days with one full backup each, 0 to 400
+#     monthly: 12 # months with one full backup each, 0 to 400
+#     yearly: 10 # years with one full backup each, 0 to 100
+#     incremental_days: 35 # days of point-in-time restore, 0 to 36500
 #   # 1 to 8 targets, each of which gets every backup. The backup catalog identifies a target by its name:
 #   # after a rename, a new series starts beside the existing backups.
 #   targets:
-#     - name: paris # 1 to 63 of a-z, 0-9, and '-'
-#       url: s3://records-backups/strongroom # s3://BUCKET/PREFIX
-#       region: eu-west-3 # also used to sign requests; default us-east-1
-#       # Default: https://s3.REGION.amazonaws.com. Plain http:// is allowed for loopback addresses only.
+#     - name: paris # identifies the target in the catalog and in metrics
+#       url: s3://records-backups/strongroom # s3://BUCKET/PREFIX, or file:///DIRECTORY
+#       region: eu-west-3 # the target's region, also used to sign requests; default us-east-1
+#       # The server. Default: https://s3.REGION.amazonaws.com. Only a loopback address may use http://.
 #       endpoint: https://s3.eu-west-3.example
 #       virtual_host: false # true: https://BUCKET.HOST/KEY instead of https://HOST/BUCKET/KEY
 #       # A file like ~/.aws/credentials, readable by its owner only, or a command that prints credentials.
 #       # Without either: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN from the
 #       # environment, or else the AWS role of the pod, the task, or the instance.
 #       credentials_file: /etc/strongroom/paris.credentials
-#       profile: default
+#       profile: default # the section of credentials_file
+#       # A command that prints credentials in the format of AWS's credential_process.
 #       # credentials_command: /usr/local/bin/paris-credentials
-#       storage_class: STANDARD_IA # default: the bucket's
+#       storage_class: STANDARD_IA # the storage class of uploaded objects; default: the bucket's
 #       # If the bucket belongs to another account, its owner can read the backups only with a suitable
 #       # ACL: bucket-owner-full-control, bucket-owner-read, private, or none to send no ACL.
 #       acl: bucket-owner-full-control
 #       sse: none # server-side encryption, in addition to Strongroom's: none, aes256, or kms
-#       # sse_kms_key: KEY # with kms; default: the bucket's
-#       # Object lock prevents the deletion of a backup for this many days, even by this cluster. The mode
+#       # sse_kms_key: KEY # the key for sse: kms; default: the bucket's
+#       # Object lock prevents the deletion of a backup for object_lock_days, even by this cluster. The mode
 #       # is none, governance, or compliance. The bucket must have been created with object lock.
 #       object_lock_mode: governance
-#       object_lock_days: 30 # 1 to 36500; only with a mode
+#       object_lock_days: 30 # how long a backup is locked, 1 to 36500; only with a mode
 #       # Subject keys must never be locked. If the bucket locks objects by default, they need another
 #       # location. The other settings of this target apply to it too.
 #       # subject_keys_url: s3://records-keys/strongroom
 #       checksum_sha256: true # make the server store a checksum too
-#       # proxy: http://proxy.zone-a.example:3128 # or https://, socks5h://
-#       # ca_file: /etc/strongroom/paris-ca.crt # default: the system's
-#       bytes_per_second: 0 # for each of full backups, incremental backups, and restore tests; 0: no limit
-#       upload_concurrency: 3 # 1 to 8 parts
-#       part_bytes: 8388608 # 5 MiB to 64 MiB; a full backup has at most 10,000 parts
-#       connect_timeout: 10s # 100ms to 10m
-#       stall_timeout: 30s # without any transferred data, 100ms to 10m
-#       max_attempts: 6 # for each request, 1 to 100
+#       # proxy: http://proxy.zone-a.example:3128 # an http://, https://, or socks5h:// proxy
+#       # ca_file: /etc/strongroom/paris-ca.crt # the CAs of the server; default: the system's
+#       bytes_per_second: 0 # the limit for each of full backups, incremental backups, and restore tests; 0: no limit
+#       upload_concurrency: 3 # parts that are uploaded at once, 1 to 8; default 3
+#       # The size of an upload's parts, 5 MiB to 64 MiB; default 8 MiB. A full backup has at most 10,000.
+#       part_bytes: 8388608
+#       connect_timeout: 10s # the time to establish a connection, 100ms to 10m; default 10s
+#       stall_timeout: 30s # a request fails after this long without data, 100ms to 10m; default 30s
+#       max_attempts: 6 # attempts for each request, 1 to 100; default 6
 #     - name: vault # mounted storage
 #       url: file:///mnt/vault/strongroom # the directory must exist
 #       region: eu-central-1 # not verified

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// This file gives each write a request ID, and retries it by the error table of docs/api.md (decision 0115).
+// This file gives each write a request ID, and retries it as docs/reference/errors.md describes (decision 0115).
 
 package strongroom
 

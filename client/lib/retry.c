@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the error table of docs/api.md. Each error is classified by whether the attempt
+ * Implements the table of docs/reference/errors.md. Each error is classified by whether the attempt
  * certainly had no effect, and whether a retry may succeed.
  *
  * A rejected second attempt implies nothing about the first, unless the state machine rejected it,

@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Parses the error table of docs/api.md, so that tests can check nodes against it."""
+"""Parses the error table of docs/reference/errors.md, so that tests can check nodes against it."""
 
 import pathlib
 import re
 
-API_MD = pathlib.Path(__file__).resolve().parents[2] / "docs" / "api.md"
+DOCUMENT = pathlib.Path(__file__).resolve().parents[2] / "docs" / "reference" / "errors.md"
 
 
 def _rows():
     """Returns (codes, texts, whether the request took effect) for each row of the table, in order."""
-    section = API_MD.read_text().split("\n## Errors\n")[1]
+    section = DOCUMENT.read_text().split("\n## Outcomes\n")[1]
     lines = [line.strip("|").split("|") for line in section.splitlines() if line.startswith("| `")]
     return [(set(re.findall(r"`(\w+)`", what)), re.findall(r'"([^"]+)"', what), happened.strip())
             for what, happened, *_ in lines]

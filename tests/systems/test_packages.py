@@ -194,7 +194,7 @@ def test_users(site):
     assert "required: true" in (node.root / CONFIG[1:]).read_text()
     commands.remove("strongroom user add root")
     on = commands.index("strongroom auth enable") + 1
-    disable, without_password, unlock, certify = commands[on:]
+    disable, without_password, _spiffe_user, unlock, certify, _role_get = commands[on:]
     enter("\n".join(commands[:on]), node, **typed)
     enter("strongroom put care/1 x --user billing", node, **typed)
     assert "denied" in enter("! strongroom get ada --user billing", node, **typed)

@@ -78,11 +78,6 @@ def test_each_option_that_the_code_reads_is_defined():
     assert "--config" in read and read <= defined
 
 
-def test_the_exit_codes_are_documented():
-    codes = re.findall(r"^  (\d)  (.*)", output(STRONGROOM, "--help"), re.M)
-    assert codes and codes == re.findall(r"^\| (\d) \| (.*) \|", (ROOT / "docs/command.md").read_text(), re.M)
-
-
 TYPED = [("cluster move-l", "move-leader"), ("lease --endpoints a:1 kee", "keep-alive"), ("get a --rev", "--revision"),
          ("status -o j", "json"), ("status --output=j", "--output=json"), ("profile use s", "staging"),
          ("put a --file pro", "profiles"), ("import pro", "profiles")]

@@ -1,0 +1,109 @@
+# The configuration of the site, which docs/build completes. Paths are relative to the repository's root. Every Markdown
+# file at the top level and below docs must be in nav, except for the decisions, which their overview lists.
+site_name: Strongroom
+use_directory_urls: false
+copyright: Apache-2.0
+theme:
+  name: material
+  font: false # the default fonts come from another host
+  logo: docs/site/logo.svg
+  favicon: docs/site/logo.svg
+  palette: {primary: blue grey, accent: blue}
+  features: [navigation.tabs, navigation.top, search.highlight]
+extra:
+  generator: false
+extra_css: [docs/site/site.css]
+markdown_extensions:
+  - attr_list
+  - toc: {permalink: true}
+plugins: [search]
+
+nav:
+  - Get started:
+      - Overview: README.md
+      - Tutorial: docs/client.md
+      - Install a cluster: docs/operations/install.md
+      - Migrate from etcd: docs/operations/from-etcd.md
+      - Changelog: CHANGELOG.md
+  - Developers:
+      - docs/modeling-records.md
+      - docs/command.md
+      - docs/api.md
+      - Python: client/python/README.md
+      - Go: client/go/README.md
+      - Clients without certificates: docs/operations/without-certificates.md
+      - Storage for kube-apiserver: docs/operations/kube-apiserver.md
+  - Operators:
+      - Overview: docs/operations/README.md
+      - Deploy:
+          - Sizing: docs/operations/sizing.md
+          - Packages and systemd: docs/operations/packages.md
+          - Containers: docs/operations/containers.md
+          - Kubernetes: docs/operations/kubernetes.md
+          - Bootstrap: docs/operations/bootstrap.md
+          - CLI environment: docs/operations/environment.md
+          - Monitoring: docs/operations/monitoring.md
+      - Protect data:
+          - Backups: docs/operations/backups.md
+          - Backup targets: docs/operations/targets.md
+          - Standbys: docs/operations/standby.md
+          - Users and roles: docs/operations/users.md
+          - Encryption keys: docs/operations/keys.md
+          - Audit log: docs/operations/audit.md
+          - Erasure: docs/operations/erasure.md
+      - Maintenance runbooks:
+          - Reload the configuration: docs/operations/reload.md
+          - Rolling restart: docs/operations/rolling-restart.md
+          - Rolling upgrade: docs/operations/rolling-upgrade.md
+          - Drain a node: docs/operations/drain.md
+          - Add a node: docs/operations/add-a-node.md
+          - Remove a node: docs/operations/remove-a-node.md
+          - Shrink to three nodes: docs/operations/shrink-to-three.md
+          - Change an address: docs/operations/change-address.md
+          - Renew certificates: docs/operations/certificates.md
+          - Replace the CA: docs/operations/change-ca.md
+          - Manage disk space: docs/operations/space.md
+      - Incident runbooks:
+          - Troubleshooting: docs/operations/troubleshooting.md
+          - Alerts: docs/operations/alerts.md
+          - Rebuild a node: docs/operations/rebuild.md
+          - Replace a dead node: docs/operations/replace-a-dead-node.md
+          - Recover from quorum loss: docs/operations/lost-quorum.md
+          - Fail over to another region: docs/operations/failover.md
+          - Restore a backup: docs/operations/disaster.md
+          - Lost volumes on Kubernetes: docs/operations/kubernetes-recovery.md
+          - Rolled-back disks: docs/operations/rollback.md
+          - Conflicting logs: docs/operations/diverged.md
+          - Respond to an attack: docs/operations/attacks.md
+          - Revoke a certificate: docs/operations/revoke.md
+          - Seal and unseal: docs/operations/seal.md
+          - Report a bug: docs/operations/bug-report.md
+  - Concepts:
+      - docs/guarantees.md
+      - docs/architecture.md
+      - Threat model: docs/security.md
+      - docs/compliance.md
+      - docs/etcd-compatibility.md
+      - Benchmarks: docs/benchmarks.md
+      - docs/glossary.md
+  - Reference:
+      - docs/reference/commands.md
+      - docs/reference/configuration.md
+      - docs/reference/metrics.md
+      - docs/reference/alerts.md
+      - docs/reference/errors.md
+      - docs/reference/limits.md
+      - docs/reference/library.md
+      - Formats:
+          - Archives: docs/formats/archive.md
+          - Manifests: docs/formats/manifest.md
+          - Audit log: docs/formats/audit.md
+          - Blobs: docs/formats/blob.md
+          - Indexes: docs/formats/index.md
+  - Contributors:
+      - CONTRIBUTING.md
+      - docs/testing.md
+      - docs/simulation.md
+      - Protocol models: docs/models/README.md
+      - Findings in other projects: findings/README.md
+      - Decisions: docs/decisions/README.md

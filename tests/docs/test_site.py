@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Builds the documentation site, follows its links, and compares its reference with sources that the generator does not use."""
+
+import html.parser
+import json
+import posixpath
+import re
+import shutil
+import urllib.parse
+
+import pytest
+
+from harness.admin import page
+from harness.cluster import BUILD, ROOT, STRONGROOM
+from harness.dev_node import run
+
+
+class Page(html.parser.HTMLParser):
+    """A page's IDs, links, and loaded resources, and the text of its article, also by heading."""
+
+    def __init__(self, path):
+        super().__init__()
+        self.ids, self.links, self.resources, self.sections = set(), set(), set(), [["", ""]]
+        self.in_article = self.in_heading = False
+        self.feed(path.read_text())
+        self.entries = {heading.rstrip("¶"): " ".join(body.split()) for heading, body in self.sections}
+        self.text = " ".join(self.entries.values())
+
+    def handle_starttag(self, tag, attrs):
+        attributes = dict(attrs)
+        self.ids.add(attributes.get("id"))
+        if url := attributes.get("href") or attributes.get("src"):
+            (self.links if tag == "a" else self.resources).add(url)
+        self.in_article |= tag == "article"
+        if self.in_article and tag in ("h1", "h2", "h3"):
+            self.in_heading = True
+            self.sections.append(["", ""])
+
+    def handle_endtag(self, tag):
+        self.in_article &= tag != "article"
+        self.in_heading &= tag not in ("h1", "h2", "h3")
+
+    def handle_data(self, data):
+        if self.in_article:
+            self.sections[-1][not self.in_heading] += data
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    path = tmp_path_factory.mktemp("site")
+    run(ROOT / "docs/build", "--programs", BUILD, "--out", path)
+    return path
+
+
+def reference(site, name):
+    return Page(site / f"docs/reference/{name}.html")
+
+
+def source(name):
+    """Returns a file with its adjacent string literals joined."""
+    return re.sub(r'"[\s\\]*\n\s*"', "", (ROOT / name).read_text())
+
+
+def assert_complete(expected, found, at_least):
+    assert len(expected) >= at_least, "the test's own list is incomplete"
+    assert sorted(item for item in expected if item not in found) == []
+
+
+def test_every_link_and_anchor_resolves_without_another_host(site):
+    files = {str(path.relative_to(site)) for path in site.rglob("*") if path.is_file()}
+    # 404.html is served at any path, so its links are absolute.
+    pages = {name: Page(site / name) for name in files if name.endswith(".html") and name != "404.html"}
+    broken = []
+    for name, content in pages.items():
+        for link in content.links | content.resources:
+            url = urllib.parse.urlsplit(link)
+            if url.scheme and link not in content.resources:
+                continue
+            target = posixpath.normpath(posixpath.join(posixpath.dirname(name), url.path)) if url.path else name
+            target = "index.html" if target == "." else target
+            if url.netloc or target not in files or (url.fragment and url.fragment not in pages[target].ids):
+                broken.append(f"{name}: {link}")
+    assert len(pages) > 150 and broken == []
+
+
+def test_every_document_is_in_the_navigation_and_the_search(site):
+    documents = {re.sub(r"README$", "index", str(path.relative_to(ROOT).with_suffix(""))) + ".html"
+                 for path in (*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"))}
+    decisions = {f"docs/decisions/{link}" for link in Page(site / "docs/decisions/index.html").links}
+    assert_complete(documents, Page(site / "index.html").links | decisions, 150)
+    index = json.loads((site / "search/search_index.json").read_text())
+    assert_complete(documents, {entry["location"] for entry in index["docs"]}, 150)
+
+
+def test_the_paths_that_code_and_messages_name_exist():
+    files = [path for folder in ("base", "client", "deploy", "node", "proto", "storage") for path in (ROOT / folder).rglob("*")
+             if path.is_file()]
+    named = {name for path in files for name in re.findall(r"\bdocs/[\w/-]+\.md", path.read_text(errors="replace"))}
+    assert_complete(named, {str(path.relative_to(ROOT)) for path in ROOT.glob("docs/**/*.md")}, 20)
+
+
+def test_every_command_has_its_help(site):
+    entries = reference(site, "commands").entries
+    pending, count = [[]], 0
+    while pending:
+        words = pending.pop()
+        text = run(STRONGROOM, *words, "--help").stdout
+        lists = re.findall(r"^(?:Records|Security|Operations|Tools|Commands):\n((?:  .*\n)+)", text, re.M)
+        pending += [[*words, name] for name in re.findall(r"^  ([a-z-]+)", "".join(lists), re.M)]
+        entry = entries[" ".join(["strongroom", *words]) if words else "Commands"]
+        assert_complete(re.findall(r"^  (--[\w-]+)", text, re.M), re.findall(r"--[\w-]+", entry), 0)
+        assert_complete([f"{code}: {meaning}" for code, meaning in re.findall(r"^  (\d)  (.*)", text, re.M)], entry, 0 if words else 8)
+        count += 1
+    assert count > 80 and "Exit codes" in entries["strongroomd"]
+
+
+def test_every_configuration_key_has_an_entry(site):
+    tables = dict(re.findall(r"struct sr_config_key (\w+)_keys\[\] = \{(.*?)\{0\}\};", source("node/config/schema.c"), re.S))
+
+    def keys(table, prefix):
+        for macro, name, rest in re.findall(r'^ +([A-Z]+)\(\s*"([\w.]+)"(.*)', tables[table], re.M):
+            yield prefix + name
+            for inner in ["tls"] if macro == "TLS" else re.findall(r"OF_STRUCT\(\w+, (\w+)_keys", rest):
+                yield from keys(inner, f"{prefix}{name}.")
+
+    entries = reference(site, "configuration").entries
+    assert_complete(list(keys("config", "")), entries, 130)
+    assert entries["storage.history_retention"].startswith("duration, 0 to 366d; default 30d; reloadable How much history")
+    assert entries["backup.targets.name"].startswith("text that must be 1 to 63") and "required; reloadable" in entries["backup.targets.name"]
+
+
+def test_every_metric_has_an_entry(site, one_node):
+    entries = reference(site, "metrics").entries
+    one_node.start()
+    served = re.findall(r"^# TYPE (?:strongroom_)?(\S+)", page(one_node.nodes[0], "metrics"), re.M)
+    assert_complete(served, entries, 150)
+    # A node omits the metrics of features that it does not use. In the source, each name precedes its description.
+    defined = {name for path in (ROOT / "node/admin").glob("*.c")
+               for name in re.findall(r'"([a-z0-9_]+)",[\s\\]*"[A-Z0-9][^"]*\."', source(path))}
+    assert_complete(defined, {*entries, *(name.removeprefix("etcd_") for name in entries)}, 180)  # a macro adds that prefix
+    assert "grpc_method" in entries["grpc_server_handled_total"]
+    assert entries["backup_failures_total"].endswith("counter strongroom_backup_failures_total {target, type, reason}")
+
+
+def test_every_alert_error_limit_and_function_has_an_entry(site):
+    assert_complete(re.findall(r"- alert: (\w+)", source("deploy/alerts.yaml")), reference(site, "alerts").entries, 50)
+    errors = reference(site, "errors").entries
+    rows = re.findall(r'X\(\w+,[\s\\]*(\w+),[\s\\]*"(.+?)"\)', source("proto/api_error.h"))
+    assert len(rows) > 100 and [text for code, text in rows if text.replace("`", "") not in errors[code]] == []
+    limits = reference(site, "limits").text
+    assert_complete(re.findall(r'#define (\w+) +[^ "]', source("proto/limits.h")), re.findall(r"(\w+) = \d", limits), 100)
+    assert "SR_KEY_BYTES_MAX = 32 KiB" in limits
+    functions = ", ".join(reference(site, "library").entries).split(", ")
+    assert_complete(source("client/lib/strongroom.symbols").split(), functions, 60)
+
+
+def test_the_build_rejects_broken_links_and_unlisted_pages(tmp_path):
+    shutil.copytree(ROOT / "docs/site", tmp_path / "docs/site")
+    (tmp_path / "README.md").write_text("# A\n\n[1](docs/b.md#b) [2](docs/b.md#c) [3](#d) [4](docs/e.c) [5](docs/b.md#generated)\n")
+    (tmp_path / "docs/b.md").write_text("# B\n")
+    (tmp_path / "docs/unlisted.md").write_text("# C\n")
+    script = ("import pages, pathlib; root = pathlib.Path('../..').resolve(); "
+              "print(*pages.stage(root, ['README.md', 'docs/b.md'], {'docs/b.md': '## Generated'}, root / 'out'), sep='\\n')")
+    assert run("/usr/bin/python3", "-c", script, cwd=tmp_path / "docs/site").stdout.splitlines() == [
+        "docs/unlisted.md: add it to the navigation in docs/site/mkdocs.yml",
+        "README.md: broken link docs/b.md#c: docs/b.md has no such heading",
+        "README.md: broken link #d: README.md has no such heading",
+        "README.md: broken link docs/e.c: docs/e.c does not exist",
+        "README.md: broken link docs/b.md#generated: docs/b.md has no such heading"]
