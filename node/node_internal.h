@@ -65,8 +65,8 @@ struct sr_node {
     atomic_bool reload_requested;
     atomic_bool stopping;           /* read by the admin port */
     atomic_bool restarting;         /* the next start installs a snapshot, or promotes this node */
-    pthread_mutex_t failover_mutex; /* serializes changes of DIR/lineage */
-    atomic_bool is_detached;        /* as in that file */
+    atomic_bool is_detached;        /* as in DIR/lineage */
+    pthread_mutex_t failover_mutex; /* serializes changes of that file */
     _Atomic(Strongroom__Lineage *) successor; /* once consensus has reported one; owned */
     struct sr_defragment_queue defragment;
     atomic_bool reencrypted; /* shut down and restart with the re-encrypted state */
