@@ -112,16 +112,32 @@ tour_erasure() {
     check 0 '^complete' "strongroom erase person/4712/ --confirm --reason checked --yes --profile officer | tail -n 1"
 }
 
-tour_restore() {
+# kill_nodes COMMENT NUMBER...
+kill_nodes() {
     local i pids=
-    step "Destroy all three nodes and their keys. Restore the backup from before the erasure."
-    for i in $(all_nodes); do
+    for i in "${@:2}"; do
         pids+=" $(pid_of "$i")"
     done
-    check 0 '' "kill -9$pids"
-    for i in $(all_nodes); do
+    check 0 '' "kill -9$pids  # $1"
+    for i in "${@:2}"; do
         wait_until_gone "$i" $stop_within_s || die "tour: n$i did not exit"
     done
+}
+
+has_revision() { [ "$(metric "$1" revision)" -ge "$2" ]; }
+
+tour_promotion() {
+    step "Lose the region east. Promote the standbys in the region west, and carry on."
+    eventually "the standby" has_revision 4 "$(metric "$(leader)" revision)"
+    kill_nodes "n1, n2, and n3" 1 2 3
+    check 0 'region west serves.*last revision' 'strongroom cluster promote --profile failover | head -n 3'
+    check 0 '^penicillin$' 'strongroom get person/4711/allergy --profile nurse'
+    check 0 '' 'strongroom put person/4711/ward 12 --profile nurse'
+}
+
+tour_restore() {
+    step "Destroy the other region too, and all keys. Restore the backup from before the erasure."
+    kill_nodes "n4, n5, and n6" 4 5 6
     check 0 '' 'rm -r n?/data n?/master.key'
     check 0 '' 'strongroom key generate master --out n1/master.key'
     check 0 'skipped +1 ' "strongroom backup restore --target other-region --recovery-key recovery.key --at $1 \\
@@ -150,6 +166,7 @@ tour() {
     local before_erasure
     ! exists || die "$dir already contains a cluster, which the tour would destroy; choose another --dir"
     want_port_base=${want_port_base:-23890}
+    want_standbys=3
     trap end_tour EXIT
     trap 'exit 130' INT TERM HUP
     start_cluster
@@ -159,15 +176,18 @@ tour() {
     eval "$(client_env)"
     export STRONGROOM_PROFILES=$dir/tour/profiles.json STRONGROOM_TIMEOUT=$ready_within_s
     add_profile officer >/dev/null
+    strongroom cert create-client failover --dir pki >/dev/null
+    add_profile failover >/dev/null
     add_user nurse person/ >/dev/null
     add_user billing invoice/ >/dev/null
-    print_line "A temporary cluster is running: three nodes in three zones, with backups to another directory."
+    print_line "A temporary cluster is running: three nodes in three zones, three standbys in another region, and backups."
     tour_write
     tour_failover
     tour_encryption
     before_erasure=$(metric "$(leader)" revision)
     tour_audit
     tour_erasure
+    tour_promotion
     tour_restore "$before_erasure"
     printf '\nThe first record was restored, and the erased record was not. All checks passed in %d s.\n' $SECONDS
 }

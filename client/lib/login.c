@@ -29,8 +29,14 @@ static void set_token(struct strongroom *client, const char *token)
     login->is_wanted = false;
     login->is_awaited = false;
     for (size_t i = 0; i < client->endpoint_count; i++) { /* probes can now report the leader */
-        client->endpoints[i]->node.probed_ms = 0;
-        probe_tick(client->endpoints[i]);
+        struct endpoint *endpoint = client->endpoints[i];
+        if (endpoint->node.term == 0 && !endpoint->node.is_etcd) { /* it may be a standby */
+            call_drop(endpoint->probe);
+            endpoint->probe = NULL;
+            endpoint->node.is_probed = false;
+        }
+        endpoint->node.probed_ms = 0;
+        probe_tick(endpoint);
     }
 }
 

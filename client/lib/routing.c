@@ -52,13 +52,16 @@ static bool is_usable(const struct endpoint *endpoint)
            connection_accepts_calls(endpoint);
 }
 
-/* A raw call to the only node needs just a response to PING. A node without a leader delays the
- * rejection of a probe for seconds, as for the certificate of a failover operator who is no user.
- */
+static bool has_no_choice(const struct strongroom *client)
+{
+    return client->only_endpoints && client->endpoint_count == 1;
+}
+
+/* A raw call to the only node needs just a response to PING. A node without a leader takes seconds
+ * to reject a probe, such as that of a failover operator who is not a user. */
 static bool is_addressed(const struct endpoint *endpoint, const struct call *call)
 {
-    const struct strongroom *client = endpoint->client;
-    return call_has(call, CALL_RAW) && client->only_endpoints && client->endpoint_count == 1 &&
+    return call_has(call, CALL_RAW) && has_no_choice(endpoint->client) &&
            endpoint->node.round_trip_ms != 0 && connection_accepts_calls(endpoint);
 }
 
@@ -75,6 +78,9 @@ bool routing_is_healthy(const struct endpoint *endpoint)
 /* A standby is far away, and rejects most calls while it lags. */
 static bool may_use_standby(const struct endpoint *endpoint, const struct call *call)
 {
+    if (has_no_choice(call->client)) {
+        return true;
+    }
     if (call_has(call, CALL_STALE)) {
         return endpoint->node.is_in_region;
     }

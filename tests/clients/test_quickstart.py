@@ -47,7 +47,7 @@ def test_plain_is_only_the_store(location):
 def test_the_tour_passes_its_checks_and_leaves_nothing(location):
     directory, base, options = location
     printed = run(QUICKSTART, "tour", *options).stdout
-    assert re.findall(r"^(\d)\. ", printed, re.M) == list("123456")
+    assert re.findall(r"^(\d)\. ", printed, re.M) == list("1234567")
     assert "lost: 0." in printed and "All checks passed" in printed
 
     def without_numbers(text):

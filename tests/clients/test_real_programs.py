@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""kube-apiserver and Vault on a cluster from `strongroom cluster init`, through the loss of its leader."""
+"""kube-apiserver and Vault on a cluster from `strongroom cluster init`, through the loss of its leader, and
+kube-apiserver through the loss of its region."""
 
 import json
 import os
@@ -22,10 +23,13 @@ UNVERIFIED = ssl._create_unverified_context()  # pylint: disable=protected-acces
 
 
 class Store(Initialized):
-    def __init__(self, exit_stack):
-        super().__init__(exit_stack)
+    def __init__(self, exit_stack, has_standby=False):
+        super().__init__(exit_stack, *["--standby=n4,z4,127.0.0.4"] * has_standby)
+        if has_standby:
+            self.page_ports[4] = free_port()
+            self.start(4)
         self.start_all()
-        self.endpoints = ",".join(f"https://127.0.0.{i}:{self.ports['2379']}" for i in (1, 2, 3))
+        self.endpoints = ",".join(f"https://127.0.0.{i}:{self.ports['2379']}" for i in range(1, len(self.processes) + 1))
 
     def do(self, line):
         words = line.replace("records/", "r/").split()[1:]
@@ -62,9 +66,12 @@ def request(url, body=None, headers=None, accepted=()):
         return None
 
 
-def test_kube_apiserver(stack):  # noqa: F811
-    program = install("kubernetes-server=1.34", "kube-apiserver")
-    store, port = Store(stack), free_port()
+KUBERNETES_ADMIN = {"Authorization": "Bearer only-for-tests"}
+
+
+def start_kube_apiserver(program, store):
+    """Returns the URL of the config maps."""
+    port = free_port()
     for line in blocks("kube-apiserver")[0].splitlines():
         store.do(line)
     openssl("ecparam -genkey -name prime256v1 -noout -out accounts.key")
@@ -75,19 +82,63 @@ def test_kube_apiserver(stack):  # noqa: F811
                 f"--secure-port={port}", "--cert-dir=certs", "--token-auth-file=tokens", "--service-account-issuer=https://test",
                 "--service-account-key-file=accounts.key", "--service-account-signing-key-file=accounts.key",
                 "--service-cluster-ip-range=10.201.0.0/24")
-    url = f"https://127.0.0.1:{port}/api/v1/namespaces/default/configmaps"
-    admin = {"Authorization": "Bearer only-for-tests"}
+    return f"https://127.0.0.1:{port}/api/v1/namespaces/default/configmaps"
 
-    def create(name):  # 409: an earlier attempt has succeeded
-        wait_for(lambda: request(url, {"metadata": {"name": name}}, admin, accepted=[409]), f"{name} to be created", 2 * WAIT_TIMEOUT_S)
 
-    create("before")
-    watch = stack.enter_context(urllib.request.urlopen(urllib.request.Request(url + "?watch=1", headers=admin),
-                                                       timeout=WAIT_TIMEOUT_S, context=UNVERIFIED))
+def create(url, name):  # 409: an earlier attempt has succeeded
+    wait_for(lambda: request(url, {"metadata": {"name": name}}, KUBERNETES_ADMIN, accepted=[409]), f"{name} to be created",
+             2 * WAIT_TIMEOUT_S)
+
+
+def open_watch(url, query=""):
+    return urllib.request.urlopen(urllib.request.Request(f"{url}?watch=1{query}", headers=KUBERNETES_ADMIN),
+                                  timeout=WAIT_TIMEOUT_S, context=UNVERIFIED)
+
+
+def test_kube_apiserver(stack):  # noqa: F811
+    program = install("kubernetes-server=1.34", "kube-apiserver")
+    store = Store(stack)
+    url = start_kube_apiserver(program, store)
+    create(url, "before")
+    watch = stack.enter_context(open_watch(url))
     store.kill_leader()
-    create("after")
+    create(url, "after")
     assert [json.loads(watch.readline())["object"]["metadata"]["name"] for _ in range(2)] == ["before", "after"]
     wait_for(lambda: "compacted" in store.root("get", "compact_rev_key", "--revision", "1").stderr, "a compaction")
+
+
+def test_kube_apiserver_survives_a_promotion(stack):  # noqa: F811
+    program = install("kubernetes-server=1.34", "kube-apiserver")
+    store = Store(stack, has_standby=True)
+    url, standby = start_kube_apiserver(program, store), ("--endpoints", store.endpoints.split(",")[3])
+
+    def cached():
+        """Returns the names in the API server's watch cache, and its revision."""
+        found = wait_for(lambda: request(url + "?resourceVersion=0", headers=KUBERNETES_ADMIN), "a list")
+        return [item["metadata"]["name"] for item in found["items"]], found["metadata"]["resourceVersion"]
+
+    create(url, "before")
+    wait_for(lambda: store.root("get", "/registry/configmaps/default/before", "--stale", "--json", *standby,
+                                REGION="secondary").returncode == 0, "replication")
+    store.processes["n4"].kill()
+    create(url, "lost")
+    wait_for(lambda: cached()[0] == ["before", "lost"], "the cache")
+    old_version = cached()[1]
+    watch = stack.enter_context(open_watch(url, f"&resourceVersion={old_version}"))
+    for name in "n1", "n2", "n3":
+        store.processes[name].kill()
+    store.start(4)
+    wait_for(lambda: store.root("status", *standby).stdout, "the standby")
+    promoted = store.call("r/operator/failover", "cluster", "promote", *standby)
+    assert promoted.returncode == 0, promoted.stderr
+
+    create(url, "after")
+    wait_for(lambda: cached()[0] == ["after", "before"], "the API server to relist")
+    assert int(cached()[1]) > int(old_version)
+    # Its own watchers must relist too: their watch ends, and cannot be resumed.
+    assert all(json.loads(line)["type"] == "ERROR" for line in watch)
+    with open_watch(url, f"&resourceVersion={old_version}") as resumed:
+        assert json.loads(resumed.readline())["object"]["code"] == 410
 
 
 def test_vault_in_ha_mode(stack):  # noqa: F811

@@ -18,10 +18,10 @@ def is_free(port):
 
 
 def reserve_ports(reservation):
-    """Reserves 30 free ports below the range of free_port by binding the socket, and returns the first."""
-    for base in range(10500, 11000, 30):
+    """Reserves 60 free ports below the range of free_port by binding the socket, and returns the first."""
+    for base in range(10500, 11000, 60):
         with contextlib.suppress(OSError):
-            if all(map(is_free, range(base, base + 30))):
+            if all(map(is_free, range(base, base + 60))):
                 reservation.bind(f"\0strongroom-test-ports-{base}")
                 return base
     raise AssertionError("no free ports")

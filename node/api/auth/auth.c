@@ -310,7 +310,7 @@ static void close_auth(void *state)
 static const struct api_method methods[] = {
     /* A client that knows only standbys needs a token to list the voters. */
     {"/etcdserverpb.Auth/Authenticate", &etcdserverpb__authenticate_request__descriptor,
-     api_authenticate, .flags = ON_LEARNER | OPEN | LOGIN, .audit_name = "auth.login"},
+     api_authenticate, .flags = ON_STANDBY | OPEN | LOGIN, .audit_name = "auth.login"},
     {"/etcdserverpb.Auth/AuthEnable", &etcdserverpb__auth_enable_request__descriptor,
      handle_auth_change, .flags = ROOT, .audit_name = "auth.enable"},
     {"/etcdserverpb.Auth/AuthDisable", &etcdserverpb__auth_disable_request__descriptor,
