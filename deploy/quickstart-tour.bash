@@ -7,6 +7,7 @@ writers=4
 writes_per_phase=100
 step_number=0
 output=
+first_cluster= # the ID before the promotion
 
 step() { printf '\n%d. %s\n' $((++step_number)) "$*"; }
 note() { printf '   %s\n' "$*"; }
@@ -130,9 +131,11 @@ tour_promotion() {
     step "Lose the region east. Promote the standbys in the region west, and carry on."
     eventually "the standby" has_revision 4 "$(metric "$(leader)" revision)"
     kill_nodes "n1, n2, and n3" 1 2 3
-    check 0 'region west serves.*last revision' 'strongroom cluster promote --profile failover | head -n 3'
+    check 0 'region west serves.*of cluster' 'strongroom cluster promote --profile failover | head -n 3'
+    [[ $output =~ of\ cluster\ ([0-9a-f]+) ]] && first_cluster=${BASH_REMATCH[1]}
     check 0 '^penicillin$' 'strongroom get person/4711/allergy --profile nurse'
     check 0 '' 'strongroom put person/4711/ward 12 --profile nurse'
+    check 0 'other-region' 'strongroom backup create'
 }
 
 tour_restore() {
@@ -140,8 +143,8 @@ tour_restore() {
     kill_nodes "n4, n5, and n6" 4 5 6
     check 0 '' 'rm -r n?/data n?/master.key'
     check 0 '' 'strongroom key generate master --out n1/master.key'
-    check 0 'skipped +1 ' "strongroom backup restore --target other-region --recovery-key recovery.key --at $1 \\
-         --config n1/strongroom.yaml 2>&1 | grep 'skipped'"
+    check 0 'skipped +1 ' "strongroom backup restore --target other-region --recovery-key recovery.key \\
+         --cluster $first_cluster --at $1 --config n1/strongroom.yaml 2>&1 | grep 'skipped'"
     start_node 1
     eventually "the restored node" is_ready 1
     note "n1 is running again."

@@ -51,6 +51,6 @@ def test_the_tour_passes_its_checks_and_leaves_nothing(location):
     assert "lost: 0." in printed and "All checks passed" in printed
 
     def without_numbers(text):
-        return re.sub(r"\d+", "N", text.strip())
+        return re.sub(r"\b[0-9a-f]{10,16}\b|\d+", "N", text.strip())
     assert without_numbers(printed) == without_numbers(blocks_of(ROOT / "README.md", "text")[0])
     assert not directory.exists() and is_free(base)

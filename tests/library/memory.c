@@ -202,8 +202,11 @@ static void use_blobs(struct strongroom *client)
 /* Returns whether an allocation failed. Without @use, the failure is in opening or connecting. */
 static bool run_with_failure(void (*use)(struct strongroom *), long number)
 {
-    const struct strongroom_config config = {
-        .from_environment = true, .only_endpoints = true, .timeout_ms = TIMEOUT_MS};
+    /* With on_promoted, a lock allocates more. */
+    const struct strongroom_config config = {.from_environment = true,
+                                             .only_endpoints = true,
+                                             .timeout_ms = TIMEOUT_MS,
+                                             .on_promoted = note_outcome};
     struct strongroom *client = NULL;
     failing = use == NULL ? allocations + number : 0;
     flags = 0;
