@@ -46,6 +46,7 @@ nav:
       - Protect data:
           - Backups: docs/operations/backups.md
           - Backup targets: docs/operations/targets.md
+          - What protects against what: docs/operations/resilience.md
           - Standbys: docs/operations/standby.md
           - Users and roles: docs/operations/users.md
           - Encryption keys: docs/operations/keys.md
