@@ -169,6 +169,7 @@ tour() {
     local before_erasure
     ! exists || die "$dir already contains a cluster, which the tour would destroy; choose another --dir"
     want_port_base=${want_port_base:-23890}
+    # shellcheck disable=SC2034 # start_cluster reads it
     want_standbys=3
     trap end_tour EXIT
     trap 'exit 130' INT TERM HUP

@@ -47,6 +47,7 @@ struct strongroom {
     size_t references; /* the user's, and one for each call, stream and cache */
     bool is_shut_down; /* application calls are rejected */
     bool is_closed;    /* background calls are rejected too */
+    bool has_results;  /* a node has responded to more than probes and logins */
     uint64_t now_ms;   /* start of the current call or iteration; includes system suspend */
     unsigned random;   /* for rand_r: jitter, and nothing secret */
 
@@ -68,7 +69,6 @@ struct strongroom {
     uint64_t cluster_id; /* 0: no node has responded yet */
     uint64_t term;       /* the greatest that had a leader */
     int64_t revision;    /* the highest that any node has reported */
-    bool has_results;    /* a node has responded to more than probes and logins */
     struct replacement replacement;
     uint64_t alert_since_ms; /* calls are failing or slow, so nodes are probed often */
     uint64_t alert_until_ms;

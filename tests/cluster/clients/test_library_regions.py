@@ -93,7 +93,8 @@ def test_standbys_serve_only_local_stale_reads_and_a_switchover_fails_no_call(st
         adding.wait_more()
     count = len(adding.times)
     assert local.values(count) == [str(n + 1) for n in range(count)]
-    assert is_from_any(local.put("care/a", "2", fence=True), cluster.secondary)
+    # A former voter forwards calls until the next probe shows its role.
+    wait_for(lambda: is_from_any(local.put("care/a", "2", fence=True), cluster.secondary), "a write to a new voter")
     local.lease_wait(id=lease, timeout_ms=10, expect="TIMEOUT")
 
     # Without the voters, only a client in the standbys' region can read.
