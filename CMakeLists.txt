@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(strongroom VERSION 0.1.0 LANGUAGES C)
+project(strongroom VERSION 0.9.0 LANGUAGES C)
 
 set(STRONGROOM_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 option(STRONGROOM_CLIENT_ONLY "build only libstrongroom, which needs OpenSSL, nghttp2, and protobuf-c" OFF)
@@ -17,6 +17,8 @@ set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+include(CheckPIESupported)
+check_pie_supported() # without this call, CMake does not pass -pie to the linker
 # Assertions guard committed data: they stay on in every build type.
 foreach(type RELEASE RELWITHDEBINFO MINSIZEREL)
     string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_${type} "${CMAKE_C_FLAGS_${type}}")
@@ -67,6 +69,13 @@ if(STRONGROOM_SANITIZE)
     target_compile_options(strongroom_options INTERFACE
         -fsanitize=${STRONGROOM_SANITIZE} -fno-sanitize-recover=all)
     target_link_options(strongroom_options INTERFACE -fsanitize=${STRONGROOM_SANITIZE})
+endif()
+if(NOT STRONGROOM_SANITIZE)
+    # Hardening, which the sanitizers replace with their own checks. tests/lint/hardened verifies it.
+    target_compile_options(strongroom_options INTERFACE -fstack-protector-strong -fstack-clash-protection
+        # It needs optimization, and some compilers define it already.
+        "$<$<NOT:$<CONFIG:Debug>>:SHELL:-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2>")
+    target_link_options(strongroom_options INTERFACE LINKER:-z,relro,-z,now,-z,noexecstack)
 endif()
 if(STRONGROOM_FUZZ)
     target_compile_options(strongroom_options INTERFACE -fsanitize=fuzzer-no-link)

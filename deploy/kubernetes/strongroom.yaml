@@ -290,7 +290,7 @@ spec:
       nodeSelector: {}
       containers:
         - name: strongroom
-          image: "localhost/strongroom:0.1.0"
+          image: "localhost/strongroom:0.9.0"
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false
@@ -366,7 +366,7 @@ spec:
                   app.kubernetes.io/component: member
       containers:
         - name: strongroom
-          image: "localhost/strongroom:0.1.0"
+          image: "localhost/strongroom:0.9.0"
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false
@@ -476,7 +476,7 @@ spec:
                   app.kubernetes.io/component: member
       containers:
         - name: strongroom
-          image: "localhost/strongroom:0.1.0"
+          image: "localhost/strongroom:0.9.0"
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false
@@ -586,7 +586,7 @@ spec:
                   app.kubernetes.io/component: member
       containers:
         - name: strongroom
-          image: "localhost/strongroom:0.1.0"
+          image: "localhost/strongroom:0.9.0"
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false

@@ -2,5 +2,5 @@
 apiVersion: v2
 name: strongroom
 description: A replicated, encrypted store with the v3 API of etcd
-version: 0.1.0
-appVersion: 0.1.0
+version: 0.9.0
+appVersion: 0.9.0
