@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -295,10 +296,10 @@ static int wait_sealed(const char *path, struct sr_config **config)
     return status == SR_CLOSED ? EXIT_STOPPED : exit_code("failed to start", &err);
 }
 
-static int run_unsealed(char **argv, const char *path, struct sr_config *config)
+static int run_unsealed(const char *path, struct sr_config *config)
 {
     sr_check(config != NULL);
-    sr_seal_arm(argv, config->data_dir);
+    sr_seal_arm(config->data_dir);
     sr_reload_open(path, config);
     sr_crash_set_data_dir(config->data_dir);
     int code = run_node(config);
@@ -315,12 +316,13 @@ int main(int argc, char **argv)
     if (code >= 0) {
         return code;
     }
+    (void)prctl(PR_SET_NAME, basename(argv[0])); /* it may be "exe", or the dynamic loader's */
     umask(077);
     sr_secret_protect_process();
     sr_tls_heap_init();
     install_early_handlers();
     sr_crash_handle();
-    bool is_sealed = !arguments.check && sr_sealed_resume(argv[0]);
+    bool is_sealed = !arguments.check && sr_sealed_resume();
 
     struct sr_err err = {0};
     struct sr_config *config = NULL;
@@ -345,7 +347,7 @@ int main(int argc, char **argv)
         sr_clock_watch();
         sr_systemd_start();
         code = sr_node_is_sealed(config) ? wait_sealed(arguments.config, &config) : -1;
-        code = code < 0 ? run_unsealed(argv, arguments.config, config) : code;
+        code = code < 0 ? run_unsealed(arguments.config, config) : code;
         sr_log_flush();
     }
     sr_config_free(config);

@@ -9,6 +9,7 @@
 #include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -138,9 +139,30 @@ void sr_seal_discard_signals(void)
     }
 }
 
-void sr_seal_arm(char **argv, const char *data_dir)
+/* Returns the arguments that the kernel passed to /proc/self/exe. They differ from those of main
+ * if that file is the dynamic loader, as it is in the release tarball. */
+static char **read_arguments(void)
 {
-    arguments = argv;
+    char **all = sr_calloc(1, sizeof(char *));
+    FILE *file = fopen("/proc/self/cmdline", "re");
+    if (file == NULL) {
+        return all; /* without /proc, the process exits when it is sealed */
+    }
+    char *argument = NULL;
+    size_t capacity = 0;
+    for (size_t i = 0; getdelim(&argument, &capacity, 0, file) > 0; i++) {
+        all = sr_realloc(all, (i + 2) * sizeof(char *));
+        all[i] = sr_strdup(argument);
+        all[i + 1] = NULL;
+    }
+    free(argument);
+    (void)fclose(file);
+    return all;
+}
+
+void sr_seal_arm(const char *data_dir)
+{
+    arguments = read_arguments();
     (void)snprintf(directory, sizeof(directory), "%s", data_dir);
     sr_wipe_prepare();
     sr_thread_start_detached("sr-seal", run_seal);

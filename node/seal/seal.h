@@ -22,8 +22,8 @@
 void sr_seal_listen(void);
 /* Discards signals that arrived while the node was already sealed. Call it before sr_seal_arm. */
 void sr_seal_discard_signals(void);
-/* Start the thread, which also seals at SIGUSR2. @argv is that of main. Call it once. */
-void sr_seal_arm(char **argv, const char *data_dir);
+/* Start the thread, which also seals at SIGUSR2. Call it once. */
+void sr_seal_arm(const char *data_dir);
 /* Starts sealing, unless it has already started. Does not block. Thread-safe. */
 void sr_seal_begin(const char *actor, const char *reason);
 /* True once sealing has started. */

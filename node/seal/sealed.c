@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -57,7 +56,7 @@ static void kill_commands(void)
     }
 }
 
-bool sr_sealed_resume(const char *program)
+bool sr_sealed_resume(void)
 {
     const char *dir = getenv(SR_SEAL_DIR_VARIABLE);
     const char *note = getenv(SR_SEAL_NOTE_VARIABLE);
@@ -70,7 +69,6 @@ bool sr_sealed_resume(const char *program)
     unsetenv(SR_SEAL_NOTE_VARIABLE);
     closefrom(3); /* LMDB and curl leave some open */
     kill_commands();
-    (void)prctl(PR_SET_NAME, basename(program)); /* otherwise it is "exe" */
     sealed.is_resumed = true;
     return true;
 }

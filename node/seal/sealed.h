@@ -11,7 +11,7 @@
 #include "node/config/config.h"
 
 /* Call it first in main. True: this process has just sealed itself, and has now cleaned up. */
-bool sr_sealed_resume(const char *program);
+bool sr_sealed_resume(void);
 /* Whether the node is sealed. @config may be NULL after the above was true. */
 bool sr_node_is_sealed(const struct sr_config *config);
 /* Waits for an unseal, and replaces *@config, which may be NULL, by rereading @path. SR_CLOSED:
