@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/log.h"
 #include "base/secret.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/lmdb/lmdb_format.h"
@@ -25,6 +26,7 @@
 #define TABLES_MAX     16
 #define MAP_BYTES      ((size_t)1 << 40)
 #define MAP_BYTES_ASAN ((size_t)1 << 34)
+#define MAP_BYTES_MIN  ((size_t)1 << 31)
 #define READERS_MAX    (SR_VIEWS_MAX + 10) /* the others: writer view, opening, scrub, spare */
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
@@ -222,10 +224,9 @@ static int open_locked(const struct sr_store_options *options, struct sr_lmdb *l
     return status;
 }
 
-static int open_env(const struct sr_store_options *options, struct sr_lmdb *lmdb,
-                    struct sr_err *err)
+/* Returns LMDB's status. */
+static int map_env(const struct sr_store_options *options, size_t map_bytes, struct sr_lmdb *lmdb)
 {
-    size_t map_bytes = options->map_bytes != 0 ? options->map_bytes : MAP_BYTES_DEFAULT;
     int status = mdb_env_create(&lmdb->env);
 
     if (status == 0) {
@@ -242,6 +243,26 @@ static int open_env(const struct sr_store_options *options, struct sr_lmdb *lmdb
                      ? mdb_env_open(lmdb->env, options->dir,
                                     MDB_RDONLY | MDB_NOLOCK | MDB_NOTLS | MDB_NORDAHEAD, 0600)
                      : open_locked(options, lmdb);
+    }
+    return status;
+}
+
+static int open_env(const struct sr_store_options *options, struct sr_lmdb *lmdb,
+                    struct sr_err *err)
+{
+    size_t map_bytes = options->map_bytes != 0 ? options->map_bytes : MAP_BYTES_DEFAULT;
+    int status = map_env(options, map_bytes, lmdb);
+
+    /* The default exceeds the address space of some arm64 kernels, and of `ulimit -v`. */
+    while (status == ENOMEM && options->map_bytes == 0 && map_bytes > MAP_BYTES_MIN) {
+        mdb_env_close(lmdb->env);
+        lmdb->env = NULL;
+        map_bytes /= 8;
+        status = map_env(options, map_bytes, lmdb);
+        if (status == 0) {
+            sr_log(SR_LOG_WARN, "store", "the address space limits the size of the database",
+                   "max_db_bytes=%zu", map_bytes);
+        }
     }
     if (status != 0) {
         return sr_lmdb_failed(status, "open database", err);

@@ -97,3 +97,12 @@ def test_a_write_that_members_could_not_apply_is_rejected(node):
         assert kv.DeleteRange(part, timeout=120).deleted == 100000
         assert kv.DeleteRange(delete, timeout=120).deleted == 10000  # deleted keys do not count
     assert peak_mib(node) < 200
+
+
+def test_a_small_address_space_limits_only_the_size_of_the_database(one_node):
+    """39 bits, as on some arm64 kernels, cannot hold the default map of 1 TiB."""
+    node = one_node.nodes[0]
+    node.prefix = ["prlimit", f"--as={1 << 39}"]
+    one_node.start()
+    one_node.still_serves()
+    assert f"max_db_bytes={1 << 37}" in node.log()
