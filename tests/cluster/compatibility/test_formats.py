@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""This build reads the files that each release wrote (docs/compatibility.md). write-fixture makes the archives."""
+
+import pathlib
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from harness.cluster import wait_for
+
+RECORDS = {
+    "person/4711/allergy": "penicillin",
+    "compressed": "\n".join(map(str, range(1, 5001))),
+    "long/" + "-".join(map(str, range(1, 501))): "long",
+    "leased": "x",
+    "incremental": "after the full backup",
+}
+ARCHIVES = sorted(pathlib.Path(__file__).parent.glob("*.tar.gz"))
+assert ARCHIVES
+
+
+@pytest.fixture(params=ARCHIVES, ids=lambda path: path.name.removesuffix(".tar.gz"))
+def released(request, one_node):
+    """A stopped cluster with the release's files and configuration, but new certificates and ports."""
+    made = one_node
+    node = made.nodes[0]
+    subprocess.run(["tar", "-xf", request.param, "-C", made.dir, "--no-same-owner"], check=True)
+    ports = {"23990": node.client_port, "23991": node.peer_port, "23992": node.admin_port}
+    config = re.sub(r"\b2399[012]\b", lambda port: str(ports[port[0]]), (node.dir / "strongroom.yaml").read_text())
+    # The history must not expire as the archive ages.
+    node.config_path.write_text(config.replace("@DIR@", str(made.dir)) + "storage: {history_retention: 0}\n")
+    for name in ("root", "nurse"):
+        made.pki.client(name)
+    made.caller = "root"
+    return made
+
+
+def run(cluster, *words, client="root", **options):
+    return cluster.strongroom(*words, client=client, **options)
+
+
+def assert_records(cluster):
+    for key, value in RECORDS.items():
+        assert run(cluster, "get", key).stdout == value
+    for key in ("deleted", "person/4712/allergy"):
+        assert run(cluster, "get", key, check=False).returncode == 3
+    assert run(cluster, "blob", "get", "letter").stdout.split() == list(map(str, range(1, 20001)))
+    assert cluster.etcdctl_json("get", "leased")["kvs"][0]["lease"]
+
+    password = {"STRONGROOM_USER": "nurse", "STRONGROOM_PASSWORD": "Fixture-password-1"}
+    assert run(cluster, "get", "person/4711/allergy", client="app", env=password).stdout == "penicillin"
+    assert "permission denied" in run(cluster, "get", "compressed", client="nurse", check=False).stderr
+
+
+def test_the_data_directory(released):
+    run(released, "node", "check", "--config", released.nodes[0].config_path)
+    released.start()
+    assert_records(released)
+    assert run(released, "get", "logged").stdout == "before the crash"
+    created = released.etcdctl_json("get", "person/4711/allergy")["kvs"][0]["create_revision"]
+    assert run(released, "get", "person/4711/allergy", "--revision", str(created)).stdout == "none"
+    released.still_serves()
+    run(released, "audit", "verify")
+    wait_for(lambda: run(released, "backup", "create", check=False).returncode == 0, "a new backup")
+
+
+def test_the_backups(released):
+    node = released.nodes[0]
+    shutil.rmtree(node.data_dir)
+    source = ["--from", f"file://{released.dir}/backups", "--recovery-key", released.dir / "recovery.key"]
+    run(released, "backup", "verify", *source)
+    run(released, "backup", "restore", *source, "--config", node.config_path)
+    released.start()
+    assert_records(released)
+
+
+def test_the_audit_export(released):
+    export = released.dir / "audit.export"
+    run(released, "audit", "verify", export)
+    data = export.read_bytes()
+    export.write_bytes(data.replace(b"person/4711", b"person/4713"))
+    assert run(released, "audit", "verify", export, check=False).returncode == 1
