@@ -32,7 +32,7 @@ include(GNUInstallDirs)
 install(TARGETS strongroom)
 
 # The command writes its own man pages and completion scripts, where it can run.
-if(NOT CMAKE_CROSSCOMPILING AND NOT STRONGROOM_SANITIZE)
+if((NOT CMAKE_CROSSCOMPILING OR CMAKE_CROSSCOMPILING_EMULATOR) AND NOT STRONGROOM_SANITIZE)
     set(share ${CMAKE_BINARY_DIR}/share)
     add_custom_command(TARGET strongroom POST_BUILD
         COMMAND ${CMAKE_COMMAND} -E rm -rf ${share}/man/man1

@@ -9,11 +9,11 @@
 #include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/buf.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/thread.h"
@@ -143,20 +143,22 @@ void sr_seal_discard_signals(void)
  * if that file is the dynamic loader, as it is in the release tarball. */
 static char **read_arguments(void)
 {
-    char **all = sr_calloc(1, sizeof(char *));
-    FILE *file = fopen("/proc/self/cmdline", "re");
-    if (file == NULL) {
-        return all; /* without /proc, the process exits when it is sealed */
+    static struct sr_buf text; /* the result points into it */
+    size_t count = 0;
+    FILE *file = fopen("/proc/self/cmdline", "re"); /* without /proc, a sealed node exits */
+    for (int c = 0; file != NULL && (c = fgetc(file)) != EOF;) {
+        sr_buf_append(&text, &(char){(char)c}, 1);
+        count += c == 0;
     }
-    char *argument = NULL;
-    size_t capacity = 0;
-    for (size_t i = 0; getdelim(&argument, &capacity, 0, file) > 0; i++) {
-        all = sr_realloc(all, (i + 2) * sizeof(char *));
-        all[i] = sr_strdup(argument);
-        all[i + 1] = NULL;
+    if (file != NULL) {
+        (void)fclose(file);
     }
-    free(argument);
-    (void)fclose(file);
+    char **all = sr_calloc(count + 1, sizeof(char *));
+    char *next = (char *)text.data;
+    for (size_t i = 0; i < count; i++) {
+        all[i] = next;
+        next += strlen(next) + 1;
+    }
     return all;
 }
 

@@ -8,19 +8,11 @@ import subprocess
 
 import pytest
 
-from containers.sandbox import CACHE, ENVIRONMENT, TOOLS, Sandbox
+from containers.sandbox import TOOLS, Sandbox
 from harness.cluster import ROOT
 
 PACKAGES = ["kubernetes-server=1.34", "kubernetes-node=1.34", "kubernetes-client=1.34", "kubernetes-helm=4",
             "coredns", "docker-compose"]
-BUILD_IMAGE = """
-podman="podman --root $1/images --runroot /run/strongroom-images --storage-driver overlay"
-base=localhost/debian:trixie
-$podman image exists $base || tar -C "$(deploy/packages/root trixie)" -c . | $podman import - $base
-$podman build --network host --build-arg BASE=$base -f deploy/container/Containerfile -t $IMAGE .
-$podman save -o "$2" $IMAGE
-$podman image prune --force --filter until=168h
-"""
 
 
 @pytest.fixture(scope="session")
@@ -39,8 +31,7 @@ def image(tmp_path_factory):
     archive = os.environ.get("STRONGROOM_IMAGE_ARCHIVE")
     if archive is None:
         archive = tmp_path_factory.mktemp("image") / "image.tar"
-        subprocess.run(["bash", "-euo", "pipefail", "-c", BUILD_IMAGE, "-", CACHE, archive], cwd=ROOT,
-                       env={**os.environ, **ENVIRONMENT}, check=True)
+        subprocess.run([ROOT / "deploy/container/build", archive], check=True)
     return archive
 
 
