@@ -331,7 +331,11 @@ int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
                "reason=\"%s\"", node->failed.text);
         int status = sr_node_record_successor(node, err);
         *ret_restart = status == SR_OK; /* startup decides whether this node follows it */
-        return status == SR_OK ? SR_OK : sr_err_prefix(err, "record the successor of the cluster");
+        if (status != SR_OK) {
+            err->status = SR_IO; /* a supervisor must not restart it: it would serve again */
+            return sr_err_prefix(err, "record the successor of the cluster");
+        }
+        return SR_OK;
     }
     if (atomic_load(&node->failure) == FAILURE_KNOWN) {
         *err = node->failed;

@@ -214,7 +214,7 @@ def test_a_standby_that_cannot_detach_is_left_out(make, faults):  # noqa: F811
     (s1.dir / "faults").write_text("write lineage 28\n")
     lose(cluster.primary)
     assert promote(cluster)["voters"] == 2
-    assert s1.wait_exit() == 1 and "No space left" in s1.log()
+    assert s1.wait_exit() == 5 and "No space left" in s1.log()  # systemd does not restart it
     (s1.dir / "faults").unlink()
     s1.start()
     cluster.strongroom("member", "wait", "s1", nodes=cluster.secondary[1:])
