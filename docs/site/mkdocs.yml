@@ -85,6 +85,7 @@ nav:
       - Threat model: docs/security.md
       - docs/compliance.md
       - docs/etcd-compatibility.md
+      - Compatibility policy: docs/compatibility.md
       - Benchmarks: docs/benchmarks.md
       - docs/glossary.md
   - Reference:
@@ -103,6 +104,7 @@ nav:
           - Indexes: docs/formats/index.md
   - Contributors:
       - CONTRIBUTING.md
+      - SECURITY.md
       - docs/testing.md
       - docs/simulation.md
       - Protocol models: docs/models/README.md
