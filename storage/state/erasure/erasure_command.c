@@ -144,6 +144,9 @@ static enum sr_api_error prepare(struct step *step)
     if (command->reason[0] == 0 || strlen(command->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
         return SR_API_ERASURE_REASON;
     }
+    if (strlen(command->requester) > SR_ACTOR_BYTES_MAX) {
+        return SR_API_ERASURE_INVALID;
+    }
     memcpy(step->end, subject.data, subject.size);
     step->end[subject.size - 1] = '/' + 1;
     step->keys = (struct sr_interval){subject, {step->end, subject.size}};
@@ -302,6 +305,18 @@ static int remove_legacy(struct step *step, const Strongroom__ErasureEntry *entr
     return sr_compact(builder->store, step->change.hash, entry->revision, err);
 }
 
+/* Whether @entry fits in the list of incomplete erasures. The list is part of the first chunk of a
+ * snapshot, which has this much space for it (storage/snapshot/format.c). */
+static bool can_list(const Strongroom__ErasureState *state, const Strongroom__ErasureEntry *entry)
+{
+    size_t bytes = strongroom__erasure_entry__get_packed_size(entry);
+    for (size_t i = 0; i < state->n_pending; i++) {
+        bytes += strongroom__erasure_entry__get_packed_size(state->pending[i]);
+    }
+    return state->n_pending < SR_ERASURES_LISTED_MAX &&
+           bytes <= (size_t)SR_ERASURES_LISTED_MAX * 4 * SR_ERASURE_TEXT_BYTES_MAX;
+}
+
 static int destroy(struct step *step, struct sr_err *err)
 {
     struct erasure_builder *builder = step->builder;
@@ -327,7 +342,7 @@ static int destroy(struct step *step, struct sr_err *err)
     entry->had_key =
         sr_subjects_erase(builder->store->subjects, subject.id, step->command->random.data);
     state->key_epoch++;
-    if (state->n_pending < SR_ERASURES_LISTED_MAX) {
+    if (can_list(state, entry)) {
         builder->pending[state->n_pending++] = entry;
     }
     reply_with(step, RESPONSE_ERASURE, &entry->base);

@@ -194,6 +194,29 @@ static void test_a_lost_file_is_rewritten(void **state)
     assert_string_equal(pair_of(fixture, "p/1/"), "p/1/=v 2/3/2");
 }
 
+/* A member that needs a snapshot keeps erasures incomplete, so the list would never shrink. */
+static void test_erasures_of_long_subjects_fit_in_a_snapshot(void **state)
+{
+    struct fixture *fixture = *state;
+    struct sr_snapshot_reader *reader = NULL;
+    struct sr_snapshot_chunk chunk = {0};
+    struct sr_err err = {0};
+    char *subject = commands_alloc(SR_KEY_BYTES_MAX + 1);
+    for (int i = 0; i < SR_ERASURES_LISTED_MAX; i++) {
+        (void)snprintf(subject, SR_KEY_BYTES_MAX + 1, "p/%0*d/", SR_KEY_BYTES_MAX - 3, i);
+        applied(fixture, erase(subject));
+    }
+    fixture_flush(fixture);
+    fixture_ok(sr_snapshot_reader_open(fixture->store, &reader, &err), &err);
+    fixture_ok(sr_snapshot_reader_next(reader, &chunk, &err), &err);
+    sr_snapshot_reader_close(reader);
+    assert_in_range(chunk.data.size, 1, SR_SNAPSHOT_CHUNK_BYTES_MAX / 8);
+
+    Strongroom__Command *forged = hide("p/1/");
+    forged->erasure->erase->requester = subject;
+    apply_fails(fixture, forged, SR_API_ERASURE_INVALID);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -204,6 +227,7 @@ int main(void)
         subjects_test(test_a_read_sees_all_of_a_subject_or_nothing),
         subjects_test(test_a_lost_file_is_rewritten),
         subjects_test(test_an_undecryptable_value_does_not_fail_the_store),
+        subjects_test(test_erasures_of_long_subjects_fit_in_a_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
