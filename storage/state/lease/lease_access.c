@@ -74,7 +74,10 @@ int sr_lease_access(struct sr_store *store, struct sr_access *access,
 {
     struct access_check access_check = {.view = sr_writer_view(store), .access = access};
     int status = SR_OK;
-    if (command->user == NULL || sr_access_is_root(access, command->user->user)) {
+    /* Not even root may write all keys if a rule requires attribution and the call lacks it. */
+    static const struct sr_bytes zero = {(const uint8_t *)"", 1};
+    if (command->user == NULL ||
+        sr_access_permits(access, command->user, SR_RIGHT_WRITE, zero, zero)) {
         return SR_OK;
     }
     access_check.caller = command->user;

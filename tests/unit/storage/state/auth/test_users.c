@@ -453,6 +453,30 @@ static void two_nodes_reach_the_same_state(void **state)
     fixture_close(&other);
 }
 
+static void root_needs_attribution_to_revoke_a_lease_with_guarded_keys(void **state)
+{
+    struct fixture *fixture = *state;
+    Strongroom__Command *guard = auth(STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_RULE);
+    AUTH_REQUEST(guard, role_rule, strongroom__v1__role_change_rule_request);
+    AUTH_REQUEST(guard, role_rule->rule, strongroom__v1__rule);
+    guard->auth->role_rule->role = name_of("care");
+    guard->auth->role_rule->rule->kind = STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION;
+    guard->auth->role_rule->rule->key = data_of("a");
+    configure(fixture);
+    applied(fixture, as("root", grant(7, 60)));
+    applied(fixture, as("root", grant(8, 60)));
+    applied(fixture, as("root", under_lease(put_text("a", "guarded"), 7)));
+    applied(fixture, as("root", under_lease(put_text("z", "not guarded"), 8)));
+    applied(fixture, as("root", guard));
+    applied(fixture, as("root", grant_role("root", "care")));
+
+    applied(fixture, as("root", revoke_lease(8)));
+    Strongroom__Command *revocation = as("root", revoke_lease(7));
+    apply_fails(fixture, revocation, SR_API_PERMISSION_DENIED);
+    revocation->user->is_attributed = true;
+    applied(fixture, revocation);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, commands_setup, teardown)
 
 int main(void)
@@ -475,6 +499,7 @@ int main(void)
         TEST(users_and_sessions_survive_a_restart),
         TEST(backups_have_users_but_no_sessions),
         TEST(two_nodes_reach_the_same_state),
+        TEST(root_needs_attribution_to_revoke_a_lease_with_guarded_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
