@@ -678,6 +678,9 @@ enum sr_api_error sr_backup_execute(const Strongroom__BackupCatalog *catalog,
     enum sr_api_error error = apply_to_builder(&builder, command);
     if (error == SR_API_NONE && builder.changed) {
         builder.catalog.epoch++;
+        if (!sr_backup_catalog_is_valid(&builder.catalog)) {
+            return SR_API_BACKUP_INVALID; /* no node could load it or apply a command to it */
+        }
         size_t size = strongroom__backup_catalog__get_packed_size(&builder.catalog);
         (void)strongroom__backup_catalog__pack(&builder.catalog, sr_buf_extend(ret_packed, size));
     }

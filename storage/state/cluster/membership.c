@@ -126,6 +126,14 @@ Strongroom__Membership *sr_membership_unpack(const struct sr_system_record *syst
                                           system_record == NULL ? NULL : system_record->packed);
 }
 
+static bool is_valid(struct sr_bytes packed)
+{
+    Strongroom__Membership *membership = unpack_untrusted(packed);
+    bool is_unpacked = membership != NULL;
+    strongroom__membership__free_unpacked(membership, NULL);
+    return is_unpacked;
+}
+
 static int update_membership(struct sr_store *store, struct sr_statehash *hash,
                              const Strongroom__ClusterChange *command, struct sr_reply *reply,
                              enum sr_api_error *ret_error, struct sr_err *err)
@@ -137,7 +145,9 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
     sr_check(before != NULL); /* validated when it was installed */
     int status = SR_OK;
     *ret_error = sr_cluster_execute(before, command, store->apply.applied_index + 1, &packed);
-    if (packed.size > 0) {
+    if (packed.size > 0 && !is_valid((struct sr_bytes){packed.data, packed.size})) {
+        *ret_error = SR_API_MEMBER_INVALID; /* installing it would stop every node */
+    } else if (packed.size > 0) {
         status =
             sr_membership_install(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
     }

@@ -799,6 +799,24 @@ static void alarms_do_not_block_catalog_updates(void **state)
     applied(fixture, claim("a", FULL, 5, 1));
 }
 
+/* Only a faulty member makes sequences wrap around. An invalid catalog would stop every node. */
+static void a_sequence_is_not_listed_twice(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, init_backup(1));
+    applied(fixture, claim("far", FULL, 1, 11));
+    applied(fixture, set_prefix(1, 5, UINT64_MAX - 1));
+    applied(fixture, complete(1, 3));
+    applied(fixture, claim("far", FULL, 1, 12));
+    applied(fixture, complete(2, 4)); /* sequence 0, so the chain counts as new */
+    applied(fixture, claim("far", FULL, 1, 13));
+    applied(fixture, set_prefix(3, 5, UINT64_MAX - 1));
+    apply_fails(fixture, complete(3, 5), SR_API_BACKUP_INVALID);
+    applied(fixture, renew(3));
+    fixture_flush(fixture);
+    fixture_reopen(fixture);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, commands_setup, commands_teardown)
 
 int main(void)
@@ -833,6 +851,7 @@ int main(void)
         TEST(a_command_with_unknown_fields_fails_the_store),
         TEST(an_empty_command_has_no_effect),
         TEST(alarms_do_not_block_catalog_updates),
+        TEST(a_sequence_is_not_listed_twice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -727,6 +727,20 @@ static void an_empty_command_has_no_effect(void **state)
     sr_buf_close(&batch);
 }
 
+/* Only a faulty member can choose the ID. An invalid membership would stop every node. */
+static void a_leaving_member_is_not_added_again_after_its_id_is_evicted(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, init_voters(3));
+    applied(fixture, remove_member(3));
+    for (uint64_t id = 100; id < 100 + SR_REMOVED_MAX; id++) {
+        applied(fixture, add_member(unjoined_member(id, true)));
+        applied(fixture, remove_member(id));
+    }
+    apply_fails(fixture, add_member(unjoined_member(3, true)), SR_API_MEMBER_INVALID);
+    applied(fixture, add_member(unjoined_member(4, true)));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -765,6 +779,7 @@ int main(void)
         commands_test(an_unsupported_feature_level_fails_the_store),
         commands_test(a_command_with_unknown_fields_fails_the_store),
         commands_test(an_empty_command_has_no_effect),
+        commands_test(a_leaving_member_is_not_added_again_after_its_id_is_evicted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
