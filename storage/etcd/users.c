@@ -13,6 +13,7 @@
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "proto/users.pb-c.h"
+#include "storage/state/auth/users.h"
 #include "storage/state/auth/users_command.h"
 #include "storage/state/kv/range.h"
 
@@ -183,6 +184,13 @@ static int compare_permissions(const void *one, const void *other)
                       : sr_bytes_compare(sr_bytes_from(a->range_end), sr_bytes_from(b->range_end));
 }
 
+/* Whether the name of a role alone grants a privilege here, which it does not in etcd. */
+static bool is_privileged(const char *role)
+{
+    return strcmp(role, SR_ROLE_AUDIT) == 0 || strcmp(role, SR_ROLE_COMPACT) == 0 ||
+           strcmp(role, "export") == 0;
+}
+
 static int read_role(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
 {
     struct parser *parser = arg;
@@ -192,6 +200,13 @@ static int read_role(void *arg, struct sr_bytes key, struct sr_bytes value, stru
     char *name = text_of(parser, key);
     if (etcd == NULL || role == NULL || name == NULL) {
         return bad_entry("role", err);
+    }
+    /* A role without permissions has no use in etcd, so it was made for that privilege. */
+    if (etcd->n_keypermission > 0 && is_privileged(name)) {
+        return sr_err_set(err, SR_INVALID,
+                          "the role %s would gain a privilege from its name: move its permissions "
+                          "to a role with another name, and save a new snapshot",
+                          name);
     }
     strongroom__role__init(role);
     role->name = name;

@@ -114,11 +114,39 @@ static void names_that_are_too_long_are_rejected(void **state)
     sr_buf_close(&found);
 }
 
+/* In etcd, a role with one of these names permits only its keys. */
+static void a_role_for_keys_gains_no_privilege_from_its_name(void **state)
+{
+    char names[][8] = {"audit", "compact", "export"};
+    uint8_t key[] = "k";
+    Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
+    Strongroom__Role role = STRONGROOM__ROLE__INIT;
+    Strongroom__AuthState auth = STRONGROOM__AUTH_STATE__INIT;
+    struct sr_buf found = {0};
+    struct sr_err err = {0};
+    (void)state;
+    permission.key = (ProtobufCBinaryData){1, key};
+    role.permissions = (Authpb__Permission *[]){&permission};
+    auth.epoch = auth.revision = 1;
+    auth.roles = (Strongroom__Role *[]){&role};
+    auth.n_roles = 1;
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        role.name = names[i];
+        role.n_permissions = 1;
+        assert_int_equal(through_etcd(&auth, &found, &err), SR_INVALID);
+        assert_non_null(strstr(err.text, names[i]));
+        role.n_permissions = 0; /* as in a file that Strongroom exported */
+        assert_int_equal(through_etcd(&auth, &found, &err), SR_OK);
+        sr_buf_close(&found);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(users_round_trip),
         cmocka_unit_test(names_that_are_too_long_are_rejected),
+        cmocka_unit_test(a_role_for_keys_gains_no_privilege_from_its_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
