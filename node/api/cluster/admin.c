@@ -240,10 +240,24 @@ static const Strongroom__MemberInfo *find_member(struct sr_api *api, struct sr_c
     return found;
 }
 
+static bool is_member(const struct sr_api *api, uint64_t id)
+{
+    Strongroom__Membership *membership = api_membership(api);
+    bool is_found = api_membership_find(membership, id) != NULL;
+    strongroom__membership__free_unpacked(membership, NULL);
+    return is_found;
+}
+
 static void reply_added(struct sr_api *api, struct sr_call *call, uint64_t member,
                         const struct sr_result *result)
 {
     (void)result;
+    if (!is_member(api, member)) { /* a replayed result: each attempt generates its own ID */
+        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
+                     "strongroom: an earlier attempt added the member, but its join token is not "
+                     "stored: remove the member, and add it again");
+        return;
+    }
     char token[SR_TOKEN_TEXT_BYTES + 1];
     sr_token_make(api_state(api, &api_cluster_admin_service), member, token);
     Strongroom__V1__MemberAddResponse response = STRONGROOM__V1__MEMBER_ADD_RESPONSE__INIT;

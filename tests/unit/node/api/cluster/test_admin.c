@@ -430,6 +430,34 @@ static void learner_is_promoted(void **state)
     release(response);
 }
 
+/* The token of the first attempt is not stored, and that of the second belongs to no member. */
+static void repeated_add_returns_no_token(void **state)
+{
+    struct world *world = *state;
+    char name[] = "new";
+    char zone[] = "z1";
+    char address[] = "new.example:2380";
+    Strongroom__V1__MemberAddRequest request = STRONGROOM__V1__MEMBER_ADD_REQUEST__INIT;
+    request.name = name;
+    request.zone = zone;
+    request.peer_address = address;
+    request.learner = true;
+    found(world);
+    for (int attempt = 0; attempt < 2; attempt++) {
+        struct test_call *test = call_new("/strongroom.v1.Cluster/MemberAdd", &request.base);
+        test->call.has_request_id = true;
+        test->call.request_id[0] = 9;
+        call_make(world, test);
+        settle(world);
+        if (attempt == 0) {
+            release(expect_reply(test, &strongroom__v1__member_add_response__descriptor));
+        } else {
+            assert_int_equal(test->code, SR_GRPC_FAILED_PRECONDITION);
+            call_free(test);
+        }
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_open, world_close)
@@ -449,6 +477,7 @@ int main(void)
         TEST(member_is_removed_by_name),
         TEST(address_is_updated),
         TEST(learner_is_promoted),
+        TEST(repeated_add_returns_no_token),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
