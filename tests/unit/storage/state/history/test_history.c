@@ -210,6 +210,33 @@ static void test_a_fifth_restore_compacts_up_to_the_first(void **state)
     }
 }
 
+/* Both the key and the page token come from the client. */
+static void test_a_key_beyond_the_limit_has_no_versions(void **state)
+{
+    enum { TOKEN_HEAD = 16, SIZE = 1024 * 1024 };
+    struct fixture *fixture = *state;
+    Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
+    Strongroom__V1__HistoryResponse *page = NULL;
+    uint8_t *token = memset(commands_alloc(TOKEN_HEAD + SIZE), 'k', TOKEN_HEAD + SIZE);
+    char *longest = memset(commands_alloc(SR_KEY_BYTES_MAX + 1), 'k', SR_KEY_BYTES_MAX);
+    longest[SR_KEY_BYTES_MAX] = 0;
+    applied_at(fixture, put_text(longest, "v"), 1);
+    int64_t revision = applied_at(fixture, put_text("l", "v"), 2);
+    sr_put_u64(token, (uint64_t)revision);
+    sr_put_u64(token + 8, (uint64_t)revision);
+    fixture_flush(fixture);
+    fixture_reopen(fixture);
+
+    request.key = (ProtobufCBinaryData){SIZE, token + TOKEN_HEAD};
+    assert_int_equal(read_page(fixture, &request, &page), SR_API_NONE);
+    assert_int_equal(page->n_versions, 0);
+    request.key = data_of("k");
+    request.range_end = data_of("m");
+    request.page_token = (ProtobufCBinaryData){TOKEN_HEAD + SIZE, token};
+    assert_int_equal(read_page(fixture, &request, &page), SR_API_NONE);
+    assert_int_equal(page->n_versions, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +246,7 @@ int main(void)
         subjects_test(test_a_range_of_many_hidden_keys_is_listed_in_batches),
         subjects_test(test_nothing_of_a_hidden_or_erased_subject_is_listed),
         cmocka_unit_test(test_a_fifth_restore_compacts_up_to_the_first),
+        subjects_test(test_a_key_beyond_the_limit_has_no_versions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
