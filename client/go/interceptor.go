@@ -191,7 +191,8 @@ var (
 	noEffect = []string{"etcdserver: no leader", "etcdserver: leader changed", "etcdserver: server stopped",
 		"after a storage failure", "state differs from", "not initialized yet", "unhealthy cluster",
 		"not supported for learner", "subject key changed", "has not applied its pattern",
-		"has not enabled authentication", "etcdserver: too many requests"}
+		"has not enabled authentication", "has not applied the promotion",
+		"etcdserver: too many requests"}
 	staleToken = []string{"invalid auth token", "revision of auth store is old", "user name is empty"}
 )
 

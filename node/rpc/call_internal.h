@@ -25,7 +25,7 @@ enum rpc_call_state {
     RPC_CALL_RESPONDED,  /* the response is complete, but may not be sent yet */
 };
 
-enum rpc_method { RPC_OTHER_METHOD, RPC_GET, RPC_HEAD, RPC_POST, RPC_OPTIONS };
+enum rpc_method { RPC_OTHER_METHOD, RPC_GET, RPC_HEAD, RPC_POST };
 
 #define RPC_NO_SLOT SIZE_MAX
 /* The initial window of a stream, as HTTP/2 defines it. */
@@ -49,6 +49,7 @@ struct rpc_call {
     bool timeout_malformed;
     bool request_id_malformed;
     bool attribution_malformed;
+    bool has_origin; /* browsers add it to every POST (Fetch Standard, "Origin header") */
     struct sr_buf attribution;
     uint64_t timeout_ns;   /* UINT64_MAX: none */
     size_t content_length; /* SIZE_MAX: unknown */

@@ -23,9 +23,9 @@ static void parse_method(struct rpc_call *call, struct sr_bytes value)
 {
     call->malformed = call->malformed || call->has_method;
     static const char *const names[] = {
-        [RPC_GET] = "GET", [RPC_HEAD] = "HEAD", [RPC_POST] = "POST", [RPC_OPTIONS] = "OPTIONS"};
+        [RPC_GET] = "GET", [RPC_HEAD] = "HEAD", [RPC_POST] = "POST"};
     call->has_method = true;
-    for (enum rpc_method method = RPC_GET; method <= RPC_OPTIONS; method++) {
+    for (enum rpc_method method = RPC_GET; method <= RPC_POST; method++) {
         call->method = is(value, names[method]) ? method : call->method;
     }
 }
@@ -72,6 +72,12 @@ static void parse_content_length(struct rpc_call *call, struct sr_bytes value)
         length = length * 10 + (size_t)(value.data[i] - '0');
     }
     call->content_length = is_number ? length : SIZE_MAX;
+}
+
+static void parse_origin(struct rpc_call *call, struct sr_bytes value)
+{
+    (void)value;
+    call->has_origin = true;
 }
 
 static void parse_has_leader(struct rpc_call *call, struct sr_bytes value)
@@ -164,6 +170,7 @@ static const struct known_header {
     {"grpc-timeout", parse_timeout, false},
     {"grpc-encoding", parse_encoding, false},
     {"content-length", parse_content_length, false},
+    {"origin", parse_origin, false},
     {"hasleader", parse_has_leader, true},
     {"client-api-version", parse_api_version, true},
     {"token", parse_token, true},
@@ -220,7 +227,7 @@ int rpc_request_header(nghttp2_session *session, const nghttp2_frame *frame, con
 bool rpc_request_reject_headers(struct rpc_call *call)
 {
     struct sr_bytes content_type = {call->content_type.data, call->content_type.size};
-    call->is_web = !grpc_is_content_type(content_type);
+    call->is_web = !grpc_is_content_type(content_type) || call->has_origin;
     if (call->header_bytes > (size_t)SR_HEADER_BYTES_MAX) {
         rpc_respond_status(call, "431", SR_GRPC_RESOURCE_EXHAUSTED,
                            "the request's headers are too large", false);

@@ -79,14 +79,10 @@ static void begin_response(struct rpc_call *call, const char *status, const char
     add_header(&head, "content-type", type);
     add_header(&head, "date", date);
     const struct sr_rpc *rpc = call->connection->loop->rpc;
-    if (rpc->is_admin) { /* no CORS: it would let any website read the loopback port */
+    if (rpc->is_admin) {
         add_header(&head, "content-security-policy", rpc->page_policy);
         add_header(&head, "x-content-type-options", "nosniff");
         add_header(&head, "cache-control", "no-store");
-    } else {
-        add_header(&head, "access-control-allow-headers", "accept, content-type, authorization");
-        add_header(&head, "access-control-allow-methods", "POST, GET, OPTIONS, PUT, DELETE");
-        add_header(&head, "access-control-allow-origin", "*");
     }
     if (strcmp(status, "405") == 0) {
         add_header(&head, "allow", call->json != NULL ? "POST" : "GET, HEAD");
@@ -381,14 +377,13 @@ static bool is_below_v3(const char *path)
 bool rpc_web_begin(struct rpc_call *call)
 {
     const char *path = call->call.path;
-    struct sr_buf nothing = {0};
     if (call->connection->loop->rpc->is_admin) {
         respond_with_page(call);
         return true;
     }
     call->json = sr_gateway_find(sr_bytes_of(path));
-    if (call->method == RPC_OPTIONS) {
-        respond(call, "200", "application/json", &nothing);
+    if (call->has_origin) { /* any website could use the browser's certificate, or a local proxy */
+        respond_text(call, "403", "requests from web pages are not allowed\n");
     } else if (call->json != NULL && call->method != RPC_POST) {
         respond_text(call, "405", "Method Not Allowed\n");
     } else if (call->json != NULL) {

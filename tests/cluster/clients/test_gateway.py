@@ -173,10 +173,17 @@ def test_unknown_paths_and_methods(connection):
     assert get(connection, "/v2/keys/") == (404, plain, "404 page not found\n")
     assert get(connection, "/version", "POST") == (405, plain, "Method Not Allowed\n")
     assert get(connection, "/version", "HEAD") == (200, "application/json", "")
-    connection.request("OPTIONS", "/v3/kv/range")
+    assert get(connection, "/v3/kv/range", "OPTIONS") == (405, plain, "Method Not Allowed\n")
+
+
+@pytest.mark.parametrize("content_type", ["text/plain", "application/grpc"])
+def test_a_web_page_cannot_write(shared, connection, content_type):
+    """A browser sends text/plain to another site without a preflight request, and with its client certificate."""
+    connection.request("POST", "/v3/kv/put", '{"key": "d2Vi", "value": "d2Vi"}',
+                       {"Origin": "https://site.example", "Content-Type": content_type})
     response = connection.getresponse()
-    assert response.status == 200 and response.read() == b""
-    assert response.getheader("access-control-allow-origin") == "*"
+    assert (response.status, response.read()) == (403, b"requests from web pages are not allowed\n")
+    assert response.getheader("access-control-allow-origin") is None and shared.get("web") == ""
 
 
 def curl(cluster, *arguments, **options):
