@@ -73,7 +73,9 @@ static int listen_and_run(struct sr_bootstrap_port *port, const struct sr_tls_fi
     struct sr_peers_options options = {
         .loop = &port->loop,
         .self = self->id,
-        .members = &(struct sr_peer_member){self->id, self->name, self->peer_address, 0},
+        .members = &(struct sr_peer_member){.id = self->id,
+                                            .name = self->name,
+                                            .address = self->peer_address},
         .member_count = 1,
         .listen = port->config->peer.listen,
         .tls = tls,

@@ -136,6 +136,7 @@ static void close_handles(struct sr_consensus *consensus)
     struct sr_peers *peers = consensus->peers;
     close_handle((uv_handle_t *)&consensus->tick);
     close_handle((uv_handle_t *)&consensus->group_commit);
+    close_handle((uv_handle_t *)&consensus->batch);
     close_handle((uv_handle_t *)&consensus->prepare);
     consensus->peers = NULL;
     if (peers == NULL) {
@@ -145,7 +146,7 @@ static void close_handles(struct sr_consensus *consensus)
     }
 }
 
-static void on_group_commit_timer(uv_timer_t *timer)
+static void on_wakeup(uv_timer_t *timer)
 {
     (void)timer;
 }
@@ -160,7 +161,16 @@ static void await_proposals(struct sr_consensus *consensus)
         (void)uv_timer_stop(&consensus->group_commit);
     } else {
         unsigned ms = sr_core_group_wait_ms(consensus->core);
-        sr_check(uv_timer_start(&consensus->group_commit, on_group_commit_timer, ms, 0) == 0);
+        sr_check(uv_timer_start(&consensus->group_commit, on_wakeup, ms, 0) == 0);
+    }
+}
+
+/* No write waits for a standby, so its messages are batched (decision 0118). */
+static void flush_links(struct sr_consensus *consensus)
+{
+    unsigned ms = sr_peers_flush_due(consensus->peers, uv_now(&consensus->loop));
+    if (ms > 0) {
+        sr_check(uv_timer_start(&consensus->batch, on_wakeup, ms, 0) == 0);
     }
 }
 
@@ -180,7 +190,7 @@ static void on_prepare(uv_prepare_t *prepare)
     take_proposals(consensus);
     sr_core_step(consensus->core);
     await_proposals(consensus);
-    sr_peers_flush(consensus->peers);
+    flush_links(consensus);
     publish_info(consensus);
     sr_mailbox_flush_wakeups(); /* last, because the path to the followers' disks is longer */
 }
@@ -214,6 +224,7 @@ int sr_consensus_loop_open(struct sr_consensus *consensus)
     }
     sr_check(uv_timer_init(&consensus->loop, &consensus->tick) == 0);
     sr_check(uv_timer_init(&consensus->loop, &consensus->group_commit) == 0);
+    sr_check(uv_timer_init(&consensus->loop, &consensus->batch) == 0);
     sr_check(uv_prepare_init(&consensus->loop, &consensus->prepare) == 0);
     consensus->tick.data = consensus;
     consensus->prepare.data = consensus;

@@ -20,6 +20,7 @@ struct sr_consensus_link {
     char *name;
     char *address;
     uint64_t incarnation; /* of its data directory; 0: unknown */
+    bool is_standby;
     bool is_leaving;      /* not in the membership, but possibly in libraft's configuration */
     bool is_learned;      /* known only from a peer's newer membership */
     bool reports_removed; /* it last reported that this node was removed */
@@ -76,6 +77,7 @@ struct sr_consensus {
     struct sr_wake wake;
     uv_timer_t tick;
     uv_timer_t group_commit; /* only triggers an iteration */
+    uv_timer_t batch;        /* likewise */
     uv_prepare_t prepare;
 
     /* Input to the loop. */

@@ -75,6 +75,7 @@ static struct sr_consensus_link *add_member_link(struct sr_consensus_membership 
     add_link(to, member->id, member->name, member->peer_address);
     struct sr_consensus_link *link = &to->links[to->link_count - 1];
     link->incarnation = member->incarnation;
+    link->is_standby = member->standby;
     return link;
 }
 
@@ -203,7 +204,8 @@ static void update_peers(struct sr_consensus *consensus)
             (struct sr_peer_member){.id = membership->links[i].id,
                                     .name = membership->links[i].name,
                                     .address = address_of(consensus, &membership->links[i]),
-                                    .incarnation = membership->links[i].incarnation};
+                                    .incarnation = membership->links[i].incarnation,
+                                    .is_batched = membership->links[i].is_standby};
     }
     sr_peers_set_members(consensus->peers, members, membership->link_count,
                          (struct sr_peer_removed){membership->removed, membership->rejected_count});

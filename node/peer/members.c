@@ -102,6 +102,7 @@ static void add_member(struct sr_peers *peers, const struct sr_peer_member *want
 {
     struct member *member = sr_zalloc(sizeof(*member));
     member->id = wanted->id;
+    member->is_batched = wanted->is_batched;
     member->host_reached = member->host_seen = SR_HOST_SLOTS;
     member->name = sr_strdup(wanted->name);
     member->address = sr_strdup(wanted->address);
@@ -181,6 +182,7 @@ static void keep_or_add(struct sr_peers *peers, const struct sr_peer_member *wan
         return;
     }
     set_address(member, wanted->address);
+    member->is_batched = wanted->is_batched;
     if (wanted->incarnation != 0) {
         member->incarnation = wanted->incarnation;
     }

@@ -228,6 +228,28 @@ void sr_peers_flush(struct sr_peers *peers)
     }
 }
 
+unsigned sr_peers_flush_due(struct sr_peers *peers, uint64_t now_ms)
+{
+    const size_t batch_bytes = 64 * (size_t)1024;
+    bool is_due = now_ms >= peers->next_batch_ms;
+    bool is_waiting = false;
+    for (struct member *at = peers->members; at != NULL; at = at->next) {
+        if (at->outgoing.state != OUTGOING_UP) {
+            continue;
+        }
+        size_t pending = at->is_batched ? sr_stream_pending(at->outgoing.stream) : 0;
+        if (pending > 0 && pending < batch_bytes && !is_due) {
+            is_waiting = true;
+            continue;
+        }
+        if (pending > 0 && is_due) {
+            peers->next_batch_ms = now_ms + SR_PEER_BATCH_MS;
+        }
+        sr_stream_flush(at->outgoing.stream);
+    }
+    return is_waiting ? (unsigned)(peers->next_batch_ms - now_ms) : 0;
+}
+
 bool sr_peers_is_up(const struct sr_peers *peers, uint64_t member)
 {
     const struct member *to = members_find(peers, member);

@@ -40,6 +40,7 @@ struct sr_peer_member {
     const char *address; /* host:port */
     /* The incarnation of its data directory in the membership; no other is accepted. 0: unknown. */
     uint64_t incarnation;
+    bool is_batched; /* see sr_peers_flush_due */
 };
 
 /* The IDs of removed members. */
@@ -113,8 +114,13 @@ void sr_peers_close(struct sr_peers *peers, void (*done)(void *arg), void *arg);
  * dropped because the link is down or SR_PEER_WRITE_BYTES_MAX are already queued. */
 bool sr_peers_send(struct sr_peers *peers, uint64_t member, const Strongroom__Envelope *envelope,
                    const struct sr_bytes *payload, size_t payload_count);
-/* Sends the queued frames of all links. Call once per loop iteration. */
+/* Sends the queued frames of all links. */
 void sr_peers_flush(struct sr_peers *peers);
+/* Like sr_peers_flush, but sends small amounts to a batched member at most once per
+ * SR_PEER_BATCH_MS. Call it once per loop iteration, with the loop's time. Returns the milliseconds
+ * until it must be called again, or 0 if no frame is left. */
+#define SR_PEER_BATCH_MS 10
+unsigned sr_peers_flush_due(struct sr_peers *peers, uint64_t now_ms);
 bool sr_peers_is_up(const struct sr_peers *peers, uint64_t member);
 /* Returns the incarnation of @member's data directory, or 0 if unknown. Any thread. */
 uint64_t sr_peers_incarnation(const struct sr_peers *peers, uint64_t member);

@@ -138,6 +138,7 @@ struct member {
     uint16_t host_reached;
     uint16_t host_seen;
     bool is_leaving;
+    bool is_batched;
     size_t references;         /* the timer, stream, and lookup of its outgoing link */
     char rejected[REASON_MAX]; /* the last logged reason for rejecting its connection */
     struct sr_log_rate rejections;
@@ -188,7 +189,8 @@ struct sr_peers {
     struct sr_tls *client_tls;
     struct sr_listener *listener;
     uv_timer_t tick;
-    size_t references; /* held by the listener, members, and incoming links */
+    uint64_t next_batch_ms; /* the earliest time to send to batched members */
+    size_t references;      /* held by the listener, members, and incoming links */
     bool is_closing;
     char unauthenticated_logged[REASON_MAX]; /* the last logged rejection reason */
     uint64_t unauthenticated_logged_ns;

@@ -288,6 +288,38 @@ static void all_members_may_be_replaced(void **state)
     cluster_close(&cluster);
 }
 
+static size_t pending_for(struct cluster *cluster, size_t to)
+{
+    return sr_stream_pending(members_find(cluster->nodes[0].peers, ID_OF(to))->outgoing.stream);
+}
+
+static void only_a_batched_member_waits_for_small_frames(void **state)
+{
+    (void)state;
+    static char large[100000];
+    struct cluster cluster;
+    cluster_open(&cluster);
+    struct sr_peers *peers = cluster.nodes[0].peers;
+    cluster.members[2].is_batched = true;
+    set_members(&cluster, 0, MEMBERS);
+
+    assert_true(cluster_send(&cluster, 0, 2, 1, "after a pause"));
+    assert_int_equal(sr_peers_flush_due(peers, 1000), 0);
+    assert_int_equal(pending_for(&cluster, 2), 0);
+
+    assert_true(cluster_send(&cluster, 0, 1, 1, "a") && cluster_send(&cluster, 0, 2, 2, "a"));
+    assert_int_equal(sr_peers_flush_due(peers, 1003), SR_PEER_BATCH_MS - 3);
+    assert_true(pending_for(&cluster, 1) == 0 && pending_for(&cluster, 2) > 0);
+    assert_int_equal(sr_peers_flush_due(peers, 1000 + SR_PEER_BATCH_MS), 0);
+    assert_int_equal(pending_for(&cluster, 2), 0);
+
+    memset(large, 'x', sizeof(large) - 1);
+    assert_true(cluster_send(&cluster, 0, 2, 3, large));
+    assert_int_equal(sr_peers_flush_due(peers, 1001 + SR_PEER_BATCH_MS), 0);
+    cluster_run(&cluster, has_frames, &(struct wait){&cluster, 2, 0, 3});
+    cluster_close(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -299,6 +331,7 @@ int main(void)
         cmocka_unit_test(a_member_without_a_name_waits_for_it),
         cmocka_unit_test(changes_at_any_moment_are_clean),
         cmocka_unit_test(all_members_may_be_replaced),
+        cmocka_unit_test(only_a_batched_member_waits_for_small_frames),
     };
     return cmocka_run_group_tests(tests, cluster_make_pki, cluster_remove_pki);
 }
