@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "node/consensus/core/log_start.h"
+#include "node/datadir/install.h"
 #include "node/failover/position.h"
 #include "proto/lineage.h"
 #include "storage/state/cluster/cluster.h"
@@ -23,7 +24,9 @@ static int enter_cluster(struct sr_datadir *dir, Strongroom__Lineage *lineage, c
            dir->current_cluster_id, promotion->cluster_id, promotion->region, promotion->last_index,
            promotion->revision);
     file.lineage = lineage;
-    return sr_datadir_set_lineage(dir, &file, err);
+    /* A staged snapshot is the predecessor's, and may have entries that the new cluster lacks. */
+    int status = sr_incoming_discard(dir, err);
+    return status == SR_OK ? sr_datadir_set_lineage(dir, &file, err) : status;
 }
 
 /* The state is authenticated, so it overrides a file that is older or was removed. */

@@ -10,6 +10,7 @@
 #include <sys/wait.h>
 
 #include "node/consensus/core/internal.h"
+#include "node/failover/startup.h"
 #include "storage/snapshot/snapshot.h"
 #include "tests/unit/storage/commands.h"
 
@@ -435,6 +436,52 @@ static void a_kill_at_any_step_gives_the_same_result(void **state)
     check_new(node, NEW_INDEX, NEW_TERM);
 }
 
+/* Follows a promoted cluster whose log branches off at OLD_INDEX. */
+static void follow_promotion(struct node *node)
+{
+    Strongroom__Promotion promotion = STRONGROOM__PROMOTION__INIT;
+    Strongroom__Lineage successor = STRONGROOM__LINEAGE__INIT;
+    Strongroom__V1__LineageFile file = STRONGROOM__V1__LINEAGE_FILE__INIT;
+    struct sr_raftlog_state log_state;
+    struct sr_failover_storage storage = {.log_state = &log_state};
+    struct sr_err err = {0};
+    promotion.from_cluster_id = node->dir.cluster_id = FIXTURE_CLUSTER;
+    promotion.cluster_id = FIXTURE_CLUSTER + 1;
+    promotion.region = (char[]){"west"};
+    promotion.term = 1000000;
+    promotion.last_term = 1;
+    promotion.last_index = promotion.committed_index = OLD_INDEX;
+    promotion.voters = (uint64_t[]){FIXTURE_MEMBER + 1, FIXTURE_MEMBER};
+    promotion.n_voters = 2;
+    successor.promotions = (Strongroom__Promotion *[]){&promotion};
+    successor.n_promotions = 1;
+    file.successor = &successor;
+    node->dir.member_id = FIXTURE_MEMBER;
+    fixture_ok(sr_datadir_set_lineage(&node->dir, &file, &err), &err);
+    open_store(node, &storage.store);
+    open_log(node, &storage.log, &log_state);
+    fixture_ok(sr_failover_start(&node->dir, &storage, NULL, &err), &err);
+    assert_int_equal(node->dir.current_cluster_id, promotion.cluster_id);
+    sr_raftlog_close(storage.log);
+    sr_store_close(storage.store);
+    sr_lineage_file_free(node->dir.lineage);
+}
+
+/* The receiver would complete it without contacting the new leader, which lacks its entries. */
+static void a_promotion_discards_a_staged_snapshot(void **state)
+{
+    struct node *node = *state;
+    struct sr_err err = {0};
+    begin(node, "promoted");
+    make_old_state(node);
+    make_log(node, OLD_INDEX, 1);
+    stage(node);
+    fixture_ok(sr_install(&node->dir, &node->options, &err), &err);
+    follow_promotion(node);
+    check_old(node, OLD_INDEX);
+    check_nothing_left(node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -446,6 +493,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_snapshot_behind_the_log_is_discarded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_corrupt_snapshot_is_discarded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_promotion_discards_a_staged_snapshot, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_kill_at_any_step_gives_the_same_result, set_up,
                                         tear_down),
     };
