@@ -50,6 +50,7 @@ struct sr_applier {
     struct sr_mailbox flushed; /* wakes the storage thread when a memtable is free */
     struct outbox outboxes[SR_ORIGINS_MAX];
     struct sr_compaction_pacer pacer; /* of the flush thread */
+    bool has_dropped; /* of the storage thread: it dropped an entry, so it applies no later one */
     atomic_size_t backlog_entries;
     atomic_size_t backlog_bytes;
     _Atomic uint64_t awaited_index; /* a caller waits for this index to be durable */
@@ -129,13 +130,23 @@ static void freeze(struct sr_applier *applier, bool force)
     }
 }
 
-static int apply_entry(struct sr_applier *applier, const struct entry *entry, struct sr_err *err)
+/* Waits until a memtable has space. False: the applier has failed, or is stopping on a full disk.
+ */
+static bool await_memtable(struct sr_applier *applier)
 {
-    struct sr_store *store = applier->options.store;
-    while (sr_store_is_full(store) && !atomic_load(&applier->failed)) {
+    while (sr_store_is_full(applier->options.store) && !atomic_load(&applier->failed)) {
+        if (atomic_load(&applier->stop_storage) && atomic_load(&applier->no_space)) {
+            return false;
+        }
         sr_mailbox_wait(&applier->flushed, FLUSH_IDLE_MS);
         freeze(applier, false);
     }
+    return !atomic_load(&applier->failed);
+}
+
+static int apply_entry(struct sr_applier *applier, const struct entry *entry, struct sr_err *err)
+{
+    struct sr_store *store = applier->options.store;
     struct sr_outcome_sink sink = {.wanted = is_local_origin, .deliver = deliver, .arg = applier};
     struct sr_raftlog_entry as_logged = {
         .term = entry->term, .type = entry->type, .data = {entry->data, entry->size}};
@@ -149,13 +160,15 @@ static int apply_entry(struct sr_applier *applier, const struct entry *entry, st
     return status;
 }
 
-/* Applies @list in order. After a failure the node is stopping, so entries are only freed. */
+/* Applies @list in order. Entries are dropped only while the node is stopping, and the next start
+ * replays them from the Raft log. */
 static void apply_list(struct sr_applier *applier, struct sr_msg *list)
 {
     while (list != NULL) {
         struct entry *entry = sr_container(list, struct entry, msg);
         list = list->next;
-        if (!atomic_load(&applier->failed)) {
+        applier->has_dropped = applier->has_dropped || !await_memtable(applier);
+        if (!applier->has_dropped) {
             struct sr_err err;
             if (apply_entry(applier, entry, &err) != SR_OK) {
                 sr_err_prefix(&err, "failed to apply entry %llu", (unsigned long long)entry->index);

@@ -34,7 +34,8 @@ struct sr_applier_options {
 };
 
 struct sr_applier *sr_applier_start(const struct sr_applier_options *options);
-/* Applies queued entries, flushes everything, stops both threads, and frees @applier. */
+/* Applies queued entries, flushes everything, stops both threads, and frees @applier. On a full
+ * disk, it drops the entries that do not fit in memory; they remain in the Raft log. */
 void sr_applier_stop(struct sr_applier *applier);
 
 /* Queues the committed entry @index of @term. @data is copied, and is ignored for a barrier. Call

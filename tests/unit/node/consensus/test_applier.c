@@ -349,6 +349,20 @@ static void a_full_disk_holds_entries_back_and_loses_none(void **state)
     assert_int_equal(fixture->store.durable, 100);
 }
 
+/* The entries that do not fit stay in the Raft log. */
+static void a_full_disk_does_not_block_a_stop(void **state)
+{
+    struct fixture *fixture = *state;
+    pthread_mutex_lock(&fixture->store.mutex);
+    fixture->store.flush_status = SR_NO_SPACE;
+    pthread_mutex_unlock(&fixture->store.mutex);
+    post(fixture, 1, 100);
+    sr_applier_stop(fixture->applier);
+    assert_int_equal(atomic_load(&fixture->failures), 0);
+    assert_int_equal(fixture->store.applied, 10);
+    assert_int_equal(fixture->store.durable, 0);
+}
+
 static void a_failed_apply_is_reported_once_and_stops_the_applier(void **state)
 {
     struct fixture *fixture = *state;
@@ -461,6 +475,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_full_disk_holds_entries_back_and_loses_none, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_full_disk_does_not_block_a_stop, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failed_apply_is_reported_once_and_stops_the_applier,
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failed_flush_is_reported_once, set_up, tear_down),
