@@ -14,6 +14,23 @@ static uint64_t read_u64_le(struct sr_reader *reader)
     return __builtin_bswap64(sr_read_u64(reader));
 }
 
+struct server {
+    uint64_t id;
+    struct sr_bytes address;
+};
+
+/* Whether server @at repeats an earlier ID or address. */
+static bool is_duplicate(const struct server *servers, size_t at)
+{
+    for (size_t i = 0; i < at; i++) {
+        if (servers[i].id == servers[at].id ||
+            sr_bytes_equal(servers[i].address, servers[at].address)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int sr_core_configuration_check(struct sr_bytes data, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(data.data, data.size);
@@ -23,6 +40,10 @@ int sr_core_configuration_check(struct sr_bytes data, struct sr_err *err)
         return sr_err_set(err, SR_CORRUPT, "invalid configuration: format %u with %llu members",
                           format, (unsigned long long)count);
     }
+    if (data.size > SR_CONFIGURATION_BYTES_MAX) { /* the store could not apply it */
+        return sr_err_set(err, SR_CORRUPT, "invalid configuration: %zu bytes", data.size);
+    }
+    struct server servers[SR_MEMBERS_MAX];
     unsigned voters = 0;
     for (uint64_t i = 0; i < count; i++) {
         uint64_t id = read_u64_le(&reader);
@@ -33,7 +54,11 @@ int sr_core_configuration_check(struct sr_bytes data, struct sr_err *err)
             return sr_err_set(err, SR_CORRUPT, "invalid configuration: member %llu is truncated",
                               (unsigned long long)i);
         }
-        (void)sr_read_bytes(&reader, (size_t)(end - address) + 1);
+        servers[i] = (struct server){id, sr_read_bytes(&reader, (size_t)(end - address) + 1)};
+        if (is_duplicate(servers, i)) {
+            return sr_err_set(err, SR_CORRUPT, "invalid configuration: member %llu is a duplicate",
+                              (unsigned long long)i);
+        }
         uint8_t role = sr_read_u8(&reader);
         if (reader.failed || role > RAFT_SPARE) {
             return sr_err_set(err, SR_CORRUPT, "invalid configuration: bad role of member %llu",

@@ -98,15 +98,45 @@ static void test_payloads(void **state)
     expect_rejected(4);
 }
 
-/* libraft's decoder must be safe on any input that our validation accepts. */
+/* Sends a configuration of two voters, the first of which is member 1 at "m1". */
+static void send_configuration(uint64_t id, const char *address)
+{
+    const struct {
+        uint64_t id;
+        const char *address;
+    } voters[] = {{1, "m1"}, {id, address}};
+    struct sr_buf data = {0};
+    sr_buf_append_u8(&data, 1);
+    sr_buf_append_u64(&data, __builtin_bswap64(2));
+    for (size_t i = 0; i < 2; i++) {
+        sr_buf_append_u64(&data, __builtin_bswap64(voters[i].id));
+        sr_buf_append(&data, voters[i].address, strlen(voters[i].address) + 1);
+        sr_buf_append_u8(&data, RAFT_VOTER);
+    }
+    send_entry(RAFT_CHANGE, (uint32_t)data.size, data.data, data.size);
+    sr_buf_close(&data);
+}
+
+/* The store cannot apply this one. */
+static void test_oversized_configuration(void **state)
+{
+    (void)state;
+    char address[SR_CONFIGURATION_BYTES_MAX] = {0};
+    memset(address, 'm', sizeof(address) - 1);
+    begin();
+    send_configuration(2, address);
+    expect_rejected(1);
+}
+
+/* libraft must decode any input that our validation accepts. */
 static void try_configuration(const void *data, size_t size, size_t at, uint8_t value)
 {
     struct raft_configuration conf;
     uint8_t *copy = sr_memdup(data, size);
     copy[at] = value;
     struct raft_buffer cut = {.base = copy, .len = size};
-    if (sr_core_configuration_check((struct sr_bytes){copy, size}, NULL) == SR_OK &&
-        raft_configuration_decode(&cut, &conf) == 0) {
+    if (sr_core_configuration_check((struct sr_bytes){copy, size}, NULL) == SR_OK) {
+        assert_int_equal(raft_configuration_decode(&cut, &conf), 0);
         raft_configuration_close(&conf);
     }
     sr_free(copy);
@@ -229,6 +259,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_append_entries),
         cmocka_unit_test(test_payloads),
+        cmocka_unit_test(test_oversized_configuration),
         cmocka_unit_test(test_configurations),
         cmocka_unit_test(test_votes_and_results),
         cmocka_unit_test(test_forwards),
