@@ -231,7 +231,9 @@ void *api_subrequest_response(struct api_subrequest *subrequest,
     }
     void *response = protobuf_c_message_unpack(descriptor, NULL, subrequest->response.size,
                                                subrequest->response.data);
-    sr_check(response != NULL); /* this node packed it */
+    if (response == NULL) { /* another member has forged the result: see enum api_source */
+        api_subrequest_fail_api(subrequest, SR_API_OUTCOME_UNKNOWN);
+    }
     return response;
 }
 

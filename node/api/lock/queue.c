@@ -91,6 +91,27 @@ void api_queue_watch(struct api_subrequest *subrequest, ProtobufCBinaryData key,
     api_subrequest_send(subrequest, "/etcdserverpb.Watch/Watch", &request.base, step);
 }
 
+/* Returns the response of a transaction whose failure branch first reads at least @keys_min keys.
+ * NULL: the call has failed. The shape is checked, because another member can forge the result. */
+static Etcdserverpb__TxnResponse *txn_response(struct api_subrequest *subrequest, size_t keys_min)
+{
+    Etcdserverpb__TxnResponse *response =
+        api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
+    if (response == NULL || response->succeeded) {
+        return response;
+    }
+    const Etcdserverpb__ResponseOp *first =
+        response->n_responses > 0 ? response->responses[0] : NULL;
+    if (first != NULL &&
+        first->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE &&
+        first->response_range->n_kvs >= keys_min) {
+        return response;
+    }
+    protobuf_c_message_free_unpacked(&response->base, NULL);
+    api_subrequest_fail_api(subrequest, SR_API_OUTCOME_UNKNOWN);
+    return NULL;
+}
+
 /* ---- Leaving ---- */
 
 static void on_removed(struct api_subrequest *subrequest)
@@ -144,8 +165,7 @@ static void on_client_gone(struct api_subrequest *subrequest)
 static void on_released(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = api_waiter_of(subrequest);
-    Etcdserverpb__TxnResponse *response =
-        api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
+    Etcdserverpb__TxnResponse *response = txn_response(subrequest, 0);
     if (response == NULL) {
         return;
     }
@@ -276,8 +296,7 @@ static void find_predecessor(struct api_subrequest *subrequest)
 static void on_enqueued(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = api_waiter_of(subrequest);
-    Etcdserverpb__TxnResponse *response =
-        api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
+    Etcdserverpb__TxnResponse *response = txn_response(subrequest, 1);
     if (response == NULL) {
         return;
     }

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "proto/command.h"
 #include "proto/election.pb-c.h"
 #include "proto/lease.pb-c.h"
 #include "proto/lock.pb-c.h"
@@ -430,6 +431,84 @@ static void a_slow_observer_gets_the_newest_value(void **state)
     call_cancel(world, observer);
 }
 
+/* ---- Forged results ---- */
+
+/* Commits @command with the origin and sequence number of the only proposal, as any member can, and
+ * expects that the call of that proposal fails. */
+static void forge_result(struct world *world, struct test_call *test, Strongroom__Command *command)
+{
+    iterate_until_idle(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
+    assert_non_null(consensus.proposals);
+    struct sr_proposal *proposal = sr_container(consensus.proposals, struct sr_proposal, msg);
+    command->origin = proposal->origin;
+    command->sequence = proposal->sequence;
+    sr_buf_clear(&proposal->command);
+    assert_int_equal(sr_command_pack(command, &proposal->command), SR_API_NONE);
+    settle(world);
+    expect_error(test, SR_API_OUTCOME_UNKNOWN);
+}
+
+/* Forges a transaction whose condition fails, and that then runs @otherwise, if there is one. */
+static void forge_txn(struct world *world, struct test_call *test,
+                      Etcdserverpb__RequestOp *otherwise)
+{
+    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT;
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    compare.key = bytes("absent");
+    compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
+    txn.compare = (Etcdserverpb__Compare *[]){&compare};
+    txn.n_compare = 1;
+    txn.failure = &otherwise;
+    txn.n_failure = otherwise != NULL;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
+    command.txn = &txn;
+    forge_result(world, test, &command);
+}
+
+static void a_forged_result_fails_a_lock(void **state)
+{
+    struct world *world = *state;
+    Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT;
+    Etcdserverpb__RangeRequest get = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    Etcdserverpb__DeleteRangeRequest delete = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    grant_lease(world, 10);
+    put(world, "present", "value");
+    forge_txn(world, start_lock(world, 10), NULL);
+    get.key = bytes("absent");
+    op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    op.request_range = &get;
+    forge_txn(world, start_lock(world, 10), &op);
+    delete.key = bytes("present"); /* its count of 1 is where a range has its number of keys */
+    op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+    op.request_delete_range = &delete;
+    forge_txn(world, start_lock(world, 10), &op);
+    expect_locked(lock(world, 10), "l/a");
+}
+
+static void a_forged_result_fails_an_unlock(void **state)
+{
+    V3lockpb__UnlockRequest request = V3LOCKPB__UNLOCK_REQUEST__INIT;
+    request.key = bytes("l/a");
+    forge_txn(*state, call(*state, "/v3lockpb.Lock/Unlock", &request.base), NULL);
+}
+
+static void a_forged_result_of_another_type_fails_a_lock(void **state)
+{
+    Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    Strongroom__LeaseChange change = STRONGROOM__LEASE_CHANGE__INIT;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    grant.id = 11;
+    grant.ttl = 1000;
+    change.change_case = STRONGROOM__LEASE_CHANGE__CHANGE_GRANT;
+    change.grant = &grant;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_LEASE;
+    command.lease = &change;
+    forge_result(*state, start_lock(*state, 10), &command);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, world_open, world_close)
 
 int main(void)
@@ -446,6 +525,9 @@ int main(void)
         TEST(a_delayed_unlock_does_not_release_a_later_lock),
         TEST(a_lock_whose_key_is_gone_is_not_granted),
         TEST(delayed_calls_do_not_depose_a_later_campaign),
+        TEST(a_forged_result_fails_a_lock),
+        TEST(a_forged_result_fails_an_unlock),
+        TEST(a_forged_result_of_another_type_fails_a_lock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
