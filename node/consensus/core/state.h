@@ -379,7 +379,7 @@ struct sr_core {
     uint64_t leader_contact_ms; /* the last entries or heartbeat of this term */
     uint64_t heard_leader;      /* the last member that acted as a leader, in any term, and when */
     uint64_t heard_leader_ms;
-    uint64_t silent_since_ms;   /* the start, or the end of this node's last leadership */
+    uint64_t silent_since_ms; /* the start, or the end of this node's last leadership */
     uint64_t floor;
     uint64_t campaign_until_ms; /* after being deposed only by a higher term: election.c */
     struct sr_core_failover failover;
