@@ -2,6 +2,7 @@
 """kube-apiserver and Vault on a cluster from `strongroom cluster init`, through the loss of its leader, and
 kube-apiserver through the loss of its region."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -82,6 +83,14 @@ def start_kube_apiserver(program, store):
                 f"--secure-port={port}", "--cert-dir=certs", "--token-auth-file=tokens", "--service-account-issuer=https://test",
                 "--service-account-key-file=accounts.key", "--service-account-signing-key-file=accounts.key",
                 "--service-cluster-ip-range=10.201.0.0/24")
+    # It exits if a startup hook loses its connection to the store, so wait until they have finished.
+    ready = urllib.request.Request(f"https://127.0.0.1:{port}/readyz", headers=KUBERNETES_ADMIN)
+
+    def is_ready():
+        with contextlib.suppress(OSError), urllib.request.urlopen(ready, timeout=10, context=UNVERIFIED):
+            return True
+
+    wait_for(is_ready, "kube-apiserver", 2 * WAIT_TIMEOUT_S)
     return f"https://127.0.0.1:{port}/api/v1/namespaces/default/configmaps"
 
 

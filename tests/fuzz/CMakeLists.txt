@@ -27,7 +27,7 @@ target_link_options(fuzz_batch PRIVATE -fsanitize=fuzzer)
 # These files validate joins, and do not need the rest of their libraries.
 add_executable(fuzz_cluster fuzz_cluster.c
     ${CMAKE_SOURCE_DIR}/node/cluster/join_match.c ${CMAKE_SOURCE_DIR}/node/datadir/joined.c
-    ${CMAKE_SOURCE_DIR}/node/cluster/join_token.c)
+    ${CMAKE_SOURCE_DIR}/node/cluster/join_token.c ${CMAKE_SOURCE_DIR}/node/datadir/message_file.c)
 target_link_libraries(fuzz_cluster PRIVATE sr_archive sr_config)
 target_link_options(fuzz_cluster PRIVATE -fsanitize=fuzzer)
 
@@ -48,6 +48,7 @@ target_link_options(fuzz_pages PRIVATE -fsanitize=fuzzer)
 add_executable(fuzz_files fuzz_files.c scratch.c ../unit/node/net/test_pki.c
     ${CMAKE_SOURCE_DIR}/node/datadir/datadir.c ${CMAKE_SOURCE_DIR}/node/datadir/lock.c
     ${CMAKE_SOURCE_DIR}/node/datadir/format.c ${CMAKE_SOURCE_DIR}/node/datadir/bootstrap_file.c
+    ${CMAKE_SOURCE_DIR}/node/datadir/lineage_file.c ${CMAKE_SOURCE_DIR}/node/datadir/message_file.c
     ${CMAKE_SOURCE_DIR}/node/datadir/joined.c ${CMAKE_SOURCE_DIR}/node/cluster/rejoin.c)
 target_include_directories(fuzz_files PRIVATE ../unit/node/net)
 target_link_libraries(fuzz_files PRIVATE sr_config sr_net sr_encryption)

@@ -77,7 +77,9 @@ def check_alerts(metrics):
     assert len({name for name, _ in used}) > 5
     for name, labels in used:
         samples = re.findall(rf"^{name}(?:\{{(.*)\}})? ", metrics, re.MULTILINE)
-        assert samples, f"no metric {name}"
+        # These nodes have no standby, so that metric is declared, but has no sample.
+        is_declared = name == "strongroom_standby_lag_seconds" and f"# TYPE {name} " in metrics
+        assert samples or is_declared, f"no metric {name}"
         for label, how, values in re.findall(r'(\w+)(=~|!=|=)"([^"]*)"', labels):
             for value in values.split("|") if how == "=~" else [values]:
                 # These nodes have no revocation list.

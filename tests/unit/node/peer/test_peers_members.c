@@ -299,6 +299,7 @@ static void only_a_batched_member_waits_for_small_frames(void **state)
     static char large[100000];
     struct cluster cluster;
     cluster_open(&cluster);
+    cluster_run(&cluster, all_up, &cluster);
     struct sr_peers *peers = cluster.nodes[0].peers;
     cluster.members[2].is_batched = true;
     set_members(&cluster, 0, MEMBERS);
