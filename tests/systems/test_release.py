@@ -84,6 +84,8 @@ def test_arm64_under_qemu(tmp_path):
     sh(f"cp /usr/bin/qemu-aarch64-static {tmp_path}/usr/bin/; mv ld.so ld.arm64", cwd=runtime)
     (runtime / "ld.so").write_text('#!/bin/sh\nexec qemu-aarch64-static "${0%.so}.arm64" "$@"\n')
     (runtime / "ld.so").chmod(0o755)
+    # Each write starts an emulated process, so 100 of them would exceed the tour's timeout.
+    sh("sed -i s/^writes_per_phase=.*/writes_per_phase=10/ deploy/quickstart-tour.bash", cwd=system.home)
     assert "All checks passed" in system.run("deploy/quickstart tour")
 
 
