@@ -92,6 +92,13 @@ def test_every_document_is_in_the_navigation_and_the_search(site):
     assert_complete(documents, {entry["location"] for entry in index["docs"]}, 150)
 
 
+def test_the_links_of_the_packaged_documents_resolve(tmp_path):
+    run(ROOT / "deploy/packages/documents", tmp_path)
+    links = {(path, link) for path in tmp_path.rglob("*.md")
+             for link in re.findall(r'(?:\]\(|src=")([^)"#: ]+)[)"#]', path.read_text())}
+    assert len(links) > 300 and [(path, link) for path, link in links if not (path.parent / link).exists()] == []
+
+
 def test_the_paths_that_code_and_messages_name_exist():
     files = [path for folder in ("base", "client", "deploy", "node", "proto", "storage") for path in (ROOT / folder).rglob("*")
              if path.is_file()]
