@@ -7,7 +7,7 @@ from harness.fixtures import pytest_terminal_summary  # noqa: F401
 from harness.fixtures import shared  # noqa: F401
 
 # Files run in parallel, so those that take minutes start first.
-LONGEST = ("linearizability", "zones", "backup", "membership", "runbooks", "disk_full", "failures",
+LONGEST = ("linearizability", "chaos_all_features", "zones", "backup", "membership", "runbooks", "disk_full", "failures",
            "patroni", "go_client", "differential", "snapshot", "recover", "restore", "restore_test", "corruption", "mixed_levels",
            "leases", "pauses", "memory", "identity", "library_chaos", "python", "library_api", "library_failover")
 

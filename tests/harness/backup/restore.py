@@ -22,13 +22,13 @@ def listing(directory):
 class BackedUpCluster:
     """A cluster that backs up to a directory, and can be destroyed and restored."""
 
-    def __init__(self, path, size=3, standbys=0):
+    def __init__(self, path, size=3, standbys=0, **cluster_options):
         self.path = path
         self.target = path / "target"
         self.target.mkdir()
         self.url = f"file://{self.target}"
         self.key = path / "recovery.key"
-        self.cluster = Cluster(path, size, standbys=standbys)
+        self.cluster = Cluster(path, size, standbys=standbys, **cluster_options)
         public = path / "recovery.pub"
         made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
                               capture_output=True, text=True)

@@ -32,11 +32,12 @@ class RecordedLoad:
 
     def __init__(self, cluster, name="h", clients=16, keys=8, call_timeout_s=2.0, seed=0,
                  kinds=((GET, 38), (PUT, 24), (CAS, 24), (DELETE, 5), (LOCAL_GET, 9)),
-                 lie=False, prefixes=("",)):
+                 lie=False, prefixes=("",), pause_s=0):
         """lie: record serializable reads as linearizable, to provoke violations. prefixes: prepended to the key
-        names in rotation."""
+        names in rotation. pause_s: the time between the calls of a client."""
         self.history = History()
         self.lie = lie
+        self.pause_s = pause_s
         self.name = name
         self.prefixes = prefixes
         self.call_timeout_s = call_timeout_s
@@ -93,7 +94,7 @@ class RecordedLoad:
         # unresponsive node, and gaps in writes would be caused by the clients.
         wanders = number // len(stubs) % 2 == 1
         try:
-            while not self.stopping.is_set():
+            while not self.stopping.wait(self.pause_s):
                 if chooser.random() < 0.05:
                     at = chooser.randrange(len(stubs)) if wanders else home
                 if not self._call(f"c{number}", chooser, stubs[at], self.names[at]):

@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Injects the faults of kv/test_linearizability.py with audit, subjects, backups, and a standby all enabled.
+
+During the faults, an administrator erases subjects, rotates keys, and requests backups. At the end, the promoted
+standby and a restored backup must each have exactly the cluster's records. The environment variables of
+kv/test_linearizability.py apply, and a soak runs for all of STRONGROOM_CHAOS_MINUTES.
+"""
+
+import collections
+import concurrent.futures
+import contextlib
+import json
+import random
+import shutil
+import threading
+
+from harness import failover
+from harness.backup.restore import BackedUpCluster
+from harness.cluster import wait_for
+from harness.consistency import everything, wait_equal
+from harness.erasure.cluster import PATTERN, status
+from harness.faults.chaos import make_chaos_cluster  # noqa: F401
+from harness.faults.chaos import LONG_MINUTES, MINUTES, needs_network, run_chaos, shuffled_forever
+
+IS_LONG = MINUTES >= LONG_MINUTES
+SETTLE_TIMEOUT_S = 300
+
+
+class Administrator:
+    """Runs administrative commands at random nodes. A fault may fail any of them."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.chooser = random.Random()
+        self.succeeded = collections.Counter()
+        self.to_erase = []
+        self.erased = []
+        self.subjects = 0
+        self.tasks = [self.erase, self.back_up, self.rotate_data_key, self.rotate_backup_secret, self.rotate_master_key]
+
+    def run(self, *words):
+        node = self.chooser.choice(self.cluster.primary)
+        return self.cluster.strongroom(*words, "--timeout", "5", nodes=[node], check=False).returncode == 0
+
+    def erase(self):
+        """Erases a new subject, unless an erasure is still due. That of a failed command stays due."""
+        if not self.to_erase:
+            self.subjects += 1
+            self.to_erase.append(f"person/erased-{self.subjects}/")
+            self.run("put", self.to_erase[0] + "notes", "a diagnosis")
+        if not self.run("erase", self.to_erase[0], "--reason", "chaos", "--yes", "--wait", "10"):
+            return False
+        self.erased.append(self.to_erase.pop(0))
+        return True
+
+    def back_up(self):
+        return self.run("backup", "create", "--wait-timeout", "10")
+
+    def rotate_data_key(self):
+        return self.run("key", "rotate", "data", self.chooser.choice(self.cluster.nodes).name)
+
+    def rotate_backup_secret(self):
+        return self.run("key", "rotate", "backup")
+
+    def rotate_master_key(self):
+        """Alternates between two keys. Both stay in the file, because a fault can roll the keyring back."""
+        node = self.chooser.choice(self.cluster.nodes)
+        keys, new = node.master_key_path.read_text().splitlines(keepends=True), node.dir / "master.new"
+        if len(keys) == 1:
+            self.cluster.strongroom("key", "generate", "master", "--out", new)
+            keys.append(new.read_text())
+        new.touch(mode=0o600)
+        new.write_text("".join(reversed(keys)))
+        new.rename(node.master_key_path)
+        return self.run("key", "rewrap", node.name)
+
+    def work(self, stopping):
+        for task in shuffled_forever(self.chooser, self.tasks):
+            if stopping.wait(self.chooser.uniform(0, 15 if IS_LONG else 1)):
+                return
+            self.succeeded[task.__name__] += task()
+
+    @contextlib.contextmanager
+    def during(self, round_name):
+        """Works during the faults of a round. The next round erases the subject that this one's clients wrote."""
+        stopping = threading.Event()
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            working = pool.submit(self.work, stopping)
+            try:
+                yield
+            finally:
+                stopping.set()
+            working.result()
+        self.settle()
+        self.to_erase.append(f"person/{round_name}/")
+
+    def settle(self):
+        """Without faults, all erasures and key rotations must complete."""
+        for task in self.tasks:
+            while not self.succeeded[task.__name__] or (task == self.erase and self.to_erase):
+                self.succeeded[task.__name__] += wait_for(task, f"{task.__name__} to succeed", SETTLE_TIMEOUT_S)
+        wait_for(lambda: self.run("key", "wait", "--wait-timeout", "10"), "the old keys to be destroyed",
+                 SETTLE_TIMEOUT_S)
+        self.cluster.wait_ready()
+        for node in self.cluster.nodes:  # an erasure is complete only when every member has applied it
+            assert [key for key, *_ in records(node) if key.decode().startswith(tuple(self.erased))] == []
+
+
+def records(node):
+    return everything(node)[1]
+
+
+def create(directory, zones, **options):
+    deployment = BackedUpCluster(directory, standbys=1, zones=zones[:-1], **options)
+    cluster = deployment.cluster
+    cluster.deployment = deployment
+    cluster.nodes = cluster.secondary + cluster.primary  # the faults that replace a disk choose the last node
+    for node in cluster.nodes:
+        node.subjects = [PATTERN]
+    return cluster
+
+
+def check_backups(deployment):
+    """Checks every stored backup, and that no restore test found a corrupt one."""
+    deployment.wait_backed_up()
+    assert [node.name for node in deployment.nodes if "backup is not restorable" in node.log()] == []
+    return deployment.cluster.strongroom("backup", "verify", "--from", deployment.url, "--recovery-key", deployment.key).stdout
+
+
+@needs_network
+def test_all_features_under_faults(make_chaos_cluster, record_property):
+    cluster = make_chaos_cluster("abcx", audit=True, create=create)
+    deployment, (standby,), restored = cluster.deployment, cluster.secondary, cluster.primary[0]
+    wait_for(lambda: all(status(node).state.patterns for node in cluster.primary), "the pattern")
+    administrator = Administrator(cluster)
+    run_chaos(cluster, "all", MINUTES * 60 / (1 if IS_LONG else 3), record_property, administrator.during,
+              clients=8, pause_s=0.02)
+    record_property("figures", f"commands that succeeded: {json.dumps(administrator.succeeded)}")
+
+    print(check_backups(deployment))
+    wait_equal(cluster.nodes)
+    expected, cluster_id = records(standby), restored.stored_cluster_id()
+    failover.lose(cluster.primary)
+    failover.promote(cluster, "--i-know-they-are-gone")
+    wait_for(lambda: cluster.can_read(standby), "the promoted standby to serve")
+    assert records(standby) == expected
+
+    standby.kill()
+    shutil.rmtree(restored.data_dir)
+    cluster.nodes = [restored]
+    done = deployment.restore("--cluster", cluster_id)
+    assert done.returncode == 0, done.stderr
+    assert records(deployment.start()) == expected
