@@ -25,6 +25,8 @@
 
 /* A follower drops new entries while its apply backlog exceeds this multiple of the limits. */
 #define BACKLOG_FACTOR 4
+/* No log reaches this index. It keeps the indexes that follow a received one from wrapping. */
+#define INDEX_MAX ((uint64_t)INT64_MAX)
 
 void sr_core_reject_message(struct sr_core *core, const struct sr_core_peer *peer,
                             const char *reason)
@@ -53,6 +55,9 @@ static const char *check_append(const struct sr_core *core,
     }
     if ((message->prev_log_index == 0) != (term == 0)) {
         return "AppendEntries: previous index and previous term are inconsistent";
+    }
+    if (message->prev_log_index > INDEX_MAX) {
+        return "AppendEntries: invalid previous index";
     }
     if (message->n_entries > SR_INFLIGHT_ENTRIES_MAX) {
         return "AppendEntries: too many entries";
@@ -276,6 +281,10 @@ static void decode_append_result(struct sr_core *core, struct sr_core_peer *peer
     uint64_t term = raft_current_term(&core->raft);
     if (message->term == 0 || message->features > UINT16_MAX || message->capacity > UINT16_MAX) {
         sr_core_reject_message(core, peer, "AppendEntries result: invalid term or features");
+        return;
+    }
+    if (message->last_log_index > INDEX_MAX) {
+        sr_core_reject_message(core, peer, "AppendEntries result: invalid last index");
         return;
     }
     if (message->term == term && message->rejected != 0 &&

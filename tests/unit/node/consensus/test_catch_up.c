@@ -4,8 +4,8 @@
  * notified that they need a snapshot.
  */
 #include "base/log.h"
+#include "inject.h"
 #include "node/consensus/core/internal.h"
-#include "sim.h"
 #include "tests/unit/cmocka.h"
 
 static struct sim sim;
@@ -231,6 +231,35 @@ static void test_laggard_moves_on_while_the_log_is_read(void **state)
     sim_close(&sim);
 }
 
+/* The index after the acknowledged one must not wrap around, or the leader would read its log in a
+ * loop for as long as the follower stays silent. */
+static void test_forged_acknowledgment_does_not_keep_the_leader_reading(void **state)
+{
+    (void)state;
+    begin(0);
+    size_t leader = sim_leader(&sim);
+    size_t follower = (leader + 1) % 3;
+    write_some(leader, 10);
+    sim_crash(&sim, follower);
+    outrun(leader, follower, 300);
+    struct sr_err err;
+    assert_int_equal(sim_restart(&sim, follower, &err), SR_OK);
+    assert_true(sim_run(&sim, 5000, is_fetching));
+    struct sr_core *core = sim.nodes[leader].core;
+    Strongroom__AppendEntriesResult result = STRONGROOM__APPEND_ENTRIES_RESULT__INIT;
+    Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
+    result.term = raft_current_term(sr_core_raft(core));
+    result.last_log_index = UINT64_MAX;
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES_RESULT;
+    envelope.append_entries_result = &result;
+    uint64_t reads = core->next_ticket;
+    inject(&sim, follower, leader, &envelope, NULL, 0);
+    sim_run(&sim, 2000, NULL);
+    assert_in_range(core->next_ticket - reads, 0, 2);
+    assert_int_equal(sr_counter_read(&sim.nodes[leader].metrics.rejected_messages), 1);
+    sim_close(&sim);
+}
+
 static bool is_notified_or_caught_up(struct sim *of)
 {
     return of->nodes[of->watched].snapshot_from != 0 || sim_converged(of);
@@ -392,6 +421,7 @@ int main(void)
         cmocka_unit_test(test_catch_up_survives_faults),
         cmocka_unit_test(test_laggard_beyond_the_log_is_notified_once),
         cmocka_unit_test(test_laggard_moves_on_while_the_log_is_read),
+        cmocka_unit_test(test_forged_acknowledgment_does_not_keep_the_leader_reading),
         cmocka_unit_test(test_laggard_with_a_long_conflicting_tail_needs_a_snapshot),
         cmocka_unit_test(test_laggard_whose_snapshot_failed_is_notified_again),
         cmocka_unit_test(test_log_is_kept_by_bytes),

@@ -59,7 +59,7 @@ static void test_append_entries(void **state)
         {2, 0, 2, 3, &command, 1},         {2, 3, 3, 3, &command, 1},
         {2, 3, 2, 3, &without_term, 1},    {2, 3, 2, 3, &of_the_future, 1},
         {2, 3, 2, 3, &of_the_past, 1},     {2, 3, 2, 3, &without_type, 1},
-        {2, 3, 2, 3, &of_unknown_type, 1},
+        {2, 3, 2, 3, &of_unknown_type, 1}, {2, UINT64_MAX, 2, 3, &command, 1},
     };
     begin();
     for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++) {
