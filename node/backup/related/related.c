@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "base/log.h"
 #include "storage/backup/restore/subject_keys.h"
 #include "storage/state/backup/related.h"
@@ -61,13 +62,16 @@ static const Strongroom__BackupEntry *reliable_backup(const struct sr_related_ta
                : NULL;
 }
 
-static uint64_t oldest_backup_ms(const Strongroom__BackupCatalog *catalog, const char *target)
+/* @catalog must have a full backup at @target. */
+static const Strongroom__BackupEntry *oldest_backup(const Strongroom__BackupCatalog *catalog,
+                                                    const char *target)
 {
     size_t i = 0;
     while (i < catalog->n_entry && strcmp(catalog->entry[i]->target, target) != 0) {
         i++;
     }
-    return i < catalog->n_entry ? catalog->entry[i]->finished_ms : 0;
+    sr_check(i < catalog->n_entry);
+    return catalog->entry[i];
 }
 
 /* SR_EXISTS: the backups in @survey may have writes or audit entries that this cluster lacks. */
@@ -76,12 +80,12 @@ static int check_nothing_is_lost(const struct sr_related_task *task,
                                  const Strongroom__BackupRelated *related,
                                  const struct sr_related_survey *survey, struct sr_err *err)
 {
-    bool is_lost = false;
+    const Strongroom__BackupEntry *oldest = oldest_backup(catalog, task->config->name);
     if (survey->backups == 0 ||
         (related->forced_ms != 0 && survey->newest_ms <= related->forced_ms)) {
         return SR_OK;
     }
-    if (survey->newest_ms > oldest_backup_ms(catalog, related->target)) {
+    if (survey->newest_ms > oldest->finished_ms) {
         return sr_err_set(
             err, SR_EXISTS,
             "it has stored a backup after this cluster's first, so it may still be running");
@@ -91,8 +95,12 @@ static int check_nothing_is_lost(const struct sr_related_task *task,
             err, SR_EXISTS,
             "this cluster does not descend from it, and may lack writes in its backups");
     }
-    int status =
-        sr_backup_is_revision_lost(task->context->store, survey->newest_revision, &is_lost, err);
+    /* Every revision after this cluster's oldest backup is its own. After a restore with a small
+     * bump, such revisions can equal those of lost writes. */
+    bool is_lost = survey->newest_revision > oldest->revision;
+    int status = is_lost ? SR_OK
+                         : sr_backup_is_revision_lost(task->context->store, survey->newest_revision,
+                                                      &is_lost, err);
     return is_lost ? sr_err_set(
                          err, SR_EXISTS,
                          "its backups have writes that this cluster lacks, up to revision %" PRId64,

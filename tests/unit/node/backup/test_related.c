@@ -293,6 +293,21 @@ static void backups_with_other_writes_are_deleted_only_by_force(void **state)
     expect(world, false, 1, "may still be running");
 }
 
+/* After a restore that skips no revisions, new writes reuse those of the lost ones. */
+static void lost_writes_are_found_when_their_revisions_are_reused(void **state)
+{
+    struct world *world = *state;
+    relate(world, true);
+    int64_t restored = sr_store_revision(world->fixture.store);
+    write_keys(world, 10);
+    plant(world, SR_ARCHIVE_FULL, 1, restored, DAY);
+    assert_int_equal(adopt(world, OTHER, true, false), SR_API_NONE);
+    expect(world, true, 0, "");
+
+    plant(world, SR_ARCHIVE_FULL, 2, restored + 1, DAY);
+    expect(world, false, 1, "writes that this cluster lacks");
+}
+
 static void a_cluster_that_is_no_predecessor_is_adopted_only_by_force(void **state)
 {
     struct world *world = *state;
@@ -313,6 +328,7 @@ int main(void)
         TEST(a_removed_member_cannot_stop_the_cluster),
         TEST(adopted_backups_expire_and_retired_ones_are_deleted),
         TEST(backups_with_other_writes_are_deleted_only_by_force),
+        TEST(lost_writes_are_found_when_their_revisions_are_reused),
         TEST(a_cluster_that_is_no_predecessor_is_adopted_only_by_force),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
