@@ -24,6 +24,9 @@
 
 #define DELEGATED (COMPACTS | READS_AUDIT | ERASES)
 
+/* As both the key and the range end: all keys. */
+static const struct sr_bytes all_keys = {(const uint8_t *)"", 1};
+
 _Static_assert(SR_TOKEN_HASH_BYTES == SR_SESSION_TOKEN_BYTES, "both are SHA-256");
 
 const Strongroom__LoginPolicy *api_login_rules(const struct sr_api *api)
@@ -137,9 +140,7 @@ static bool accesses_keys(const ProtobufCMessage *message)
 /* The list of leases reveals something about all keys. */
 static bool permits_all(struct sr_access *access, const Strongroom__Caller *caller)
 {
-    static const uint8_t zero[] = {0};
-    return sr_access_permits(access, caller, SR_RIGHT_READ, (struct sr_bytes){zero, 1},
-                             (struct sr_bytes){zero, 1});
+    return sr_access_permits(access, caller, SR_RIGHT_READ, all_keys, all_keys);
 }
 
 static bool permits_keys(struct sr_access *access, const Strongroom__Caller *caller,
@@ -202,8 +203,12 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
     if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
         return error;
     }
-    return sr_access_has_role(api_access(api), caller.user, "export") ? SR_API_NONE
-                                                                      : SR_API_EXPORT_DENIED;
+    if (!sr_access_has_role(api_access(api), caller.user, "export")) {
+        return SR_API_EXPORT_DENIED;
+    }
+    return sr_access_needs_attribution(api_access(api), &caller, all_keys, all_keys)
+               ? SR_API_ATTRIBUTION_REQUIRED
+               : SR_API_NONE;
 }
 
 void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret)
@@ -241,15 +246,33 @@ static bool is_administrator(struct sr_api *api, const struct sr_call *call)
 /* Authorizes an ADMIN_ONLY call whose certificate has been accepted. */
 static enum sr_api_error authorize_admin(struct sr_api *api, const struct sr_call *call)
 {
-    static const struct sr_bytes zero = {(const uint8_t *)"", 1};
+    enum sr_api_error error =
+        api->env->administrator_count == 0 ? api_permits_root(api, call) : SR_API_NONE;
+    if (error == SR_API_NONE && (api_method_of(api, call->path)->flags & READS_ALL_KEYS) != 0) {
+        return api_permits(api, call, SR_RIGHT_READ, all_keys, all_keys);
+    }
+    return error;
+}
 
-    if (api->env->administrator_count == 0) {
-        return api_permits_root(api, call);
+/* Returns the subject that @message names; it is empty if there is none. */
+static ProtobufCBinaryData subject_of(const ProtobufCMessage *message)
+{
+    if (message->descriptor == &strongroom__v1__erase_request__descriptor) {
+        return ((const Strongroom__V1__EraseRequest *)message)->subject;
     }
-    if ((api_method_of(api, call->path)->flags & READS_ALL_KEYS) != 0) {
-        return api_permits(api, call, SR_RIGHT_READ, zero, zero); /* all keys */
+    if (message->descriptor == &strongroom__v1__erasure_query_request__descriptor) {
+        return ((const Strongroom__V1__ErasureQueryRequest *)message)->subject;
     }
-    return SR_API_NONE;
+    return (ProtobufCBinaryData){0};
+}
+
+/* A rule applies to calls about a subject whatever permits them, also to an administrator's. */
+static bool subject_needs_attribution(struct sr_api *api, const struct sr_call *call,
+                                      const ProtobufCMessage *message)
+{
+    Strongroom__Caller caller;
+    return subject_of(message).len > 0 && api_identify(api, call, &caller) == SR_API_NONE &&
+           sr_access_subject_needs_attribution(api_access(api), &caller, subject_of(message));
 }
 
 /* Whether a role of @caller permits a call with @flags that otherwise needs an administrator. */
@@ -257,11 +280,7 @@ static bool is_delegated(struct sr_api *api, const Strongroom__Caller *caller,
                          const ProtobufCMessage *message, unsigned flags)
 {
     if ((flags & ERASES) != 0) {
-        return sr_access_permits_erase(
-            api_access(api), caller,
-            message->descriptor == &strongroom__v1__erase_request__descriptor
-                ? ((const Strongroom__V1__EraseRequest *)message)->subject
-                : ((const Strongroom__V1__ErasureQueryRequest *)message)->subject);
+        return sr_access_permits_erase(api_access(api), caller, subject_of(message));
     }
     return sr_access_has_role(api_access(api), caller->user,
                               (flags & COMPACTS) != 0 ? SR_ROLE_COMPACT : SR_ROLE_AUDIT);
@@ -285,11 +304,6 @@ static enum sr_api_error authorize_delegated(struct sr_api *api, const struct sr
     enum sr_api_error error = api_identify(api, call, &caller);
     if (error == SR_API_NONE && is_delegated(api, &caller, message, flags)) {
         return SR_API_NONE;
-    }
-    caller.is_attributed = true;
-    if (error == SR_API_NONE && !api_is_listed_admin(api, call) &&
-        is_delegated(api, &caller, message, flags)) {
-        return SR_API_ATTRIBUTION_REQUIRED;
     }
     if (is_administrator(api, call)) {
         return authorize_admin(api, call);
@@ -317,11 +331,12 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
         sr_call_fail_api(call, SR_API_NOT_ADMINISTRATOR);
         return false;
     }
-    enum sr_api_error error = (flags & DELEGATED) != 0
-                                  ? authorize_delegated(api, call, message, flags)
-                              : (flags & ADMIN_ONLY) != 0 ? authorize_admin(api, call)
-                              : (flags & ROOT) != 0       ? api_permits_root(api, call)
-                                                          : api_permits_request(api, call, message);
+    enum sr_api_error error =
+        subject_needs_attribution(api, call, message) ? SR_API_ATTRIBUTION_REQUIRED
+        : (flags & DELEGATED) != 0  ? authorize_delegated(api, call, message, flags)
+        : (flags & ADMIN_ONLY) != 0 ? authorize_admin(api, call)
+        : (flags & ROOT) != 0       ? api_permits_root(api, call)
+                                    : api_permits_request(api, call, message);
     if (error != SR_API_NONE) {
         api_reject_after_catch_up(api, call, error);
     }

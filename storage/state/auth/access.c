@@ -362,22 +362,44 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
     }
 }
 
+/* Returns the RANGE_SETS sets of @user, or NULL if there is no such user. */
+static const struct sr_key_ranges *sets_of(struct sr_access *access, const char *user)
+{
+    bool found = false;
+    size_t at = sr_users_find(access->users, user, &found);
+    if (found && !access->rights[at].is_ready) {
+        join_ranges(access, access->users->users[at], &access->rights[at]);
+    }
+    return found ? access->rights[at].of : NULL;
+}
+
+static struct sr_key_range range_of(struct sr_bytes key, struct sr_bytes range_end)
+{
+    static const uint8_t first_key[] = {0};
+    key = key.size == 0 ? (struct sr_bytes){first_key, sizeof(first_key)} : key;
+    return sr_key_range_of(key, range_end, NULL);
+}
+
+static bool needs_attribution(const struct sr_key_ranges *sets, const Strongroom__Caller *caller,
+                              const struct sr_key_range *range)
+{
+    return !caller->is_attributed && sr_key_ranges_overlap(&sets[NEEDS_ATTRIBUTION], range);
+}
+
+bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
+                                 struct sr_bytes key, struct sr_bytes range_end)
+{
+    const struct sr_key_ranges *sets = sets_of(access, caller->user);
+    struct sr_key_range range = range_of(key, range_end);
+    return sets != NULL && needs_attribution(sets, caller, &range);
+}
+
 bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *caller,
                        enum sr_right right, struct sr_bytes key, struct sr_bytes range_end)
 {
-    static const uint8_t first_key[] = {0};
-    bool found = false;
-    size_t at = sr_users_find(access->users, caller->user, &found);
-    if (!found) {
-        return false;
-    }
-    if (!access->rights[at].is_ready) {
-        join_ranges(access, access->users->users[at], &access->rights[at]);
-    }
-    key = key.size == 0 ? (struct sr_bytes){first_key, sizeof(first_key)} : key;
-    struct sr_key_range range = sr_key_range_of(key, range_end, NULL);
-    const struct sr_key_ranges *sets = access->rights[at].of;
-    if (!caller->is_attributed && sr_key_ranges_overlap(&sets[NEEDS_ATTRIBUTION], &range)) {
+    const struct sr_key_ranges *sets = sets_of(access, caller->user);
+    struct sr_key_range range = range_of(key, range_end);
+    if (sets == NULL || needs_attribution(sets, caller, &range)) {
         return false;
     }
     return sr_key_ranges_contain(&sets[right], &range) ||

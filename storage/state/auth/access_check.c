@@ -83,16 +83,36 @@ bool sr_access_permits_txn(struct sr_access *access, const Strongroom__Caller *c
     return true;
 }
 
-bool sr_access_permits_erase(struct sr_access *access, const Strongroom__Caller *caller,
-                             ProtobufCBinaryData subject)
+/* Returns the range end of @subject, of the same size, which the caller frees. NULL: it is no
+ * subject. */
+static uint8_t *end_of(ProtobufCBinaryData subject)
 {
     if (subject.len == 0 || subject.data[subject.len - 1] != '/') {
-        return false;
+        return NULL;
     }
     uint8_t *end = sr_memdup(subject.data, subject.len);
     end[subject.len - 1]++;
-    bool permits = sr_access_permits(access, caller, SR_RIGHT_ERASE, bytes_of(subject),
-                                     (struct sr_bytes){end, subject.len});
+    return end;
+}
+
+bool sr_access_subject_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
+                                         ProtobufCBinaryData subject)
+{
+    uint8_t *end = end_of(subject);
+    bool is_needed =
+        end != NULL && sr_access_needs_attribution(access, caller, bytes_of(subject),
+                                                   (struct sr_bytes){end, subject.len});
+    sr_free(end);
+    return is_needed;
+}
+
+bool sr_access_permits_erase(struct sr_access *access, const Strongroom__Caller *caller,
+                             ProtobufCBinaryData subject)
+{
+    uint8_t *end = end_of(subject);
+    bool permits =
+        end != NULL && sr_access_permits(access, caller, SR_RIGHT_ERASE, bytes_of(subject),
+                                         (struct sr_bytes){end, subject.len});
     sr_free(end);
     return permits;
 }
@@ -131,6 +151,16 @@ static bool is_request(const Strongroom__ErasureChange *change)
            change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL;
 }
 
+/* Whether @command is a step of an erasure that a rule denies, even to an administrator. */
+static bool erases_without_attribution(struct sr_access *access, const Strongroom__Command *command)
+{
+    const Strongroom__ErasureChange *change = command->erasure;
+    return command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE &&
+           (is_request(change) ||
+            change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) &&
+           sr_access_subject_needs_attribution(access, command->user, change->erase->subject);
+}
+
 static bool is_for_clients(const Strongroom__Command *command)
 {
     return command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
@@ -163,6 +193,9 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
     }
     if (caller == NULL) {
         return is_for_clients(command) ? SR_API_USER_EMPTY : SR_API_NONE;
+    }
+    if (erases_without_attribution(access, command)) {
+        return SR_API_PERMISSION_DENIED;
     }
     if (caller->administrator && is_for_administrators(command)) {
         return SR_API_NONE;

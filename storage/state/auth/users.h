@@ -72,6 +72,13 @@ bool sr_access_is_root(const struct sr_access *access, const char *user);
  * it. */
 bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *caller,
                        enum sr_right right, struct sr_bytes key, struct sr_bytes range_end);
+/* Whether a rule of @caller requires attribution for any of these keys, and the call lacks it. For
+ * calls that an administrator may make without a permission on the keys. */
+bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
+                                 struct sr_bytes key, struct sr_bytes range_end);
+/* The same for the keys of @subject, which is a prefix. */
+bool sr_access_subject_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
+                                         ProtobufCBinaryData subject);
 /* Whether @caller may erase @subject, which is a prefix. */
 bool sr_access_permits_erase(struct sr_access *access, const Strongroom__Caller *caller,
                              ProtobufCBinaryData subject);

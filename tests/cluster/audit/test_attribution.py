@@ -109,6 +109,39 @@ def test_a_role_can_require_the_end_user(cluster, tmp_path):
     cluster.strongroom("lease", "revoke", lease)
 
 
+def test_administrators_need_the_end_user_too(cluster):
+    node = cluster.nodes[0]
+    stated = [("on-behalf-of", "dr-x"), ("purpose", "article-17")]
+    subject = field(1, "person/5/") + field(2, "article 17")
+    calls = [("strongroom.v1.Erasure/" + method, subject) for method in ("Erase", "Query", "Cancel")]
+    calls += [("etcdserverpb.Maintenance/" + method, b"") for method in ("Hash", "HashKV", "Snapshot")]
+
+    def call(path, request, metadata=None):
+        with node.channel(client="root") as channel:
+            try:
+                list(channel.unary_stream("/" + path)(request, metadata=metadata, timeout=WAIT_TIMEOUT_S))
+            except grpc.RpcError as error:
+                return error.details()
+        return ""
+
+    for line in ("role add export", "user grant-role root export", "role require-attribution export person/5/a"):
+        admin(cluster, line)
+    for administrators in ([], ["root"]):
+        node.stop()
+        node.administrators = administrators
+        node.write_config()
+        node.start()
+        wait_for(lambda: cluster.strongroom("put", "p", "1", check=False).returncode == 0, "the node")
+        assert [path for path, request in calls if "requires the metadata" not in call(path, request)] == []
+        assert [call(path, request, stated) for path, request in calls] == [""] * len(calls)
+    assert "requires the metadata" in call("strongroom.v1.Erasure/Confirm", subject)
+    assert call("strongroom.v1.Erasure/Query", field(1, "person/6/")) == ""
+    for words in (("erase", "person/5/", "--reason", "article 17", "--yes"),
+                  ("erase", "person/5/", "--reason", "wrong person", "--cancel")):
+        cluster.strongroom(*words, *STATED, client="root")
+    admin(cluster, "role delete export")
+
+
 def test_an_application_can_erase_the_subjects_of_its_role(cluster):
     def call(method, subject):
         with cluster.nodes[0].channel() as channel:

@@ -453,21 +453,26 @@ static void two_nodes_reach_the_same_state(void **state)
     fixture_close(&other);
 }
 
-static void root_needs_attribution_to_revoke_a_lease_with_guarded_keys(void **state)
+static Strongroom__Command *require_attribution(const char *role, const char *key)
 {
-    struct fixture *fixture = *state;
     Strongroom__Command *guard = auth(STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_RULE);
     AUTH_REQUEST(guard, role_rule, strongroom__v1__role_change_rule_request);
     AUTH_REQUEST(guard, role_rule->rule, strongroom__v1__rule);
-    guard->auth->role_rule->role = name_of("care");
+    guard->auth->role_rule->role = name_of(role);
     guard->auth->role_rule->rule->kind = STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION;
-    guard->auth->role_rule->rule->key = data_of("a");
+    guard->auth->role_rule->rule->key = data_of(key);
+    return guard;
+}
+
+static void root_needs_attribution_to_revoke_a_lease_with_guarded_keys(void **state)
+{
+    struct fixture *fixture = *state;
     configure(fixture);
     applied(fixture, as("root", grant(7, 60)));
     applied(fixture, as("root", grant(8, 60)));
     applied(fixture, as("root", under_lease(put_text("a", "guarded"), 7)));
     applied(fixture, as("root", under_lease(put_text("z", "not guarded"), 8)));
-    applied(fixture, as("root", guard));
+    applied(fixture, as("root", require_attribution("care", "a")));
     applied(fixture, as("root", grant_role("root", "care")));
 
     applied(fixture, as("root", revoke_lease(8)));
@@ -475,6 +480,35 @@ static void root_needs_attribution_to_revoke_a_lease_with_guarded_keys(void **st
     apply_fails(fixture, revocation, SR_API_PERMISSION_DENIED);
     revocation->user->is_attributed = true;
     applied(fixture, revocation);
+}
+
+/* The node that receives the call may not have applied the rule yet. */
+static void an_administrator_needs_attribution_to_erase_guarded_keys(void **state)
+{
+    static const Strongroom__ErasureChange__ChangeCase steps[] = {
+        STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE, STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL,
+        STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM};
+    struct fixture *fixture = *state;
+    Strongroom__ErasureErase erase = STRONGROOM__ERASURE_ERASE__INIT;
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    configure(fixture);
+    applied(fixture, as("root", require_attribution("care", "p/1/a")));
+    applied(fixture, as("root", grant_role("root", "care")));
+    for (size_t i = 0; i < 2 * sizeof(steps) / sizeof(steps[0]); i++) {
+        Strongroom__Command *command = as("root", command_new());
+        command->operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
+        command->erasure = &change;
+        command->user->administrator = i % 2 == 1;
+        change.change_case = steps[i / 2];
+        change.erase = &erase;
+        erase.subject = data_of("p/2/");
+        assert_int_equal(sr_access_authorize(access_of(fixture), command), SR_API_NONE);
+        erase.subject = data_of("p/1/");
+        assert_int_equal(sr_access_authorize(access_of(fixture), command),
+                         SR_API_PERMISSION_DENIED);
+        command->user->is_attributed = true;
+        assert_int_equal(sr_access_authorize(access_of(fixture), command), SR_API_NONE);
+    }
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, commands_setup, teardown)
@@ -500,6 +534,7 @@ int main(void)
         TEST(backups_have_users_but_no_sessions),
         TEST(two_nodes_reach_the_same_state),
         TEST(root_needs_attribution_to_revoke_a_lease_with_guarded_keys),
+        TEST(an_administrator_needs_attribution_to_erase_guarded_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
