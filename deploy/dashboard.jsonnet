@@ -44,6 +44,7 @@ local plots = [
   plot('Database size', 'bytes', gauge('db_size_bytes')),
   plot('Free disk space', 'bytes', gauge('disk_free_bytes')),
   plot('Backup lag', 's', 'max by (target) (%s)' % gauge('backup_lag_seconds'), 'target'),
+  plot('Standby lag', 's', 'max by (member) (%s)' % ofLeader('standby_lag_seconds')),
   plot('Client connections', 'short', gauge('client_connections')),
   plot('Watchers', 'short', gauge('watchers')),
   plot('Failed logins', 'ops', rate('logins_failed_total')),

@@ -11,7 +11,7 @@ import time
 import pytest
 
 from harness.alerts import ALERTS, promtool
-from harness.backup.local import BackupCluster
+from harness.backup.restore import BackedUpCluster
 from harness.cluster import ROOT, Pki
 from monitoring.sketch import sketch
 from monitoring.watching import Prometheus, light_load
@@ -22,7 +22,7 @@ PICTURES = os.environ.get("STRONGROOM_PICTURES")
 
 @pytest.fixture(scope="module")
 def guarded(tmp_path_factory):
-    cluster = BackupCluster(tmp_path_factory.mktemp("guarded")).cluster
+    cluster = BackedUpCluster(tmp_path_factory.mktemp("guarded"), standbys=1).cluster
     cluster.monitoring = Pki(cluster.dir / "monitoring")
     cluster.monitoring.client("app")
     for node in cluster.nodes:
