@@ -182,11 +182,12 @@ static bool is_before_start(const struct walk *walk, const uint8_t *page, size_t
 static int walk_entry(struct walk *walk, const struct node *node, struct sr_err *err)
 {
     struct sr_bytes value = {node->data, node->data_size};
+    unsigned kind = walk->tree == &walk->file->main ? NODE_TREE : 0;
     uint64_t pages = 0;
     int status;
 
     walk->entries++;
-    if ((node->flags & ~(NODE_BIG | NODE_TREE)) != 0 || node->key.size == 0) {
+    if ((node->flags & ~NODE_BIG) != kind || node->key.size == 0) {
         return sr_err_set(err, SR_CORRUPT, "invalid entry");
     }
     status = check_order(walk, node->key, false, err);

@@ -159,6 +159,19 @@ static void a_truncated_overflow_value_is_corrupt(void **state)
     assert_non_null(strstr(err.text, "the overflow value at page 5 is truncated"));
 }
 
+static void only_the_list_of_tables_has_tables(void **state)
+{
+    struct sr_err err = {0};
+    (void)state;
+    put_leaf(TABLE, "a", 1, NODE_TREE, 2, 2);
+    assert_int_equal(check(&err), SR_CORRUPT);
+    assert_non_null(strstr(err.text, "table idx: invalid entry"));
+    put_leaf(TABLE, "a", 1, 0, 2, 2);
+    put_leaf(TABLES, "idx", 3, 0, TREE_BYTES, TREE_BYTES);
+    assert_int_equal(check(&err), SR_CORRUPT);
+    assert_non_null(strstr(err.text, "table main: invalid entry"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -166,6 +179,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_free_list_entry_without_a_count_is_corrupt, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_truncated_overflow_value_is_corrupt, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_the_list_of_tables_has_tables, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
