@@ -41,7 +41,6 @@ nav:
           - Containers: docs/operations/containers.md
           - Kubernetes: docs/operations/kubernetes.md
           - Bootstrap: docs/operations/bootstrap.md
-          - CLI environment: docs/operations/environment.md
           - Monitoring: docs/operations/monitoring.md
       - Protect data:
           - Backups: docs/operations/backups.md
