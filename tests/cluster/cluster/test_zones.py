@@ -14,8 +14,7 @@ from harness.faults.network import Network
 from harness.linearizability.recorded import RecordedLoad
 
 ROUNDS = 3
-# The goal is 2 s on an idle machine; this bound allows for busy ones. The test prints its measurements, and
-# docs/testing.md has those of an idle machine.
+# The goal is 2 s on an idle machine; this bound allows for busy ones. The test prints its measurements.
 GAP_MAX_S = 10
 AFTER_S = 2
 
