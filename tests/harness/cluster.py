@@ -371,8 +371,11 @@ class Cluster:
                 return False
 
     def is_standby(self, node):
-        """Whether the running node is a standby, according to its own membership."""
-        return bool(node.region) and self.members([node])["members"].get(node.name, {}).get("role") == "standby"
+        """Whether the node is a standby, according to its own membership. False while it does not respond."""
+        if not node.region:
+            return False
+        members = json.loads(self.strongroom("status", "--json", nodes=[node], check=False).stdout or "{}").get("members", [])
+        return any(member["name"] == node.name and member.get("role") == "standby" for member in members)
 
     def wait_ready(self):
         """Waits until every running node knows the leader and, unless it is a standby, serves linearizable reads."""

@@ -456,10 +456,10 @@ def leave_behind(cluster, chooser):
     node = follower_of(cluster, chooser)
     node.kill()
     with leader_of(cluster).channel() as channel:
-        stub = rpc_pb2_grpc.KVStub(channel)
+        put = rpc_pb2_grpc.KVStub(channel).Put
         for i in range(FILLER_VALUES):
-            stub.Put(rpc_pb2.PutRequest(key=f"filler/{i}".encode(),
-                                        value=chooser.randbytes(FILLER_BYTES)), timeout=30)
+            request = rpc_pb2.PutRequest(key=f"filler/{i}".encode(), value=chooser.randbytes(FILLER_BYTES))
+            wait_for(lambda: put.future(request, timeout=30).exception() is None, "a filler value to be written")
     return f"{node.name} killed and left behind", node.start
 
 
