@@ -115,8 +115,10 @@ static int step_in_lmdb(struct sr_events *events, struct sr_work *work, struct s
         return SR_AGAIN;
     }
     status = sr_event_decrypt(reader, &event, err);
-    events->version = event.version;
-    events->value = (struct sr_bytes){reader->plain.data, event.version.value_size};
+    if (status == SR_OK) {
+        events->version = event.version;
+        events->value = (struct sr_bytes){reader->plain.data, event.version.value_size};
+    }
     return status;
 }
 

@@ -178,8 +178,9 @@ int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bou
     sr_view_close(view);
     if (status != SR_OK) {
         sr_incremental_reader_close(reader);
-        return sr_err_prefix(err, "read incremental backup since revision %lld",
-                             (long long)bounds.since);
+        status = sr_err_prefix(err, "read incremental backup since revision %lld",
+                               (long long)bounds.since);
+        return status == SR_CORRUPT || status == SR_IO ? sr_store_fail(store, err) : status;
     }
     select_markers(reader, markers, marker_count, time_ms);
     reader->position.revision = info->since + 1;

@@ -147,7 +147,8 @@ static int reader_open(struct sr_store *store, uint64_t cluster_id, bool is_back
     sr_view_close(view);
     if (status != SR_OK) {
         sr_snapshot_reader_close(reader);
-        return sr_err_prefix(err, "start snapshot");
+        status = sr_err_prefix(err, "start snapshot");
+        return status == SR_CORRUPT || status == SR_IO ? sr_store_fail(store, err) : status;
     }
     *ret = reader;
     return SR_OK;
