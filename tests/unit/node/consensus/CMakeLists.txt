@@ -11,6 +11,7 @@ strongroom_test(consensus_decode test_decode.c consensus_sim)
 strongroom_test(consensus_members test_members.c consensus_sim)
 strongroom_test(consensus_standbys test_standbys.c consensus_sim)
 strongroom_test(consensus_components test_components.c consensus_sim)
+strongroom_test(consensus_writer test_writer.c sr_consensus raftlog_fixture)
 strongroom_test(consensus test_consensus.c sr_consensus sr_archive test_pki)
 # The applier runs over a fake store, so that only its threads are tested.
 add_executable(test_consensus_applier test_applier.c ${CMAKE_SOURCE_DIR}/node/consensus/applier.c

@@ -90,6 +90,38 @@ static void test_laggard_catches_up_when_the_leader_has_descriptors_again(void *
     finish();
 }
 
+static bool has_fetch(struct sim *unused)
+{
+    (void)unused;
+    struct sr_msg *first = sim.nodes[sim.watched].tasks;
+    return first != NULL && sr_container(first, struct sr_core_task, msg)->kind == SR_CORE_FETCH;
+}
+
+/* A leader that kept running could never bring the follower up to date. */
+static void test_a_leader_that_cannot_read_its_log_stops(void **state)
+{
+    (void)state;
+    begin(UINT64_MAX / 2);
+    sim.watched = sim_leader(&sim);
+    struct sim_node *leader = &sim.nodes[sim.watched];
+    size_t follower = (sim.watched + 1) % 3;
+    sim_crash(&sim, follower);
+    outrun(sim.watched, follower, 300);
+    struct sr_err err;
+    assert_int_equal(sim_restart(&sim, follower, &err), SR_OK);
+    assert_true(sim_run(&sim, 20000, has_fetch));
+
+    struct sr_core_task *task = sr_container(leader->tasks, struct sr_core_task, msg);
+    leader->tasks = task->msg.next;
+    leader->tasks_end = leader->tasks == NULL ? &leader->tasks : leader->tasks_end;
+    task->status = sr_err_set(&task->err, SR_CORRUPT, "injected error");
+    sr_core_task_done(leader->core, task);
+    assert_true(leader->failed);
+    assert_int_equal(leader->failure.status, SR_CORRUPT);
+    sim_crash(&sim, sim.watched);
+    finish();
+}
+
 /* The backlog exceeds one batch and libraft's window, while writes continue. */
 static void test_laggard_catches_up_under_load(void **state)
 {
@@ -416,6 +448,7 @@ int main(void)
         cmocka_unit_test(test_laggard_catches_up_from_disk),
         cmocka_unit_test(test_laggard_catches_up_when_the_leader_has_descriptors_again),
         cmocka_unit_test(test_log_is_bounded_by_entries),
+        cmocka_unit_test(test_a_leader_that_cannot_read_its_log_stops),
         cmocka_unit_test(test_laggard_catches_up_under_load),
         cmocka_unit_test(test_laggard_with_a_conflicting_tail),
         cmocka_unit_test(test_catch_up_survives_faults),

@@ -195,6 +195,23 @@ static void test_bootstrap_that_was_interrupted(void **state)
     expect_start(SR_OK, "");
 }
 
+static void test_start_rejects_an_entry_of_an_unknown_type(void **state)
+{
+    (void)state;
+    begin();
+    struct sim_disk *disk = &sim.nodes[0].disk;
+    disk->entries[disk->count - 1].type = RAFT_CHANGE + 1;
+    expect_start(SR_FORMAT, "type 4 is unknown");
+}
+
+static void test_start_rejects_a_gap_after_the_metadata(void **state)
+{
+    (void)state;
+    begin();
+    sim.nodes[0].disk.first += 1000;
+    expect_start(SR_CORRUPT, "not contiguous with its snapshot metadata");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -209,6 +226,8 @@ int main(void)
         cmocka_unit_test(test_start_rejects_entries_of_later_terms_than_the_vote),
         cmocka_unit_test(test_start_rejects_corrupt_metadata),
         cmocka_unit_test(test_bootstrap_that_was_interrupted),
+        cmocka_unit_test(test_start_rejects_an_entry_of_an_unknown_type),
+        cmocka_unit_test(test_start_rejects_a_gap_after_the_metadata),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -254,6 +254,48 @@ static void test_backlog_of_a_follower(void **state)
     expect_rejected(0);
 }
 
+static void test_too_many_entries(void **state)
+{
+    (void)state;
+    enum { COUNT = SR_INFLIGHT_ENTRIES_MAX + 1 };
+    static Strongroom__Entry *entries[COUNT];
+    Strongroom__Entry entry = STRONGROOM__ENTRY__INIT;
+    entry.term = 2;
+    entry.type = RAFT_BARRIER;
+    for (size_t i = 0; i < COUNT; i++) {
+        entries[i] = &entry;
+    }
+    Strongroom__AppendEntries append = STRONGROOM__APPEND_ENTRIES__INIT;
+    append.term = append.prev_log_term = 2;
+    append.prev_log_index = 3;
+    append.entries = entries;
+    append.n_entries = COUNT;
+    begin();
+    give(STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES, &append);
+    expect_rejected(1);
+}
+
+static void test_rollback_checks(void **state)
+{
+    (void)state;
+    static uint64_t voters[SR_CORE_VOTERS_MAX + 1];
+    Strongroom__RollbackCheck bad[4];
+    for (size_t i = 0; i < 4; i++) {
+        strongroom__rollback_check__init(&bad[i]);
+        bad[i].term = 2;
+    }
+    bad[0].term += SR_TERM_JUMP_MAX + 1;
+    bad[1].stored_term = bad[0].term;
+    bad[2].last_term = 3;
+    bad[3].voters = voters;
+    bad[3].n_voters = SR_CORE_VOTERS_MAX + 1;
+    begin();
+    for (size_t i = 0; i < 4; i++) {
+        give(STRONGROOM__ENVELOPE__MESSAGE_ROLLBACK_CHECK, &bad[i]);
+    }
+    expect_rejected(4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -265,6 +307,8 @@ int main(void)
         cmocka_unit_test(test_forwards),
         cmocka_unit_test(test_nonmembers_are_ignored),
         cmocka_unit_test(test_backlog_of_a_follower),
+        cmocka_unit_test(test_too_many_entries),
+        cmocka_unit_test(test_rollback_checks),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -39,13 +39,18 @@ const char *fault_function(void)
     return failed_function;
 }
 
-enum access { READS, WRITES };
+enum access { READS, DECRYPTS, WRITES };
+
+static bool applies_to(enum fault fault, enum access access)
+{
+    return fault == FAULT_DISK || access == (fault == FAULT_READ ? READS : WRITES);
+}
 
 /* Returns whether this call must fail, and then sets errno. */
 static bool fails(enum access access, const char *function)
 {
     enum fault fault = armed;
-    if (fault == 0 || (fault != FAULT_DISK && access == READS) || --calls_left != 0) {
+    if (fault == 0 || !applies_to(fault, access) || --calls_left != 0) {
         return false;
     }
     failed_function = function;
@@ -76,7 +81,7 @@ WRAP(READS, int, mdb_cursor_get, (MDB_cursor *cursor, MDB_val *key, MDB_val *dat
      (cursor, key, data, op), errno)
 WRAP(READS, int64_t, sr_file_pread, (int fd, void *data, size_t size, uint64_t offset),
      (fd, data, size, offset), -errno)
-WRAP(READS, int, sr_aead_decrypt,
+WRAP(DECRYPTS, int, sr_aead_decrypt,
      (struct sr_aead *aead, uint32_t domain, uint64_t counter, const void *aad, size_t aad_size,
       const uint8_t *ciphertext, size_t size, uint8_t *out, struct sr_err *err),
      (aead, domain, counter, aad, aad_size, ciphertext, size, out, err),

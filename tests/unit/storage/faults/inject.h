@@ -11,6 +11,7 @@
 
 enum fault {
     FAULT_DISK = 1, /* a read, write, or sync fails with EIO, or data fails authentication */
+    FAULT_READ,     /* a read fails with EIO */
     FAULT_WRITE,    /* a write or sync fails with EIO */
     FAULT_FULL      /* a write or sync fails with ENOSPC */
 };

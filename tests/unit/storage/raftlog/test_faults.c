@@ -360,6 +360,50 @@ static void an_almost_full_disk_gets_a_small_segment(void **state)
     sr_raftlog_close(log);
 }
 
+/* The group needs two frames, and the second finds no space. The first must not be written again,
+ * nor the truncation that precedes it. */
+static void the_rest_of_a_large_group_stays_queued(void **state)
+{
+    (void)state;
+    static struct fx_model model = {.first = 1, .term = 1};
+    struct faulty faulty = {.nth = UINT32_MAX, .failures = 1, .error = ENOSPC, .torn = true};
+    struct sr_raftlog_disk disk = disk_of(&faulty);
+    struct sr_raftlog_state found;
+    struct sr_raftlog_entry entry;
+    struct sr_buf scratch = {0};
+    struct sr_raftlog *log = NULL;
+    char why[128] = "";
+
+    start_empty();
+    assert_int_equal(fx_open(&disk, (size_t)8 << 20, &log, &found, &err), SR_OK);
+    assert_int_equal(sr_raftlog_set_vote(log, 1, 0, &err), SR_OK);
+    fx_append(log, &model, 10);
+    fx_append(log, &model, 20);
+    assert_int_equal(sr_raftlog_sync(log, &err), SR_OK);
+    fx_truncate(log, &model, 2);
+    fx_append(log, &model, (size_t)3 << 20);
+    fx_append(log, &model, (size_t)2 << 20);
+    fx_append(log, &model, 40);
+    fx_append(log, &model, 50);
+    faulty.only_writes = true;
+    faulty.nth = faulty.calls + 2;
+    assert_int_equal(sr_raftlog_sync(log, &err), SR_NO_SPACE);
+    assert_int_equal(sr_raftlog_read(log, 2, &scratch, &entry, &err), SR_OK);
+    assert_int_equal(entry.data.size, (size_t)3 << 20);
+    assert_int_equal(sr_raftlog_read(log, 3, &scratch, &entry, &err), SR_NOT_FOUND);
+
+    fx_truncate(log, &model, 5);
+    fx_append(log, &model, 60);
+    assert_int_equal(sr_raftlog_sync(log, &err), SR_OK);
+    sr_raftlog_close(log);
+    assert_int_equal(fx_open(&fx_disk_fast, SEGMENT_BYTES, &log, &found, &err), SR_OK);
+    if (!fx_matches(log, &found, &model, why)) {
+        fail_msg("%s", why);
+    }
+    sr_raftlog_close(log);
+    sr_buf_close(&scratch);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -368,6 +412,7 @@ int main(void)
         cmocka_unit_test(a_full_disk_at_sync_is_final),
         cmocka_unit_test(a_smaller_group_follows_one_without_space),
         cmocka_unit_test(an_almost_full_disk_gets_a_small_segment),
+        cmocka_unit_test(the_rest_of_a_large_group_stays_queued),
     };
     return cmocka_run_group_tests(tests, fx_set_up, fx_tear_down);
 }
