@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs and controls a cluster of real strongroomd processes on this machine."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -329,6 +330,10 @@ class Cluster:
 
     def close(self):
         for node in self.nodes:
+            if node.process is not None and os.environ.get("STRONGROOM_COVERAGE"):
+                node.process.terminate()  # a node writes its line counters only when it exits by itself
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    node.process.wait(timeout=10)
             if node.process is not None:
                 node.kill()
 
