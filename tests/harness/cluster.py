@@ -285,6 +285,7 @@ class Cluster:
         self.pki = Pki(self.dir / "pki")
         self.pki.client("app")
         self.caller = "app"  # the client certificate that channels and etcdctl use
+        self.moved_audit_options = []  # let `audit search` read the entries that moved to a backup target
         self.nodes = []
         for i, zone in enumerate(zones or "abcdefghi"[:size]):
             self.nodes.append(Node(self, f"n{i + 1}", zone, "primary" if standbys else None))

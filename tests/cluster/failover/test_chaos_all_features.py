@@ -114,6 +114,7 @@ def create(directory, zones, **options):
     deployment = BackedUpCluster(directory, standbys=1, zones=zones[:-1], **options)
     cluster = deployment.cluster
     cluster.deployment = deployment
+    cluster.moved_audit_options = ["--from", deployment.url, "--recovery-key", deployment.key]
     cluster.nodes = cluster.secondary + cluster.primary  # the faults that replace a disk choose the last node
     for node in cluster.nodes:
         node.subjects = [PATTERN]

@@ -135,7 +135,7 @@ def check_audit(cluster, load, record_property):
     """Checks that one node has the expected audit entries for the calls, and that all nodes have the same chain."""
     ops, started = load.history.ops, time.monotonic()
     entries = [entry for prefix in load.prefixes
-               for entry in audited.search(cluster, "--prefix", f"{prefix}{load.name}/")
+               for entry in audited.search(cluster, "--prefix", f"{prefix}{load.name}/", *cluster.moved_audit_options)
                if "key" in entry["keys"][0]]  # skips the full read of wait_equal(), whose start key is not text
     if wrong := expected.faults_of(ops, entries, audited.READS):
         path = keep(load.name, ops)
