@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "node/config/backup.h"
 #include "storage/encryption/archive_key.h"
 
@@ -134,6 +135,7 @@ static int resolve_target(const struct source *source, const struct sr_config *c
                           source->target);
     }
     if (found != NULL) {
+        sr_check(config != NULL);
         *ret = sr_config_target_of(config->backup, found);
         /* This setting limits where archives are written, not where they are read. */
         ret->allowed_regions = NULL;

@@ -50,20 +50,20 @@ static bool make_paths(const struct command_context *ctx, const char *stem, cons
            snprintf(paths->ca_key, PATH_BYTES_MAX, "%s/ca.key", dir) < PATH_BYTES_MAX;
 }
 
-static int create(struct command_context *ctx, struct sr_certificate_request *request)
+static int create(struct command_context *ctx, struct sr_certificate_request request)
 {
-    bool is_ca = request->kind == SR_CERTIFICATE_CA;
+    bool is_ca = request.kind == SR_CERTIFICATE_CA;
     struct paths paths;
-    request->common_name = is_ca ? "Strongroom CA" : ctx->args[0];
-    request->days = (unsigned)option_number(ctx, "--days", is_ca ? CA_DAYS : LEAF_DAYS);
-    if (strcmp(request->common_name, "ca") == 0) {
+    request.common_name = is_ca ? "Strongroom CA" : ctx->args[0];
+    request.days = (unsigned)option_number(ctx, "--days", is_ca ? CA_DAYS : LEAF_DAYS);
+    if (strcmp(request.common_name, "ca") == 0) {
         return reject(ctx, "ca", "this name is reserved for the CA");
     }
-    if (!make_paths(ctx, is_ca ? "ca" : request->common_name, "crt", &paths, request)) {
+    if (!make_paths(ctx, is_ca ? "ca" : request.common_name, "crt", &paths, &request)) {
         return reject(ctx, "--dir", "too long");
     }
     mkdir(option_text(ctx, "--dir", ""), 0700); /* it may exist; otherwise the next step fails */
-    if (sr_certificate_make(request, paths.file, paths.key, &ctx->err) != SR_OK) {
+    if (sr_certificate_make(&request, paths.file, paths.key, &ctx->err) != SR_OK) {
         return output_failure(ctx->command, EXIT_FAILED, NULL, "%s", ctx->err.text);
     }
     output_result(json_pack("{ssss}", "certificate", paths.file, "key", paths.key), "%s\n%s\n",
@@ -73,7 +73,7 @@ static int create(struct command_context *ctx, struct sr_certificate_request *re
 
 static int create_ca(struct command_context *ctx)
 {
-    return create(ctx, &(struct sr_certificate_request){.kind = SR_CERTIFICATE_CA});
+    return create(ctx, (struct sr_certificate_request){.kind = SR_CERTIFICATE_CA});
 }
 
 static int create_node(struct command_context *ctx)
@@ -93,13 +93,13 @@ static int create_node(struct command_context *ctx)
     while ((value = option_at(ctx, "--ip", request.address_count)) != NULL) {
         request.addresses[request.address_count++] = value;
     }
-    return create(ctx, &request);
+    return create(ctx, request);
 }
 
 static int create_client(struct command_context *ctx)
 {
     return consists_of(ctx->args[0], LOWER UPPER DIGITS "-._@", 64)
-               ? create(ctx, &(struct sr_certificate_request){.kind = SR_CERTIFICATE_CLIENT})
+               ? create(ctx, (struct sr_certificate_request){.kind = SR_CERTIFICATE_CLIENT})
                : reject(ctx, ctx->args[0],
                         "a client name must have 1 to 64 letters, digits, and -._@");
 }
