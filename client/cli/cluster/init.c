@@ -117,9 +117,10 @@ static void print_commands(const struct plan *plan)
                               json_sprintf("ssh root@%s sh install.sh %s", node->host, node->name));
     }
     json_array_append_new(
-        lines, json_sprintf("strongroom status --endpoints %s:2379 --cacert %s/operator/ca.crt "
-                            "--cert %s/operator/root.crt --key %s/operator/root.key",
-                            plan->nodes[0].url_host, out, out, out));
+        lines,
+        json_sprintf("strongroom member wait %s --endpoints %s:2379 --cacert %s/operator/ca.crt "
+                     "--cert %s/operator/root.crt --key %s/operator/root.key",
+                     plan->nodes[0].name, plan->nodes[0].url_host, out, out, out));
     for (size_t i = 0; !output_is_json() && i < json_array_size(lines); i++) {
         puts(json_string_value(json_array_get(lines, i)));
     }
