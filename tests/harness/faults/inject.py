@@ -174,8 +174,9 @@ def lose_disk(cluster, chooser):
                                             nodes=others, check=False).returncode == 0,
                  "the node to be rebuilt")
         node.start()
-        wait_for(lambda: cluster.strongroom("member", "wait", node.name, nodes=others,
-                                            check=False).returncode == 0, "the node to become a voter")
+        wait_for(lambda: cluster.strongroom("member", "wait", node.name, "--wait-timeout", "10", nodes=others,
+                                            check=False).returncode == 0,
+                 "the node to become a voter", 600)  # a snapshot yields the CPU to all other work
     return f"disk of {node.name} lost, {what}", heal
 
 
