@@ -379,7 +379,8 @@ def test_change_ca_and_revoke(site):
 
     revoke, copy, reload = blocks("revoke")
     as_lost = "strongroom status --cert $LOST --key $PKI/lost.key"
-    first.run(f"strongroom cert create-client lost --dir $PKI; {as_lost}; {revoke}", **common)
+    first.run(f"strongroom user add lost --no-password; strongroom cert create-client lost --dir $PKI; {as_lost}\n{revoke}",
+              **common)
     on_nodes(rf"{copy}; sed -i '\|tls/ca.crt|a\    crl: {tls}/ca.crl' {CONFIG}")
     first.run(f"{reload}; strongroom status; ! {as_lost}", **common)
 
