@@ -61,7 +61,7 @@ def test_clients_and_prometheus_use_the_name_of_the_service(kube):
     scrape = (f"curl -fsS --connect-to ::{addresses(kube).pop()}: --cacert records/operator/ca.crt "
               "https://records.strongroom.svc:2381/metrics --cert records/operator/{0}.crt --key records/operator/{0}.key")
     assert "strongroom_has_leader 1" in kube.run(scrape.format("monitoring/client"))
-    assert "403" in kube.run_failing(scrape.format("root"))
+    assert "unknown ca" in kube.run_failing(scrape.format("root"))  # the admin port has its own CA
 
 
 def test_a_killed_node_comes_back(kube):
