@@ -133,7 +133,7 @@ static int read_segment(struct sr_store *store, uint64_t until, struct move *mov
     move->span = (struct sr_audit_span){cursor.span.base, cursor.at};
     sr_audit_cursor_close(&cursor);
     sr_view_close(view);
-    return sr_audit_fail_if_corrupt(store, status, err);
+    return sr_store_fail_if_corrupt(store, status, err);
 }
 
 /* Upload the segment to the target at @index. Then download it, and verify and decrypt it. */

@@ -228,6 +228,11 @@ int sr_store_fail(struct sr_store *store, const struct sr_err *err)
     return err->status;
 }
 
+int sr_store_fail_if_corrupt(struct sr_store *store, int status, const struct sr_err *err)
+{
+    return status == SR_CORRUPT || status == SR_IO ? sr_store_fail(store, err) : status;
+}
+
 int sr_store_failure(const struct sr_store *store, struct sr_err *err)
 {
     int status;

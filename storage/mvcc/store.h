@@ -153,6 +153,8 @@ void sr_store_set_audit_budget(struct sr_store *store, uint64_t bytes);
 bool sr_store_audit_is_over_budget(const struct sr_store *store);
 /* SR_OK, or the error that the store has failed with. Its text goes to @err. */
 int sr_store_failure(const struct sr_store *store, struct sr_err *err);
+/* Any thread: fails @store with @err if @status is SR_CORRUPT or SR_IO. Returns @status. */
+int sr_store_fail_if_corrupt(struct sr_store *store, int status, const struct sr_err *err);
 /* The state hash: a SHA-256 chain over all events since the cluster began. At the same revision and
  * applied index it is the same on all nodes. */
 void sr_store_state_hash(struct sr_store *store, uint8_t ret_hash[32], int64_t *ret_revision,

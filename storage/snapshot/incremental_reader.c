@@ -180,7 +180,7 @@ int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bou
         sr_incremental_reader_close(reader);
         status = sr_err_prefix(err, "read incremental backup since revision %lld",
                                (long long)bounds.since);
-        return status == SR_CORRUPT || status == SR_IO ? sr_store_fail(store, err) : status;
+        return sr_store_fail_if_corrupt(store, status, err);
     }
     select_markers(reader, markers, marker_count, time_ms);
     reader->position.revision = info->since + 1;

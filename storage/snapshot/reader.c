@@ -148,7 +148,7 @@ static int reader_open(struct sr_store *store, uint64_t cluster_id, bool is_back
     if (status != SR_OK) {
         sr_snapshot_reader_close(reader);
         status = sr_err_prefix(err, "start snapshot");
-        return status == SR_CORRUPT || status == SR_IO ? sr_store_fail(store, err) : status;
+        return sr_store_fail_if_corrupt(store, status, err);
     }
     *ret = reader;
     return SR_OK;

@@ -51,7 +51,7 @@ static void handle_audit_read(struct sr_api *api, struct sr_call *call, Protobuf
     int status = sr_view_open(store, &view, &err);
     if (status == SR_OK) {
         status =
-            sr_audit_fail_if_corrupt(store, sr_audit_read(view, NULL, &after, &blocks, &err), &err);
+            sr_store_fail_if_corrupt(store, sr_audit_read(view, NULL, &after, &blocks, &err), &err);
     }
     sr_view_close(view);
     if (status == SR_OK && !sr_call_reserve(call, blocks.size)) {

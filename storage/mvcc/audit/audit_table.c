@@ -265,8 +265,3 @@ int sr_audit_read(struct sr_view *view, const struct sr_audit_span *span, uint64
     sr_audit_cursor_close(&cursor);
     return status;
 }
-
-int sr_audit_fail_if_corrupt(struct sr_store *store, int status, const struct sr_err *err)
-{
-    return status == SR_CORRUPT || status == SR_IO ? sr_store_fail(store, err) : status;
-}

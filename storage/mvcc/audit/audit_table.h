@@ -60,7 +60,4 @@ int sr_audit_next(struct sr_audit_cursor *cursor, struct sr_audit_block *ret, st
 int sr_audit_read(struct sr_view *view, const struct sr_audit_span *span, uint64_t *after,
                   struct sr_buf *out, struct sr_err *err);
 
-/* Fails @store if @status, from a function above, indicates corruption. Returns @status. */
-int sr_audit_fail_if_corrupt(struct sr_store *store, int status, const struct sr_err *err);
-
 #endif

@@ -95,7 +95,7 @@ int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_
         status = sign_checkpoint(store, &builder, out, err);
     }
     sr_audit_state_free(record);
-    return sr_audit_fail_if_corrupt(store, status, err);
+    return sr_store_fail_if_corrupt(store, status, err);
 }
 
 /* ---- Prune records ---- */
@@ -186,5 +186,5 @@ int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t
                                  : status;
     }
     sr_backup_secret_free(secret);
-    return sr_audit_fail_if_corrupt(store, status, err);
+    return sr_store_fail_if_corrupt(store, status, err);
 }

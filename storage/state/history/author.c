@@ -107,5 +107,5 @@ int sr_author_pack(struct sr_view *view, int64_t revision, struct sr_work *work,
         return SR_OK; /* the other two: the entries are being pruned */
     }
     *err = local;
-    return sr_audit_fail_if_corrupt(view->store, status, err);
+    return sr_store_fail_if_corrupt(view->store, status, err);
 }

@@ -114,7 +114,7 @@ static int read_lease(struct sr_view *view, struct sr_buf *out, struct sr_err *e
 static int read_audit(struct sr_view *view, struct sr_buf *out, struct sr_err *err)
 {
     uint64_t after = view->state.audit.head.number - 5;
-    return sr_audit_fail_if_corrupt(view->store, sr_audit_read(view, NULL, &after, out, err), err);
+    return sr_store_fail_if_corrupt(view->store, sr_audit_read(view, NULL, &after, out, err), err);
 }
 
 static int read_prune_record(struct sr_store *store, struct sr_buf *out, struct sr_err *err)
