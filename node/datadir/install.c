@@ -16,15 +16,11 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/log.h"
 #include "node/consensus/core/log_start.h"
-
-/* An incomplete snapshot is deleted if it has not been modified for this long. */
-#define STALE_S ((time_t)24 * 3600)
 
 struct paths {
     char database[PATH_MAX]; /* of the current state */
@@ -300,21 +296,6 @@ static int install(struct installation *installation, struct sr_err *err)
                         : activate(installation, staged, err);
 }
 
-/* Remove what was staged long ago and never completed. */
-static int clean_stale(const struct sr_datadir *dir, const struct paths *paths, struct sr_err *err)
-{
-    char path[PATH_MAX];
-    struct stat info;
-    int status = join_path(path, paths->staged, "data.mdb", err);
-    if (status != SR_OK || !exists(paths->incoming)) {
-        return status;
-    }
-    if (stat(path, &info) == 0 && time(NULL) - info.st_mtime < STALE_S) {
-        return SR_OK; /* the receiver will resume it */
-    }
-    return discard(dir, paths, err);
-}
-
 int sr_install(const struct sr_datadir *dir, const struct sr_install_options *options,
                struct sr_err *err)
 {
@@ -324,10 +305,8 @@ int sr_install(const struct sr_datadir *dir, const struct sr_install_options *op
         return status;
     }
     if (!exists(installation.paths.complete)) {
-        status = clean_stale(dir, &installation.paths, err);
-        return status == SR_OK && exists(installation.paths.database)
-                   ? remove_dir(installation.paths.replaced, err)
-                   : status;
+        return exists(installation.paths.database) ? remove_dir(installation.paths.replaced, err)
+                                                   : SR_OK;
     }
     status = install(&installation, err);
     sr_buf_close(&installation.point.configuration);

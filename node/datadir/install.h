@@ -39,9 +39,8 @@ struct sr_install_options {
 };
 
 /* Installs the complete snapshot in DIR/incoming, if there is one. Call it at every startup, before
- * the state and log are opened. A snapshot that is unreadable or behind the log is deleted, and so
- * is an incomplete one that has not been modified for a day. Its errors are those of opening the
- * store and the log. */
+ * the state and log are opened. A snapshot that is unreadable or behind the log is deleted. An
+ * incomplete one is left to the receiver. Its errors are those of opening the store and the log. */
 int sr_install(const struct sr_datadir *dir, const struct sr_install_options *options,
                struct sr_err *err);
 

@@ -2,7 +2,7 @@
  *
  * Fetches snapshots on one thread, which waits until one is needed and retries until an attempt
  * succeeds. Each attempt resumes from what earlier ones have staged. Staged data is discarded only
- * if it is corrupt, or no longer ahead of this node's state.
+ * if it is corrupt, no longer ahead of this node's state, or no longer requested.
  */
 #include "node/snapshot/receiver.h"
 
@@ -24,8 +24,8 @@
 /* How long a snapshot request stays valid. The leader repeats it every second. */
 #define REQUEST_TTL_MS 5000
 #define PAUSE_MAX_MS   30000
-
 #define PAUSE_MS       1000
+#define KEEP_MS        60000
 
 struct sr_snapshot_receiver {
     struct sr_snapshot_receiver_options options;
@@ -325,17 +325,39 @@ static uint64_t now_ms(void)
     return sr_clock_monotonic_ns() / 1000000;
 }
 
-/* Blocks until a snapshot is needed, and returns the member to fetch it from; 0: stop. */
+/* Blocks until a snapshot is needed, and returns the member to fetch it from. Returns 0 if the
+ * receiver stops, or if no request arrives in time. */
 static uint64_t await_request(struct sr_snapshot_receiver *receiver)
 {
+    unsigned keep_ms = receiver->options.keep_ms != 0 ? receiver->options.keep_ms : KEEP_MS;
+    uint64_t until_ns = (now_ms() + keep_ms) * 1000000;
     uint64_t member = 0;
     pthread_mutex_lock(&receiver->mutex);
-    while (!atomic_load(&receiver->stop) && now_ms() >= receiver->requested_until_ms) {
-        pthread_cond_wait(&receiver->changed, &receiver->mutex);
-    }
-    member = atomic_load(&receiver->stop) ? 0 : receiver->member;
+    do {
+        member = now_ms() < receiver->requested_until_ms ? receiver->member : 0;
+    } while (member == 0 && !atomic_load(&receiver->stop) &&
+             sr_clock_wait(&receiver->changed, &receiver->mutex, until_ns));
     pthread_mutex_unlock(&receiver->mutex);
     return member;
+}
+
+/* Blocks like await_request, and discards staged data whenever that times out. 0: stop. */
+static uint64_t next_source(struct sr_snapshot_receiver *receiver)
+{
+    for (;;) {
+        struct sr_err err = {0};
+        uint64_t member = await_request(receiver);
+        if (atomic_load(&receiver->stop)) {
+            return 0;
+        }
+        if (member != 0) {
+            return member;
+        }
+        if (receiver->options.discard(receiver->options.arg, &err) != SR_OK) {
+            sr_log(SR_LOG_WARN, "snapshot", "failed to discard partially received snapshot",
+                   "reason=\"%s\"", err.text);
+        }
+    }
 }
 
 static void *run_receiver(void *arg)
@@ -345,7 +367,7 @@ static void *run_receiver(void *arg)
     unsigned pause = PAUSE_MS;
     uint64_t member = 0;
     sr_background_thread();
-    while ((member = await_request(receiver)) != 0) {
+    while ((member = next_source(receiver)) != 0) {
         struct sr_err err = {0};
         uint64_t before = sr_counter_read(&receiver->metrics.received_bytes);
         int status = run_attempt(receiver, member, &err);
@@ -371,9 +393,13 @@ struct sr_snapshot_receiver *
 sr_snapshot_receiver_start(const struct sr_snapshot_receiver_options *options)
 {
     struct sr_snapshot_receiver *receiver = sr_zalloc(sizeof(*receiver));
+    pthread_condattr_t attributes;
     receiver->options = *options;
+    sr_check(pthread_condattr_init(&attributes) == 0);
+    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
     sr_check(pthread_mutex_init(&receiver->mutex, NULL) == 0);
-    sr_check(pthread_cond_init(&receiver->changed, NULL) == 0);
+    sr_check(pthread_cond_init(&receiver->changed, &attributes) == 0);
+    pthread_condattr_destroy(&attributes);
     sr_check(pthread_create(&receiver->thread, NULL, run_receiver, receiver) == 0);
     return receiver;
 }

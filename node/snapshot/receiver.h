@@ -11,6 +11,9 @@
  * open, and otherwise starts over. Once everything is staged, no sender is needed: after a crash it
  * only verifies everything again. When the snapshot is complete, the node must restart, since only
  * startup installs it (node/datadir/install.h).
+ *
+ * Staged data is discarded after a minute without a request, also if an earlier process left it.
+ * By then the sender has closed its snapshot, and the data may contain keys that must be erased.
  */
 #ifndef SR_NODE_SNAPSHOT_RECEIVER_H
 #define SR_NODE_SNAPSHOT_RECEIVER_H
@@ -40,6 +43,7 @@ struct sr_snapshot_receiver_options {
     size_t map_bytes;                 /* this and the next as for the store */
     uint64_t disk_reserve_bytes;
     size_t staged_entries_max; /* see struct sr_snapshot_writer_options; 0: its default */
+    unsigned keep_ms;          /* how long to keep staged data without a request; 0: a minute */
     uint32_t feature_level;
     const struct sr_tls_files *tls; /* lives as long as the receiver */
     /* The staging directory; see node/datadir/install.h. Called on the receiver's thread. */

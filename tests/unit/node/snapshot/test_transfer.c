@@ -147,6 +147,7 @@ struct world {
     struct proxy proxy;
     char files[5][128];
     struct sr_tls_files target_tls;
+    unsigned target_keep_ms;
     _Atomic uint64_t progress_max;
     atomic_bool is_progress_over;
     atomic_bool is_complete; /* the marker file of sr_incoming_complete */
@@ -302,6 +303,7 @@ static void start_receiver(struct world *world)
                                                    .keyring = world->target.keyring,
                                                    .store = world->target.store,
                                                    .staged_entries_max = 16,
+                                                   .keep_ms = world->target_keep_ms,
                                                    .tls = &world->target_tls,
                                                    .stage = stage,
                                                    .complete = complete,
@@ -566,6 +568,39 @@ static void an_overtaken_snapshot_is_discarded(void **state)
     close_world(&world);
 }
 
+/* Waits for the staged data to be removed, and requests nothing in the meantime. */
+static void wait_until_abandoned(struct world *world)
+{
+    for (int waited = 0; access(world->incoming, F_OK) == 0; waited += 10) {
+        assert_true(waited < TIMEOUT_MS);
+        usleep(10000);
+    }
+    assert_int_equal(atomic_load(&world->completed), 0);
+}
+
+/* The node has caught up from the log of another leader, so the requests have stopped. */
+static void a_snapshot_that_is_no_longer_requested_is_discarded(void **state)
+{
+    (void)state;
+    struct world world;
+    open_world(&world, 150, 0, 4 * 1024 * 1024);
+    wait_until(&world, has_some);
+    sr_snapshot_receiver_free(world.receiver);
+    assert_int_equal(access(world.incoming, F_OK), 0);
+    world.target_keep_ms = 100;
+    start_receiver(&world);
+    wait_until_abandoned(&world); /* left by an earlier process */
+
+    atomic_store(&world.proxy.cut_after, 1);
+    wait_until(&world, is_cut);
+    wait_until_abandoned(&world); /* left by a failed attempt */
+
+    atomic_store(&world.proxy.cut_after, 0);
+    wait_until(&world, is_complete);
+    check_equal(&world);
+    close_world(&world);
+}
+
 static bool is_sending(struct world *world)
 {
     return sr_gauge_read(&sr_snapshot_sender_metrics(world->sender)->sending) > 0 &&
@@ -679,6 +714,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(staged_data_is_verified_again),
         cmocka_unit_test(an_outdated_staged_snapshot_is_discarded),
         cmocka_unit_test(an_overtaken_snapshot_is_discarded),
+        cmocka_unit_test(a_snapshot_that_is_no_longer_requested_is_discarded),
         cmocka_unit_test(a_snapshot_that_is_not_newer_is_not_installed),
     };
     const struct CMUnitTest long_one[] = {
