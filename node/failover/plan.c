@@ -120,6 +120,14 @@ static struct sr_failover_step finish(const struct region *region, const sr_fail
     if (sr_lineage_term(leader->membership->lineage) < promotion->term) {
         return step_of(SR_FAILOVER_WAIT, "a majority of the new voters has not caught up");
     }
+    /* A run that found no leader in time has begun to promote the new cluster again. */
+    for (size_t i = 0; i < region->count; i++) {
+        if (region->members[i]->detached) {
+            return step_of(SR_FAILOVER_REJECT,
+                           "the new cluster serves, and clients can move to it, but one of its "
+                           "members is detached: run the command with --cancel to attach it");
+        }
+    }
     if (region->has_followers || leader->voters_ready < region->count) {
         return step_of(SR_FAILOVER_WAIT, "the new cluster serves, and clients can move to it, but "
                                          "not all of its voters have caught up");

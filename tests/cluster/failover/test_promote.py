@@ -177,6 +177,27 @@ def test_a_primary_with_a_quorum_needs_force_and_then_acknowledges_no_write(make
     assert "forced=1" in audit.search(cluster, "--operation", "cluster.promotion")[0]["detail"]
 
 
+def test_a_detached_member_of_the_new_cluster_is_reported_and_attached(make):
+    """A second run of the command detaches a new voter if the election is late."""
+    cluster = make(1, 3)
+    replicate(cluster)
+    lose(cluster.primary)
+    assert promote(cluster)["voters"] == 3
+    first, *others = cluster.secondary
+    cluster_id = step(first, "Status").header.cluster_id
+    for node in others:
+        node.kill()
+    wait_for(lambda: not step(first, "Status").leader, "the loss of the leader")
+    assert step(first, "Detach", cluster_id=cluster_id).detached
+    for node in others:
+        node.start()
+    wait_for(lambda: all(cluster.can_read(node) for node in others), "a leader")
+    assert "run the command with --cancel" in rejected_promotion(cluster, "--wait-timeout", "10")
+    assert promote(cluster, "--cancel") == {"attached": 1}
+    result = promote(cluster)
+    assert (result["voters"], int(result["cluster"], 16)) == (3, cluster_id)
+
+
 def test_an_unfinished_promotion_survives_a_restart_and_can_be_canceled(make, faults):  # noqa: F811
     cluster = make(1, 1, faults)
     [n1], [s1] = cluster.primary, cluster.secondary

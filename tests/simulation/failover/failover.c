@@ -81,6 +81,18 @@ static void continue_detaching(struct member *member)
     }
 }
 
+void failover_cancel(struct world *world)
+{
+    for (size_t i = 0; i < world->count; i++) {
+        struct member *member = &world->members[i];
+        if (member_serves(member) && (member->place.lineage->detached || member->is_detaching)) {
+            member->is_detaching = false;
+            write_file(member, false, NULL);
+            sr_core_detach(member->core, false);
+        }
+    }
+}
+
 static bool allows_promotion(const struct member *member)
 {
     Strongroom__Membership *membership = NULL;
@@ -216,15 +228,13 @@ static bool is_settled(const struct member *member, const struct member *leader)
 static bool are_all_settled(struct world *world)
 {
     size_t leader = world_leader(world);
-    bool is_done = leader != WORLD_MEMBERS_MAX;
-    for (size_t i = 0; leader != WORLD_MEMBERS_MAX && i < world->count; i++) {
-        struct member *member = &world->members[i];
-        if (member_serves(member) && (member->place.lineage->detached || member->is_detaching)) {
-            member->is_detaching = false;
-            write_file(member, false, NULL);
-            sr_core_detach(member->core, false);
-        }
-        is_done = is_done && is_settled(member, &world->members[leader]);
+    if (leader == WORLD_MEMBERS_MAX) {
+        return false;
+    }
+    bool is_done = true;
+    failover_cancel(world);
+    for (size_t i = 0; i < world->count; i++) {
+        is_done = is_done && is_settled(&world->members[i], &world->members[leader]);
     }
     return is_done;
 }

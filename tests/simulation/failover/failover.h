@@ -72,6 +72,8 @@ void failover_step(struct world *world);
 /* Runs sr_failover_start on the open storage of @member. Fails as that does. */
 int failover_member_starts(struct member *member, struct sr_raftlog_state *state,
                            struct sr_err *err);
+/* Attaches all running members, as `cluster promote --cancel` does. */
+void failover_cancel(struct world *world);
 /* Heals all faults, finishes the promotion, and checks the result. */
 void failover_settle(struct world *world);
 void failover_close(struct world *world);
