@@ -235,9 +235,6 @@ static int finish_snapshot(struct attempt *attempt, struct sr_err *err)
     sr_bulk_close(attempt->bulk); /* the sender need not wait for that */
     attempt->bulk = NULL;
     int status = sr_snapshot_writer_finish(attempt->writer, err);
-    while (status == SR_NO_SPACE && sr_clock_sleep(PAUSE_MS, &receiver->stop)) {
-        status = sr_snapshot_writer_finish(attempt->writer, err);
-    }
     if (status != SR_OK) {
         return status;
     }

@@ -148,6 +148,7 @@ struct world {
     char files[5][128];
     struct sr_tls_files target_tls;
     unsigned target_keep_ms;
+    uint64_t target_reserve_bytes;
     _Atomic uint64_t progress_max;
     atomic_bool is_progress_over;
     atomic_bool is_complete; /* the marker file of sr_incoming_complete */
@@ -302,6 +303,8 @@ static void start_receiver(struct world *world)
                                                    .member_id = TARGET_ID,
                                                    .keyring = world->target.keyring,
                                                    .store = world->target.store,
+                                                   .disk_reserve_bytes =
+                                                       world->target_reserve_bytes,
                                                    .staged_entries_max = 16,
                                                    .keep_ms = world->target_keep_ms,
                                                    .tls = &world->target_tls,
@@ -601,6 +604,21 @@ static void a_snapshot_that_is_no_longer_requested_is_discarded(void **state)
     close_world(&world);
 }
 
+/* The snapshot is so small that its first flush is the last. */
+static void a_snapshot_that_does_not_fit_is_discarded_when_requests_stop(void **state)
+{
+    (void)state;
+    struct world world;
+    open_world(&world, 1, 0, 0);
+    sr_snapshot_receiver_free(world.receiver);
+    world.target_keep_ms = 100;
+    world.target_reserve_bytes = UINT64_MAX / 2;
+    start_receiver(&world);
+    wait_until(&world, has_some);
+    wait_until_abandoned(&world);
+    close_world(&world);
+}
+
 static bool is_sending(struct world *world)
 {
     return sr_gauge_read(&sr_snapshot_sender_metrics(world->sender)->sending) > 0 &&
@@ -715,6 +733,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(an_outdated_staged_snapshot_is_discarded),
         cmocka_unit_test(an_overtaken_snapshot_is_discarded),
         cmocka_unit_test(a_snapshot_that_is_no_longer_requested_is_discarded),
+        cmocka_unit_test(a_snapshot_that_does_not_fit_is_discarded_when_requests_stop),
         cmocka_unit_test(a_snapshot_that_is_not_newer_is_not_installed),
     };
     const struct CMUnitTest long_one[] = {
