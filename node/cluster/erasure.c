@@ -76,7 +76,7 @@ static bool has_file(const struct sr_controller_loop_options *node, const char *
 static const char *find_remaining_copy(const struct sr_erasure_task *task,
                                        const struct sr_controller_loop_options *node)
 {
-    static const char *const states[] = {"incoming/state/data.mdb", "replaced"};
+    static const char *const states[] = {"incoming", "replaced"};
     bool are_destroyed = sr_subjects_are_destroyed(sr_store_subjects(node->store), task->key_epoch);
     /* A re-encrypted copy of the state holds the log until it has applied the erasure. */
     uint64_t index = has_file(node, "reencrypt") ? task->index : task->key_index;

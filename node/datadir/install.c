@@ -66,9 +66,28 @@ static int move(const char *from, const char *to, struct sr_err *err)
                                  : sr_err_errno(err, SR_IO, errno, "rename %s to %s", from, to);
 }
 
+void sr_shred_subject_keys(const char *state_path)
+{
+    DIR *dir = opendir(state_path);
+    if (dir == NULL) {
+        return;
+    }
+    for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
+        int fd = strncmp(entry->d_name, "subjects.", strlen("subjects.")) == 0
+                     ? openat(dirfd(dir), entry->d_name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)
+                     : -1;
+        if (fd >= 0) {
+            sr_shred(fd);
+            close(fd);
+        }
+    }
+    closedir(dir);
+}
+
 /* Remove @path and its files. It has no directories, and may be missing. */
 static int remove_dir(const char *path, struct sr_err *err)
 {
+    sr_shred_subject_keys(path);
     DIR *dir = opendir(path);
     int failed = 0;
     if (dir == NULL) {

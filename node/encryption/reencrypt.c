@@ -7,9 +7,7 @@
  */
 #include "node/encryption/reencrypt.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -261,26 +259,6 @@ static void close_copy(struct sr_reencrypt *reencrypt)
     reencrypt->copy = NULL;
 }
 
-/* Keys of subjects must not stay in free blocks (storage/mvcc/erasure/subject_file.h). */
-static void shred_subjects(const struct sr_reencrypt *reencrypt)
-{
-    char path[PATH_BYTES];
-    DIR *dir = opendir(path_of(reencrypt, "/state", path));
-    if (dir == NULL) {
-        return;
-    }
-    for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        int fd = strncmp(entry->d_name, "subjects.", strlen("subjects.")) == 0
-                     ? openat(dirfd(dir), entry->d_name, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)
-                     : -1;
-        if (fd >= 0) {
-            sr_shred(fd);
-            close(fd);
-        }
-    }
-    closedir(dir);
-}
-
 int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     char path[PATH_BYTES];
@@ -293,7 +271,8 @@ int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
         sr_consensus_hold(reencrypt->consensus, 1);
         status = sr_file_sync_dir(reencrypt->dir->path, err);
         if (status == SR_OK) {
-            shred_subjects(reencrypt);
+            char state[PATH_BYTES];
+            sr_shred_subject_keys(path_of(reencrypt, "/state", state));
         }
         status = status == SR_OK ? sr_tree_remove_slowly(path, reencrypt->stop, err) : status;
     }

@@ -6,6 +6,7 @@
 #include "node/datadir/install.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
@@ -376,6 +377,43 @@ static void a_corrupt_snapshot_is_discarded(void **state)
     check_nothing_left(node);
 }
 
+/* Creates a subject key file in @dir, and returns a descriptor that outlives its name. */
+static int plant_subject_keys(const char *dir)
+{
+    char path[PATH_MAX + 16];
+    (void)snprintf(path, sizeof(path), "%s/subjects.9", dir);
+    int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    assert_int_equal(write(fd, "key", 3), 3);
+    return fd;
+}
+
+static void check_overwritten(int fd)
+{
+    char bytes[3];
+    assert_int_equal(pread(fd, bytes, sizeof(bytes), 0), sizeof(bytes));
+    assert_memory_equal(bytes, "\0\0\0", sizeof(bytes));
+    close(fd);
+}
+
+static void subject_keys_are_overwritten_before_their_state_is_removed(void **state)
+{
+    struct node *node = *state;
+    struct sr_err err = {0};
+    begin(node, "a");
+    make_old_state(node);
+    make_log(node, 5, 1);
+    stage(node);
+    int staged = plant_subject_keys(node->incoming);
+    fixture_ok(sr_incoming_discard(&node->dir, &err), &err);
+    check_overwritten(staged);
+    stage(node);
+    complete(node);
+    int replaced = plant_subject_keys(node->dir.state_path);
+    install(node);
+    check_overwritten(replaced);
+    check_nothing_left(node);
+}
+
 /* ---- Killed ---- */
 
 static void count_down(void *arg)
@@ -493,6 +531,8 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_snapshot_behind_the_log_is_discarded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_corrupt_snapshot_is_discarded, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(subject_keys_are_overwritten_before_their_state_is_removed,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_promotion_discards_a_staged_snapshot, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_kill_at_any_step_gives_the_same_result, set_up,
                                         tear_down),
