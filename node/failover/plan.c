@@ -260,3 +260,27 @@ struct sr_failover_step sr_failover_plan(const struct sr_failover_survey *survey
     }
     return detach_or_promote(survey, &region);
 }
+
+/* ---- Canceling ---- */
+
+struct sr_failover_step sr_failover_plan_cancel(const struct sr_failover_survey *survey)
+{
+    struct region region = region_of(survey);
+    const sr_failover_status *leader = find_leader(&region);
+    struct sr_failover_step step = step_of(SR_FAILOVER_ATTACH, NULL);
+    for (size_t i = 0; i < survey->count; i++) {
+        const sr_failover_status *status = survey->statuses[i];
+        uint64_t cluster_id = (leader != NULL ? leader : survey->statuses[0])->header->cluster_id;
+        bool is_member = status->header->cluster_id == cluster_id;
+        if (is_member && status->detached) {
+            step.members[step.count++] = status;
+        }
+        /* If the region has a leader, members of a predecessor or a sibling are ignored. */
+        if (!is_member &&
+            (leader == NULL || sr_lineage_successor(status->lineage, cluster_id) != NULL)) {
+            return step_of(SR_FAILOVER_REJECT,
+                           "the new cluster already exists: run the command without --cancel");
+        }
+    }
+    return step;
+}

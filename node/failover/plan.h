@@ -31,6 +31,7 @@ enum sr_failover_action {
     SR_FAILOVER_WAIT,    /* survey again; see `reason` */
     SR_FAILOVER_DETACH,  /* the members; see `reason` if that takes long */
     SR_FAILOVER_PROMOTE, /* the first of the members, with all of them as voters */
+    SR_FAILOVER_ATTACH,  /* the members; only from sr_failover_plan_cancel */
     SR_FAILOVER_DONE,    /* the first of the members has the result in its membership */
     SR_FAILOVER_REJECT   /* see `reason` */
 };
@@ -44,5 +45,9 @@ struct sr_failover_step {
 
 /* Pure. */
 struct sr_failover_step sr_failover_plan(const struct sr_failover_survey *survey);
+
+/* Returns SR_FAILOVER_ATTACH with the detached members, or SR_FAILOVER_REJECT if a promotion has
+ * already created their next cluster. The caller checks that the whole region responded. Pure. */
+struct sr_failover_step sr_failover_plan_cancel(const struct sr_failover_survey *survey);
 
 #endif

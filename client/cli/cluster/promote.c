@@ -260,45 +260,38 @@ static int run_steps(struct promote *promote)
 
 /* A standby that follows the old leader again may get ahead of a source, and then cannot vote for
  * it. So every member of the region must confirm that it is no source. */
-static const char *check_cancel(const struct promote *promote)
+static struct sr_failover_step plan_cancel(const struct promote *promote)
 {
     for (const struct peer *peer = promote->peers; peer < promote->peers + promote->count; peer++) {
-        const sr_failover_status *status = peer->status;
-        if (is_local(promote, peer) && status == NULL && !promote->survey.allows_minority) {
-            return "all standbys of the region must respond: start the others, or make sure that "
-                   "they can never run again and use --i-know-they-are-gone";
-        }
-        if (status != NULL &&
-            status->header->cluster_id != promote->survey.statuses[0]->header->cluster_id) {
-            return "the new cluster already exists: run the command without --cancel";
+        if (is_local(promote, peer) && peer->status == NULL && !promote->survey.allows_minority) {
+            return (struct sr_failover_step){
+                .action = SR_FAILOVER_REJECT,
+                .reason = "all standbys of the region must respond: start the others, or make sure "
+                          "that they can never run again and use --i-know-they-are-gone"};
         }
     }
-    return NULL;
+    return sr_failover_plan_cancel(&promote->survey);
 }
 
 static int cancel(struct promote *promote)
 {
     run_survey(promote);
-    const char *problem = check_cancel(promote);
-    size_t count = 0;
-    if (problem != NULL) {
+    struct sr_failover_step step = plan_cancel(promote);
+    if (step.action == SR_FAILOVER_REJECT) {
         return output_failure(promote->ctx->command, EXIT_FAILED, "see docs/operations/failover.md",
-                              "%s", problem);
+                              "%s", step.reason);
     }
-    for (struct peer *peer = promote->peers; peer < promote->peers + promote->count; peer++) {
+    for (size_t i = 0; i < step.count; i++) {
         Strongroom__V1__AttachRequest request = STRONGROOM__V1__ATTACH_REQUEST__INIT;
-        if (peer->status == NULL || !peer->status->detached) {
-            continue;
-        }
+        struct peer *peer = peer_of(promote, step.members[i]);
         request.cluster_id = peer->status->header->cluster_id;
         peer->remote.timeout_ms = promote->ctx->remote.timeout_ms;
         if (call(&peer->remote, SERVICE "Attach", &request.base, &peer->err) == NULL) {
             return sr_remote_fail(&peer->remote, &peer->err);
         }
-        count++;
     }
-    output_result(json_pack("{sI}", "attached", (json_int_t)count),
-                  "canceled: %zu detached standbys follow the leader again\n", count);
+    output_result(json_pack("{sI}", "attached", (json_int_t)step.count),
+                  "canceled: %zu detached standbys follow the leader again\n", step.count);
     return EXIT_DONE;
 }
 

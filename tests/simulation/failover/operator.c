@@ -151,7 +151,8 @@ static void override_rejection(struct world *world)
     } else if (strstr(reason, "majority") != NULL && !world->faults.on &&
                world->failover.counts.fenced > 0 && command->survey.waited_ms > 30000) {
         command->survey.allows_minority = command->has_allowed_minority = true;
-    } else if (strstr(reason, "--cancel") != NULL && !world->faults.on) {
+    } else if (strstr(reason, "--cancel") != NULL && !world->faults.on &&
+               sr_failover_plan_cancel(&command->survey).action == SR_FAILOVER_ATTACH) {
         failover_cancel(world);
     } else if (strstr(reason, "is the primary") != NULL) {
         command->is_finished = true; /* a switchover has got there first */

@@ -165,6 +165,40 @@ static void a_survivor_of_the_primary_region_refers_to_the_other(void **state)
     assert_rejected(&fixture, "--region");
 }
 
+/* Member 1 is still in the old cluster, 2 leads the new one, and 3 is detached from that. */
+static void a_cancel_ignores_the_old_cluster_once_the_new_one_has_a_leader(void **state)
+{
+    static char west[] = "west";
+    Strongroom__Promotion first = {
+        .from_cluster_id = OLD_CLUSTER, .cluster_id = 8, .term = 1000, .region = west};
+    Strongroom__Promotion second = {.from_cluster_id = 8, .cluster_id = 9, .term = 2000};
+    Strongroom__Promotion *promotions[] = {&first, &second};
+    Strongroom__Lineage lineage = {.promotions = promotions, .n_promotions = 1};
+    Strongroom__Lineage later = {.promotions = promotions, .n_promotions = 2};
+    struct fixture fixture;
+    (void)state;
+    init(&fixture);
+    fixture.membership.lineage = &lineage;
+    sr_failover_status *old = respond(&fixture, 1, (struct sr_position){0});
+    sr_failover_status *leader = respond(&fixture, 2, (struct sr_position){0});
+    sr_failover_status *detached = respond(&fixture, 3, (struct sr_position){0});
+    leader->header->cluster_id = detached->header->cluster_id = 8;
+    leader->lineage = detached->lineage = &lineage;
+    leader->detached = false;
+    assert_int_equal(sr_failover_plan_cancel(&fixture.survey).action, SR_FAILOVER_REJECT);
+
+    leader->leader = 2;
+    assert_rejected(&fixture, "with --cancel");
+    struct sr_failover_step step = sr_failover_plan_cancel(&fixture.survey);
+    assert_int_equal(step.action, SR_FAILOVER_ATTACH);
+    assert_int_equal(step.count, 1);
+    assert_ptr_equal(step.members[0], detached);
+
+    old->header->cluster_id = 9; /* another region was promoted from the new cluster */
+    old->lineage = &later;
+    assert_int_equal(sr_failover_plan_cancel(&fixture.survey).action, SR_FAILOVER_REJECT);
+}
+
 static void only_a_member_that_loses_nothing_follows(void **state)
 {
     uint64_t voters[] = {2, 3};
@@ -214,6 +248,7 @@ int main(void)
         cmocka_unit_test(a_quorum_of_the_new_voters_is_a_majority_of_the_region),
         cmocka_unit_test(a_member_that_cannot_detach_is_left_out_of_a_majority),
         cmocka_unit_test(a_survivor_of_the_primary_region_refers_to_the_other),
+        cmocka_unit_test(a_cancel_ignores_the_old_cluster_once_the_new_one_has_a_leader),
         cmocka_unit_test(only_a_member_that_loses_nothing_follows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
