@@ -21,7 +21,8 @@ trap 'find "$own" -depth -type d -delete' EXIT
     echo $BASHPID >"$own/cgroup.procs"
     SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1 exec systemd-nspawn --boot --register=no --keep-unit \
         --capability=CAP_IPC_LOCK --bind="$PWD/../shared:/var/backups" \
-        --link-journal=no --console=read-only -D root -M "$2" --network-bridge="$3"
+        --link-journal=no --console=read-only -D root -M "$2" --network-bridge="$3" \
+        systemd.mask=apt-daily.timer systemd.mask=apt-daily-upgrade.timer
 )
 """
 
