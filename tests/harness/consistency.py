@@ -3,6 +3,7 @@
 
 import subprocess
 
+import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import metric
@@ -31,10 +32,19 @@ def lose_entries(checked, node):
 
 
 def everything(node):
-    """Returns the node's revision and all its records, from a serializable read."""
-    with node.channel() as channel:
-        response = rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=b"\0", range_end=b"\0", serializable=True), timeout=30)
+    """Returns the node's revision and all its records, from a serializable read. Waits for a node that is
+    restarting, as it does to install a snapshot."""
+    def read():
+        with node.channel() as channel:
+            try:
+                return rpc_pb2_grpc.KVStub(channel).Range(
+                    rpc_pb2.RangeRequest(key=b"\0", range_end=b"\0", serializable=True), timeout=30)
+            except grpc.RpcError as error:
+                if error.code() != grpc.StatusCode.UNAVAILABLE:
+                    raise
+                return None
+
+    response = wait_for(read, f"{node.name} to serve a read")
     return response.header.revision, [
         (kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version) for kv in response.kvs]
 
