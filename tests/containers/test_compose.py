@@ -45,7 +45,7 @@ def test_three_zones_lose_one_and_keep_their_records(tools, engine):
     assert engine.run("cd strongroom-operator; strongroom get greeting --endpoints localhost:23792 "
                       "--cacert ca.crt --cert root.crt --key root.key") == "hello"
     engine.run(DOCKER + "docker compose kill n1")
-    engine.run(f"{COMMAND} put second record --timeout 60")
+    engine.wait(f"{COMMAND} put second record --timeout 60")  # Podman resolves no name just after a kill
     engine.run(DOCKER + "docker compose down; docker compose up --wait")
     assert engine.run(f"{COMMAND} get second --endpoints n1:2379") == "record"
     # The health check has no user.
