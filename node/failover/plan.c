@@ -53,12 +53,15 @@ static size_t count_in_cluster(const struct sr_failover_survey *survey, uint64_t
 {
     size_t count = 0;
     for (size_t i = 0; i < survey->count; i++) {
-        count += survey->statuses[i]->header->cluster_id == cluster_id;
+        const sr_failover_status *status = survey->statuses[i];
+        count += status->header->cluster_id == cluster_id &&
+                 member_in(survey->region, status, status->header->member_id) != NULL;
     }
     return count;
 }
 
-/* Two sources can have started two successors of one cluster. Only the larger can have a quorum. */
+/* Two sources can have started two successors of one cluster. Only the one with more members in
+ * the region can have a quorum. */
 static bool is_preferred(const struct sr_failover_survey *survey, const sr_failover_status *a,
                          const sr_failover_status *b)
 {

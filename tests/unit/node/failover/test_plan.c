@@ -199,6 +199,35 @@ static void a_cancel_ignores_the_old_cluster_once_the_new_one_has_a_leader(void 
     assert_int_equal(sr_failover_plan_cancel(&fixture.survey).action, SR_FAILOVER_REJECT);
 }
 
+/* Members 2 and 3 serve as cluster 8. Member 4 was the source of an earlier run, and member 1, in
+ * the other region, has followed it. */
+static void members_of_other_regions_do_not_decide_between_two_successors(void **state)
+{
+    static char west[] = "west";
+    Strongroom__Promotion siblings[] = {
+        {.from_cluster_id = OLD_CLUSTER, .cluster_id = 8, .term = 1000, .region = west},
+        {.from_cluster_id = OLD_CLUSTER, .cluster_id = 9, .term = 1000, .region = west}};
+    Strongroom__Promotion *promotions[] = {&siblings[0], &siblings[1]};
+    Strongroom__Lineage lineages[] = {{.promotions = &promotions[0], .n_promotions = 1},
+                                      {.promotions = &promotions[1], .n_promotions = 1}};
+    struct fixture fixture;
+    (void)state;
+    init(&fixture);
+    fixture.membership.lineage = &lineages[0];
+    for (uint64_t id = 4; id > 0; id--) {
+        sr_failover_status *status = respond(&fixture, id, (struct sr_position){0});
+        size_t sibling = id == 1 || id == 4;
+        status->header->cluster_id = siblings[sibling].cluster_id;
+        status->lineage = &lineages[sibling];
+        status->detached = false;
+        status->leader = sibling == 0 ? 2 : 0;
+        status->voters_ready = 2;
+    }
+    struct sr_failover_step step = sr_failover_plan(&fixture.survey);
+    assert_int_equal(step.action, SR_FAILOVER_DONE);
+    assert_int_equal(step.members[0]->header->cluster_id, 8);
+}
+
 static void only_a_member_that_loses_nothing_follows(void **state)
 {
     uint64_t voters[] = {2, 3};
@@ -249,6 +278,7 @@ int main(void)
         cmocka_unit_test(a_member_that_cannot_detach_is_left_out_of_a_majority),
         cmocka_unit_test(a_survivor_of_the_primary_region_refers_to_the_other),
         cmocka_unit_test(a_cancel_ignores_the_old_cluster_once_the_new_one_has_a_leader),
+        cmocka_unit_test(members_of_other_regions_do_not_decide_between_two_successors),
         cmocka_unit_test(only_a_member_that_loses_nothing_follows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
