@@ -156,6 +156,20 @@ static bool is_erasing(const struct restore_test_job *job)
     return erasing;
 }
 
+/* Whether the backup secret has rotated since @catalog was read. This node then cannot decrypt the
+ * backup, so a failure proves nothing. The rotation makes another full backup due. */
+static bool has_secret_rotated(const struct restore_test_job *job,
+                               const Strongroom__BackupCatalog *catalog)
+{
+    struct sr_err ignored = {0};
+    struct sr_backup_secret *secret = NULL;
+    bool has_rotated =
+        sr_store_backup_secret(job->tests->options.store, &secret, &ignored) == SR_OK &&
+        memcmp(secret->public_key, catalog->public_key.data, SR_SIGNING_BYTES) != 0;
+    sr_backup_secret_free(secret);
+    return has_rotated;
+}
+
 void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
                       const Strongroom__BackupEntry *entry)
 {
@@ -174,7 +188,10 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCata
     int status = test_backup(job, catalog, entry, &result, &err);
     sr_gauge_set(&job->metrics.in_progress, 0);
     sr_subjects_export_end(subjects);
-    if (status == SR_OK) {
+    if (status == SR_OK && !result->body.success && has_secret_rotated(job, catalog)) {
+        sr_log(SR_LOG_INFO, "backup", "restore test canceled because the backup secret rotated",
+               "target=%s sequence=%" PRIu64, job->config->name, entry->sequence);
+    } else if (status == SR_OK) {
         log_result(job, result);
         publish_result(job, entry, result);
     } else if (!atomic_load(&job->tests->stopping)) {

@@ -316,6 +316,27 @@ static void test_a_clock_that_was_ahead_does_not_stop_restore_tests(void **state
 
 /* ---- Failed tests ---- */
 
+/* The secret rotates after the thread has read the catalog and chosen a backup. */
+static void test_a_rotation_does_not_fail_a_restorable_backup(void **state)
+{
+    (void)state;
+    struct tester *tester = begin(2);
+    Strongroom__BackupCatalog *catalog;
+    tester->restore_tests->jobs[0].prefix_id = FIXTURE_CLUSTER;
+    const Strongroom__BackupEntry *entry = newest(tester, &catalog);
+    world_secret++; /* so that the wrapping key changes too */
+    world_rotate_secret(tester->world);
+    world_secret--;
+    restore_test_run(&tester->restore_tests->jobs[0], catalog, entry);
+    world_record_free(catalog);
+    assert_int_equal(failed(tester, SR_RESTORE_TEST_BAD), 0);
+    assert_int_equal(result_of(tester, ""), NOT_TESTED);
+    back_up_again(tester);
+    step(tester);
+    assert_int_equal(result_of(tester, ""), GOOD);
+    end(tester);
+}
+
 static void test_a_flipped_byte_is_found(void **state)
 {
     struct tester *tester = begin(2);
@@ -608,6 +629,7 @@ int main(void)
         cmocka_unit_test(test_a_restorable_backup_passes),
         cmocka_unit_test(test_runs_for_each_full_backup_or_at_the_minimum_interval),
         cmocka_unit_test(test_a_clock_that_was_ahead_does_not_stop_restore_tests),
+        cmocka_unit_test(test_a_rotation_does_not_fail_a_restorable_backup),
         cmocka_unit_test(test_a_flipped_byte_is_found),
         cmocka_unit_test(test_a_flipped_byte_in_an_incremental_backup_is_found),
         cmocka_unit_test(test_a_missing_object_is_found),
