@@ -24,12 +24,14 @@ def shift_clocks(backup_cluster, shift_ms):
         node.environment = {"LD_PRELOAD": str(CLOCK_SHIFT), "STRONGROOM_CLOCK_SHIFT": str(path)}
 
 
-def kill_the_uploader(backups):
-    """Kills the node that claims the next full backup. Returns the backup's sequence number, or None if it completed
-    before the kill."""
+def kill_the_uploader(backups, made):
+    """Kills the node that claims the next full backup, of which `made` exist. Returns the backup's sequence number, or
+    None if it completed before the kill."""
     ids = {backups.member(node): node for node in backups.cluster.nodes}
-    claim = wait_for(lambda: (status := backups.status()["full"]).get("claimed_by") and status,
+    claim = wait_for(lambda: ((status := backups.status()["full"]).get("claimed_by") or len(backups.list()) > made) and status,
                      "a node to claim the backup", timeout=120)
+    if not claim.get("claimed_by"):
+        return None
     node, sequence = ids[claim["claimed_by"]], claim["claimed_sequence"]
     before = {one["sequence"] for one in backups.list()}
     node.kill()
@@ -60,7 +62,7 @@ def test_each_slot_gets_one_backup_although_uploaders_are_killed(backup_cluster)
         made = len(backups.list())
         shift_clocks(backups, start_ms + slots * SLOT_MS)
         if len(killed) < 3:
-            sequence = kill_the_uploader(backups)
+            sequence = kill_the_uploader(backups, made)
             killed += [sequence] if sequence is not None else []
         found = backups.wait_full_backups(made + 1)
         assert len(found) == made + 1  # one for each slot
