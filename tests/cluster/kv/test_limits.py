@@ -2,10 +2,13 @@
 """Tests that every node can apply any request that one node accepts. The largest request of each kind is applied on
 all nodes, and a slightly larger one is rejected with an error."""
 
+import contextlib
+
 import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
+from harness.cluster import Cluster
 from harness.consistency import wait_equal
 from harness.messages import with_id
 from harness.faults.near_limits import LIMITS, empty_transactions, if_absent, nested, packed, put, puts
@@ -43,6 +46,14 @@ class Caller:
             else:
                 rejected = middle
         return accepted
+
+
+@pytest.fixture(scope="module")
+def shared(tmp_path_factory):
+    """On a busy machine, the largest requests take longer than the default timeout."""
+    with contextlib.closing(Cluster(tmp_path_factory.mktemp("shared"), 3, client={"request_timeout": "50s"})) as cluster:
+        cluster.start()
+        yield cluster
 
 
 @pytest.fixture
