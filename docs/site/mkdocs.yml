@@ -86,6 +86,7 @@ nav:
       - docs/etcd-compatibility.md
       - Compatibility policy: docs/compatibility.md
       - Benchmarks: docs/benchmarks.md
+      - docs/release-tests.md
       - docs/glossary.md
   - Reference:
       - docs/reference/commands.md
