@@ -32,26 +32,29 @@ def lose_entries(checked, node):
 
 
 def everything(node):
-    """Returns the node's revision and all its records, from a serializable read. Waits for a node that is
-    restarting, as it does to install a snapshot."""
-    def read():
-        with node.channel() as channel:
-            try:
-                return rpc_pb2_grpc.KVStub(channel).Range(
-                    rpc_pb2.RangeRequest(key=b"\0", range_end=b"\0", serializable=True), timeout=30)
-            except grpc.RpcError as error:
-                if error.code() != grpc.StatusCode.UNAVAILABLE:
-                    raise
-                return None
-
-    response = wait_for(read, f"{node.name} to serve a read")
+    """Returns the node's revision and all its records, from a serializable read."""
+    with node.channel() as channel:
+        response = rpc_pb2_grpc.KVStub(channel).Range(
+            rpc_pb2.RangeRequest(key=b"\0", range_end=b"\0", serializable=True), timeout=30)
     return response.header.revision, [
         (kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version) for kv in response.kvs]
+
+
+def wait_everything(node):
+    """Like everything(), but waits for a node that is restarting, as it does to install a snapshot."""
+    def read():
+        try:
+            return everything(node)
+        except grpc.RpcError as error:
+            if error.code() != grpc.StatusCode.UNAVAILABLE:
+                raise
+            return None
+    return wait_for(read, f"{node.name} to serve a read")
 
 
 def wait_equal(nodes):
     """Waits until all nodes have the same records, including revisions and versions."""
     def equal():
-        states = [everything(node) for node in nodes]
+        states = [wait_everything(node) for node in nodes]
         return all(state == states[0] for state in states)
     wait_for(equal, "all nodes to have the same records")

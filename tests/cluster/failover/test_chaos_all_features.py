@@ -17,7 +17,7 @@ import threading
 from harness import failover
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import wait_for
-from harness.consistency import everything, wait_equal
+from harness.consistency import wait_equal, wait_everything
 from harness.erasure.cluster import PATTERN, status
 from harness.faults.chaos import make_chaos_cluster  # noqa: F401
 from harness.faults.chaos import LONG_MINUTES, MINUTES, needs_network, run_chaos, shuffled_forever
@@ -107,7 +107,7 @@ class Administrator:
 
 
 def records(node):
-    return everything(node)[1]
+    return wait_everything(node)[1]
 
 
 def create(directory, zones, **options):
