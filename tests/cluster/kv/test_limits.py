@@ -8,7 +8,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import Cluster
+from harness.cluster import Cluster, wait_for
 from harness.consistency import wait_equal
 from harness.messages import with_id
 from harness.faults.near_limits import LIMITS, empty_transactions, if_absent, nested, packed, put, puts
@@ -53,6 +53,7 @@ def shared(tmp_path_factory):
     """On a busy machine, the largest requests take longer than the default timeout."""
     with contextlib.closing(Cluster(tmp_path_factory.mktemp("shared"), 3, client={"request_timeout": "50s"})) as cluster:
         cluster.start()
+        wait_for(lambda: cluster.members()["epoch"] > 0, "the membership")
         yield cluster
 
 
