@@ -72,8 +72,8 @@ static void on_abort(int number)
 
 static bool make_directory(void)
 {
-    const char *base = access("/dev/shm", W_OK) == 0 ? "/dev/shm" : getenv("TMPDIR");
-    snprintf(directory, sizeof(directory), "%.30s/simulate-XXXXXX", base != NULL ? base : "/tmp");
+    const char *base = access("/dev/shm", W_OK) == 0 ? "/dev/shm" : "/tmp";
+    snprintf(directory, sizeof(directory), "%s/simulate-XXXXXX", base);
     return mkdtemp(directory) != NULL;
 }
 

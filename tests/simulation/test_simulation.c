@@ -12,6 +12,7 @@
 #include "tests/simulation/member/keys.h"
 #include "tests/simulation/world.h"
 #include "tests/unit/cmocka.h"
+#include "tests/unit/environment.h"
 
 static char directory[64];
 
@@ -318,9 +319,8 @@ static void a_missing_audit_entry_is_found(void **state)
 static int set_up(void **state)
 {
     (void)state;
-    const char *base = access("/dev/shm", W_OK) == 0 ? "/dev/shm" : getenv("TMPDIR");
-    snprintf(directory, sizeof(directory), "%.30s/simulation-XXXXXX", base != NULL ? base : "/tmp");
-    return mkdtemp(directory) != NULL ? 0 : -1;
+    test_directory_create_in_memory(directory);
+    return 0;
 }
 
 static int tear_down(void **state)

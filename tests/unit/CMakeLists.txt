@@ -4,10 +4,13 @@ set(longest snapshot_transfer peers_members archive_memory restore_signer store_
     raftlog_crash restore_clocks restore_plan peers_rejected stream_rejected backup_job store_model snapshot
     request_ids restore_fetch backup_verify restore_fetch_parallel restore_staging consensus_seeds command)
 
+add_library(unit_environment OBJECT environment.c)
+target_link_libraries(unit_environment PUBLIC sr_base)
+
 # strongroom_test(NAME SOURCE LINK ...): builds the cmocka program test_NAME and registers it as unit.NAME.
 function(strongroom_test name source)
     add_executable(test_${name} ${source})
-    target_link_libraries(test_${name} PRIVATE ${ARGN} PkgConfig::cmocka)
+    target_link_libraries(test_${name} PRIVATE ${ARGN} unit_environment PkgConfig::cmocka)
     add_test(NAME unit.${name} COMMAND test_${name})
     set_tests_properties(unit.${name} PROPERTIES LABELS unit TIMEOUT 900)
     list(FIND longest ${name} position)

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Includes cmocka after the headers that it requires. Also makes every test ignore SIGPIPE, as the
- * daemon does, because a peer may close a connection during a write.
+ * Includes cmocka after the headers that it requires.
  */
 #ifndef SR_TESTS_UNIT_CMOCKA_H
 #define SR_TESTS_UNIT_CMOCKA_H
 
 #include <setjmp.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -20,10 +18,5 @@
 #undef assert_in_range
 #define assert_in_range assert_uint_in_range
 #endif
-
-__attribute__((constructor)) static void ignore_sigpipe(void)
-{
-    (void)signal(SIGPIPE, SIG_IGN);
-}
 
 #endif

@@ -232,12 +232,9 @@ static void run(uint64_t seed, uint64_t days, uint64_t end_ns)
     memory_clear(&years.place);
 }
 
-/* Keeps stores in memory by default, and keeps freed memory in the process. */
+/* Keeps freed memory in the process. */
 static void prepare(void)
 {
-    if (access("/dev/shm", W_OK) == 0) {
-        (void)setenv("TMPDIR", "/dev/shm", 0);
-    }
     (void)mallopt(M_MMAP_THRESHOLD, 32 << 20);
     (void)mallopt(M_TRIM_THRESHOLD, 256 << 20);
     (void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0); /* tables are small, and cleared often */

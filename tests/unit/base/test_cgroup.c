@@ -2,7 +2,6 @@
  *
  * Tests reading the cgroup memory limit, using copies of the kernel's files.
  */
-#include <ftw.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -14,8 +13,9 @@
 #include <cmocka.h>
 
 #include "base/cgroup.h"
+#include "tests/unit/environment.h"
 
-static char root[] = "/tmp/test_cgroup.XXXXXX";
+static char root[TEST_PATH_BYTES];
 
 static void write_file(const char *name, const char *text)
 {
@@ -32,18 +32,10 @@ static void write_file(const char *name, const char *text)
     assert_int_equal(fclose(file), 0);
 }
 
-static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *walk)
-{
-    (void)status;
-    (void)type;
-    (void)walk;
-    return remove(path);
-}
-
 static void the_lowest_limit_applies(void **state)
 {
     (void)state;
-    assert_non_null(mkdtemp(root));
+    test_directory_create(root);
     assert_int_equal(sr_cgroup_memory_limit(root), UINT64_MAX);
 
     write_file("proc/self/cgroup", "0::/slice/unit\n");
@@ -60,7 +52,6 @@ static void the_lowest_limit_applies(void **state)
     assert_int_equal(sr_cgroup_memory_limit(root), 20000);
     write_file("sys/fs/cgroup/memory/docker/a/memory.limit_in_bytes", "10000\n");
     assert_int_equal(sr_cgroup_memory_limit(root), 10000);
-    assert_int_equal(nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
 }
 
 int main(void)

@@ -3,6 +3,7 @@
  * Tests atomic file replacement.
  */
 #include "base/file.h"
+#include "tests/unit/environment.h"
 
 #include <fcntl.h>
 #include <setjmp.h>
@@ -16,7 +17,7 @@
 
 #include <cmocka.h>
 
-static char dir[] = "/tmp/test_file_XXXXXX";
+static char dir[TEST_PATH_BYTES];
 
 static void expect(const char *path, const char *content)
 {
@@ -64,10 +65,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_file_is_replaced_atomically),
                                        cmocka_unit_test(a_write_error_names_the_path)};
-    if (mkdtemp(dir) == NULL) {
-        return 1;
-    }
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    rmdir(dir);
-    return failed;
+    test_directory_create(dir);
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/tree.h"
+#include "tests/unit/environment.h"
 
 static char dir[64];
 static unsigned calls_left; /* readdir calls until one fails; 0: none fails */
@@ -62,8 +63,7 @@ static void write_file(const char *name)
 static int setup(void **state)
 {
     (void)state;
-    snprintf(dir, sizeof(dir), "/tmp/copy-XXXXXX");
-    assert_non_null(mkdtemp(dir));
+    test_directory_create(dir);
     assert_int_equal(mkdir(in_dir("from"), 0700), 0);
     assert_int_equal(mkdir(in_dir("from/log"), 0700), 0);
     assert_int_equal(mkdir(in_dir("from/state"), 0700), 0);

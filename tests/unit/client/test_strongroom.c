@@ -17,6 +17,7 @@
 
 #include "storage/encryption/archive_key.h"
 #include "tests/unit/cmocka.h"
+#include "tests/unit/environment.h"
 
 static char dir[256];
 static char output[8192]; /* of the last run, both streams */
@@ -42,7 +43,7 @@ static int run(const char *format, ...)
     vsnprintf(words, sizeof(words), format, arguments);
     va_end(arguments);
     char command[2048];
-    snprintf(command, sizeof(command), "cd '%s' && %s %s 2>&1", dir, STRONGROOM, words);
+    snprintf(command, sizeof(command), "cd -P '%s' && %s %s 2>&1", dir, STRONGROOM, words);
     FILE *pipe = popen(command, "r");
     assert_non_null(pipe);
     size_t size = fread(output, 1, sizeof(output) - 1, pipe);
@@ -71,17 +72,15 @@ static size_t read_file(const char *name, char *out, size_t max)
 static int setup(void **state)
 {
     (void)state;
-    const char *base = getenv("TMPDIR");
-    snprintf(dir, sizeof(dir), "%s/strongroom-client-XXXXXX", base == NULL ? "/tmp" : base);
-    return mkdtemp(dir) == NULL ? -1 : 0;
+    test_directory_create(dir);
+    return 0;
 }
 
 static int teardown(void **state)
 {
     (void)state;
-    char command[512];
-    snprintf(command, sizeof(command), "rm -rf '%s'", dir);
-    return system(command);
+    test_directory_remove(dir);
+    return 0;
 }
 
 /* ---- key generate master ---- */

@@ -15,6 +15,7 @@
 
 #include "base/secret.h"
 #include "storage/mvcc/store_internal.h"
+#include "tests/unit/environment.h"
 
 #define FIXTURE_CLUSTER UINT64_C(0xc1)
 #define FIXTURE_MEMBER  UINT64_C(0xa1)
@@ -46,13 +47,10 @@ static inline void fixture_open(struct fixture *fixture)
 
 static inline void fixture_init(struct fixture *fixture)
 {
-    const char *base = getenv("TMPDIR");
     struct sr_err err = {0};
 
     memset(fixture, 0, sizeof(*fixture));
-    (void)snprintf(fixture->dir, sizeof(fixture->dir), "%.32s/store-XXXXXX",
-                   base != NULL ? base : "/tmp");
-    assert_non_null(mkdtemp(fixture->dir));
+    test_directory_create(fixture->dir);
     (void)snprintf(fixture->keyring_path, sizeof(fixture->keyring_path), "%s/keyring",
                    fixture->dir);
     fixture_ok(sr_keyring_create(fixture->keyring_path, fixture_master_key, FIXTURE_CLUSTER,

@@ -16,6 +16,7 @@
 
 #include "client/cli/encryption/certificate.h"
 #include "tests/unit/cmocka.h"
+#include "tests/unit/environment.h"
 #include "tests/unit/node/admin/fakes.h"
 
 static struct sr_admin *admin;
@@ -306,9 +307,7 @@ static int start_with_tls(void **state)
 {
     (void)state;
     fake_reset();
-    const char *base = getenv("TMPDIR");
-    snprintf(dir, sizeof(dir), "%s/strongroom-admin-XXXXXX", base == NULL ? "/tmp" : base);
-    assert_non_null(mkdtemp(dir));
+    test_directory_create(dir);
     make_certificates("ours");
     make_certificates("theirs");
     struct sr_tls_files files = {.certificate = file("ours/n1.crt"),
@@ -331,18 +330,7 @@ static int stop_with_tls(void **state)
 {
     stop(state);
     sr_tls_port_free(tls_port);
-    static const char *const made[] = {"ca.crt", "ca.key",    "n1.crt",
-                                       "n1.key", "alice.crt", "alice.key"};
-    for (size_t i = 0; i < 2; i++) {
-        char name[64];
-        const char *authority = i == 0 ? "ours" : "theirs";
-        for (size_t k = 0; k < sizeof(made) / sizeof(made[0]); k++) {
-            snprintf(name, sizeof(name), "%s/%s", authority, made[k]);
-            unlink(file(name));
-        }
-        rmdir(file(authority));
-    }
-    return rmdir(dir);
+    return 0;
 }
 
 /* Connects with the certificate @who ("ours/alice"; NULL: none) and TLS @version. */
@@ -514,6 +502,5 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_only_the_admin_port_accepts_its_own_certificate,
                                         start_with_tls, stop_with_tls),
     };
-    signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "proto/batch.h"
 #include "proto/level.h"
+#include "tests/unit/environment.h"
 
 struct test_consensus consensus;
 
@@ -208,9 +209,7 @@ static void open_store(struct world *world, uint64_t disk_reserve_bytes)
 static int open_world(void **state, uint64_t disk_reserve_bytes, bool prefetches)
 {
     struct world *world = sr_zalloc(sizeof(*world));
-    const char *tmp = getenv("TMPDIR");
-    snprintf(world->dir, sizeof(world->dir), "%.40s/service.XXXXXX", tmp == NULL ? "/tmp" : tmp);
-    assert_non_null(mkdtemp(world->dir));
+    test_directory_create(world->dir);
     open_store(world, disk_reserve_bytes);
     consensus = (struct test_consensus){.feature_level = SR_FEATURE_LEVEL,
                                         .info = {.term = TERM,
@@ -297,11 +296,9 @@ int world_close(void **state)
     free_requests();
     sr_store_close(world->store);
     sr_keyring_close(world->keyring);
-    char command[128];
-    snprintf(command, sizeof(command), "rm -rf '%s'", world->dir);
-    int status = system(command); /* NOLINT(cert-env33-c) */
+    test_directory_remove(world->dir);
     sr_free(world);
-    return status;
+    return 0;
 }
 
 /* ---- Calls ---- */

@@ -13,6 +13,7 @@
 #include "node/backup/job.h"
 #include "proto/level.h"
 #include "storage/backup/manifest.h"
+#include "tests/unit/environment.h"
 
 #define SECOND   UINT64_C(1000)
 #define MINUTE   (60 * SECOND)
@@ -218,12 +219,9 @@ static inline struct world *world_open(uint64_t every_ms)
 {
     struct world *world = sr_zalloc(sizeof(*world));
     struct sr_err err = {0};
-    const char *base = getenv("TMPDIR");
     fixture_init(&world->fixture);
     fixture_open(&world->fixture);
-    (void)snprintf(world->dir, sizeof(world->dir), "%.32s/target-XXXXXX",
-                   base != NULL ? base : "/tmp");
-    assert_non_null(mkdtemp(world->dir));
+    test_directory_create(world->dir);
     (void)snprintf(world->url, sizeof(world->url), "file://%s", world->dir);
     static char name[] = "far";
     world->target = (struct sr_config_target){.name = name, .url = world->url};
@@ -280,7 +278,6 @@ static inline void world_rotate_secret(struct world *world)
 
 static inline void world_close(struct world *world)
 {
-    char command[128];
     for (unsigned number = 1; number <= 3; number++) {
         world_stop(world, number);
     }
@@ -288,8 +285,7 @@ static inline void world_close(struct world *world)
     fixture_close(&world->fixture);
     outcomes_clear();
     sr_arena_close(&commands_arena);
-    (void)snprintf(command, sizeof(command), "rm -r '%s'", world->dir);
-    assert_int_equal(system(command), 0);
+    test_directory_remove(world->dir);
     sr_free(world);
 }
 

@@ -16,6 +16,7 @@
 #include "node/cluster/join_match.h"
 #include "node/cluster/join_token.h"
 #include "node/datadir/joined.h"
+#include "tests/unit/environment.h"
 
 /* Two initial members, a slot for n3 in zone c with a token, and a slot that etcdctl added by
  * address. */
@@ -174,8 +175,7 @@ struct fixture {
 static int set_up(void **state)
 {
     struct fixture *fixture = sr_zalloc(sizeof(*fixture));
-    snprintf(fixture->dir, sizeof(fixture->dir), "/tmp/join-XXXXXX");
-    assert_non_null(mkdtemp(fixture->dir));
+    test_directory_create(fixture->dir);
     snprintf(fixture->data_dir, sizeof(fixture->data_dir), "%s/data", fixture->dir);
     snprintf(fixture->file, sizeof(fixture->file), "%s/joined", fixture->data_dir);
     make_record(&fixture->record);
@@ -190,9 +190,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct fixture *fixture = *state;
-    unlink(fixture->file);
-    rmdir(fixture->data_dir);
-    rmdir(fixture->dir);
+    test_directory_remove(fixture->dir);
     sr_free(fixture);
     return 0;
 }

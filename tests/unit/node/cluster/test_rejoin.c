@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "node/cluster/rejoin.h"
+#include "tests/unit/environment.h"
 
 static char dir[64];
 static struct sr_config config;
@@ -18,8 +19,7 @@ static struct sr_config config;
 static int setup(void **state)
 {
     (void)state;
-    snprintf(dir, sizeof(dir), "/tmp/rejoin.XXXXXX");
-    assert_non_null(mkdtemp(dir));
+    test_directory_create(dir);
     config = (struct sr_config){.data_dir = dir};
     return 0;
 }

@@ -42,9 +42,7 @@ static const char good[] =
 /* Write @text to a file of its own; returns its path, to be freed with remove_file. */
 static char *write_file(const char *text)
 {
-    const char *dir = getenv("TMPDIR");
-    char *path = NULL;
-    assert_true(asprintf(&path, "%s/strongroom-config-XXXXXX", dir == NULL ? "/tmp" : dir) > 0);
+    char *path = strdup("/proc/self/cwd/config-XXXXXX");
     int fd = mkstemp(path);
     assert_true(fd >= 0);
     assert_int_equal(write(fd, text, strlen(text)), strlen(text));

@@ -14,9 +14,7 @@ strongroom_test(consensus_components test_components.c consensus_sim)
 strongroom_test(consensus_writer test_writer.c sr_consensus raftlog_fixture)
 strongroom_test(consensus test_consensus.c sr_consensus sr_archive test_pki)
 # The applier runs over a fake store, so that only its threads are tested.
-add_executable(test_consensus_applier test_applier.c ${CMAKE_SOURCE_DIR}/node/consensus/applier.c
+strongroom_test(consensus_applier test_applier.c sr_base sr_proto)
+target_sources(test_consensus_applier PRIVATE ${CMAKE_SOURCE_DIR}/node/consensus/applier.c
     ${CMAKE_SOURCE_DIR}/node/consensus/compaction_pacer.c ${CMAKE_SOURCE_DIR}/node/consensus/result.c)
-target_link_libraries(test_consensus_applier PRIVATE sr_base sr_proto PkgConfig::cmocka)
-add_test(NAME unit.consensus_applier COMMAND test_consensus_applier)
-set_tests_properties(unit.consensus_applier PROPERTIES LABELS "unit;threads" TIMEOUT 300)
 strongroom_test(consensus_group_commit test_group_commit.c sr_consensus_core)

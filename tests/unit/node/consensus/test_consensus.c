@@ -3,7 +3,6 @@
  * Tests the complete consensus module with its threads: three nodes in one process, each with a
  * log, a store, and TLS links.
  */
-#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +18,7 @@
 #include "proto/limits.h"
 #include "test_pki.h"
 #include "tests/unit/cmocka.h"
+#include "tests/unit/environment.h"
 
 #define CLUSTER    UINT64_C(0xc1)
 #define NODES      3
@@ -262,21 +262,11 @@ static void wait_applied(struct node *node, uint64_t index)
 
 /* ---- the tests ---- */
 
-static int remove_one(const char *path, const struct stat *stat, int type, struct FTW *ftw)
-{
-    (void)stat;
-    (void)type;
-    (void)ftw;
-    return remove(path);
-}
-
 static int set_up(void **state)
 {
     (void)state;
-    const char *base = getenv("TMPDIR");
     uint8_t net[2];
-    snprintf(root, sizeof(root), "%.40s/consensus-XXXXXX", base != NULL ? base : "/tmp");
-    assert_non_null(mkdtemp(root));
+    test_directory_create(root);
     assert_int_equal(getrandom(net, sizeof(net), 0), sizeof(net));
     test_pki_make(root);
     for (size_t i = 0; i < NODES; i++) {
@@ -293,7 +283,8 @@ static int tear_down(void **state)
     for (size_t i = 0; i < NODES; i++) {
         sr_keyring_close(nodes[i].keyring);
     }
-    return nftw(root, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    test_directory_remove(root);
+    return 0;
 }
 
 static void test_single_node_restarts(void **state)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs many short random simulations, which check their own invariants. SEEDS and FIRST_SEED select
- * the seeds, ONLY is a pattern for the tests to run, and LOGS shows the logs.
+ * Runs many short random simulations, which check their own invariants. STRONGROOM_TEST_SEED is
+ * the first seed, STRONGROOM_TEST_SEEDS their number, STRONGROOM_TEST_FILTER a pattern for the tests
+ * to run, and STRONGROOM_TEST_VERBOSE shows the seeds and the logs.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,11 +48,11 @@ static void add(struct totals *totals)
 
 static void run_seeds(size_t nodes, uint64_t seeds, void (*prepare)(struct sim *sim))
 {
-    uint64_t first = number_of("FIRST_SEED", 1);
+    uint64_t first = number_of("STRONGROOM_TEST_SEED", 1);
     struct totals totals = {0};
-    seeds = number_of("SEEDS", seeds);
+    seeds = number_of("STRONGROOM_TEST_SEEDS", seeds);
     for (uint64_t seed = first; seed < first + seeds; seed++) {
-        if (getenv("VERBOSE") != NULL) {
+        if (getenv("STRONGROOM_TEST_VERBOSE") != NULL) {
             fprintf(stderr, "seed %llu\n", (unsigned long long)seed);
         }
         sim_init(&sim, seed, nodes);
@@ -261,7 +262,7 @@ int main(void)
         cmocka_unit_test(test_one_of_three_is_byzantine),
         cmocka_unit_test(test_one_of_five_is_byzantine),
     };
-    sr_log_init(getenv("LOGS") != NULL ? SR_LOG_INFO : SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
-    cmocka_set_test_filter(getenv("ONLY"));
+    sr_log_init(getenv("STRONGROOM_TEST_VERBOSE") != NULL ? SR_LOG_INFO : SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
+    cmocka_set_test_filter(getenv("STRONGROOM_TEST_FILTER"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "base/crc32.h"
 #include "node/datadir/datadir.h"
+#include "tests/unit/environment.h"
 
 struct fixture {
     char dir[64];
@@ -61,8 +62,7 @@ static void complete_bootstrap(const struct fixture *fixture)
 static int set_up(void **state)
 {
     struct fixture *fixture = sr_zalloc(sizeof(*fixture));
-    snprintf(fixture->dir, sizeof(fixture->dir), "/tmp/datadir-XXXXXX");
-    assert_non_null(mkdtemp(fixture->dir));
+    test_directory_create(fixture->dir);
     snprintf(fixture->data_dir, sizeof(fixture->data_dir), "%s/data", fixture->dir);
     snprintf(fixture->master_key_file, sizeof(fixture->master_key_file), "%s/key", fixture->dir);
     write_file(fixture->master_key_file,
@@ -83,9 +83,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct fixture *fixture = *state;
-    char command[128];
-    snprintf(command, sizeof(command), "rm -rf '%s'", fixture->dir);
-    assert_int_equal(system(command), 0);
+    test_directory_remove(fixture->dir);
     sr_free(fixture);
     return 0;
 }

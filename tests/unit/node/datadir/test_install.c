@@ -13,6 +13,7 @@
 #include "node/consensus/core/internal.h"
 #include "node/failover/startup.h"
 #include "storage/snapshot/snapshot.h"
+#include "tests/unit/environment.h"
 #include "tests/unit/storage/commands.h"
 
 #define OLD_INDEX 3
@@ -139,10 +140,7 @@ static void fill_source(struct fixture *source)
 static int set_up(void **state)
 {
     struct node *node = sr_zalloc(sizeof(*node));
-    const char *base = getenv("TMPDIR");
-    (void)snprintf(node->root, sizeof(node->root), "%.32s/adopt-XXXXXX",
-                   base != NULL ? base : "/tmp");
-    assert_non_null(mkdtemp(node->root));
+    test_directory_create(node->root);
     fixture_init(&node->source);
     fixture_open(&node->source);
     fixture_init(&node->keys);
@@ -154,9 +152,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     struct node *node = *state;
-    char command[160];
-    (void)snprintf(command, sizeof(command), "rm -rf '%s'", node->root);
-    assert_int_equal(system(command), 0);
+    test_directory_remove(node->root);
     fixture_close(&node->source);
     fixture_close(&node->keys);
     sr_free(node);

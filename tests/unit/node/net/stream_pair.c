@@ -5,13 +5,13 @@
 #include "stream_pair.h"
 
 #include <arpa/inet.h>
-#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "test_pki.h"
+#include "tests/unit/environment.h"
 
 #define TIMEOUT_MS 120000
 
@@ -20,29 +20,12 @@ static char pki_dir[64];
 int fixture_make_pki(void **state)
 {
     (void)state;
-    const char *base = getenv("TMPDIR");
-    snprintf(pki_dir, sizeof(pki_dir), "%.30s/sr-net-XXXXXX", base == NULL ? "/tmp" : base);
-    if (mkdtemp(pki_dir) == NULL) {
-        return -1;
-    }
+    test_directory_create(pki_dir);
     test_pki_make(pki_dir);
     test_pki_make_ca(pki_dir, "other-ca");
     test_pki_issue(pki_dir, "other-ca", "other", "node-2", "node-2", NULL);
     test_pki_issue_expired(pki_dir, "ca", "expired", "node-2", "node-2", NULL);
     return 0;
-}
-
-int fixture_remove_pki(void **state)
-{
-    (void)state;
-    DIR *dir = opendir(pki_dir);
-    for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        char path[512];
-        snprintf(path, sizeof(path), "%s/%s", pki_dir, entry->d_name);
-        unlink(path);
-    }
-    closedir(dir);
-    return rmdir(pki_dir);
 }
 
 const char *fixture_path(const char *stem, const char *ending)

@@ -51,7 +51,6 @@ struct fixture {
 
 /* Creates a directory with certificates, once per program. */
 int fixture_make_pki(void **state);
-int fixture_remove_pki(void **state);
 
 /* Listen on a port of the system's choice with node-1's certificate. */
 void fixture_open(struct fixture *fixture, const char *alpn, bool resumption);

@@ -292,5 +292,5 @@ int main(void)
         cmocka_unit_test(listen_errors_are_explained),
         cmocka_unit_test(loops_in_threads_share_port_and_contexts),
     };
-    return cmocka_run_group_tests(tests, fixture_make_pki, fixture_remove_pki);
+    return cmocka_run_group_tests(tests, fixture_make_pki, NULL);
 }

@@ -52,11 +52,8 @@ static bool becomes_missing(bool is_missing)
 static void a_wait_for_the_disk_is_excused(void **state)
 {
     (void)state;
-    char dir[] = "/tmp/sr-pulse-XXXXXX";
-    char fifo[64];
+    char fifo[] = "fifo";
     pthread_t loop;
-    assert_non_null(mkdtemp(dir));
-    snprintf(fifo, sizeof(fifo), "%s/fifo", dir);
     assert_int_equal(mkfifo(fifo, 0600), 0);
     sem_init(&go_on, 0, 0);
     assert_int_equal(pthread_create(&loop, NULL, stand_still, fifo), 0);
@@ -64,8 +61,6 @@ static void a_wait_for_the_disk_is_excused(void **state)
     sem_post(&go_on);
     bool is_excused = becomes_missing(false);
     close(open(fifo, O_WRONLY | O_CLOEXEC));
-    unlink(fifo);
-    rmdir(dir);
     assert_true(is_excused);
     assert_true(becomes_missing(true));
     sem_post(&go_on);

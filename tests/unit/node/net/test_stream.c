@@ -377,5 +377,5 @@ int main(void)
         cmocka_unit_test(crossing_closes_are_clean),
         cmocka_unit_test(several_streams_share_a_loop),
     };
-    return cmocka_run_group_tests(tests, fixture_make_pki, fixture_remove_pki);
+    return cmocka_run_group_tests(tests, fixture_make_pki, NULL);
 }

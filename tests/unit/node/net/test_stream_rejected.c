@@ -408,5 +408,5 @@ int main(void)
         cmocka_unit_test(without_resumption_there_are_no_tickets),
         cmocka_unit_test(keys_are_updated_on_request),
     };
-    return cmocka_run_group_tests(tests, fixture_make_pki, fixture_remove_pki);
+    return cmocka_run_group_tests(tests, fixture_make_pki, NULL);
 }

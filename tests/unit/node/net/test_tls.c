@@ -265,5 +265,5 @@ int main(void)
         cmocka_unit_test(addresses_are_split_at_the_last_colon),
         cmocka_unit_test(addresses_are_resolved),
     };
-    return cmocka_run_group_tests(tests, fixture_make_pki, fixture_remove_pki);
+    return cmocka_run_group_tests(tests, fixture_make_pki, NULL);
 }

@@ -19,11 +19,6 @@ int cluster_make_pki(void **state)
     return fixture_make_pki(state);
 }
 
-int cluster_remove_pki(void **state)
-{
-    return fixture_remove_pki(state);
-}
-
 void cluster_init(struct cluster *cluster)
 {
     static const char *const names[MEMBERS] = {"node-1", "node-2", "node-3"};

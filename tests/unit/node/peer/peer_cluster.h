@@ -45,7 +45,6 @@ struct cluster {
 };
 
 int cluster_make_pki(void **state);
-int cluster_remove_pki(void **state);
 void cluster_init(struct cluster *cluster);
 /* Open member @index with the certificate @stem. */
 void cluster_open_node(struct cluster *cluster, size_t index, const char *stem,

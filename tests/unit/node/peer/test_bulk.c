@@ -454,7 +454,6 @@ static void data_before_the_hello_response_is_rejected(void **state)
 
 int main(void)
 {
-    signal(SIGPIPE, SIG_IGN);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bulk_data_is_carried_off_the_loop),
         cmocka_unit_test(a_joining_node_needs_only_a_certificate),
@@ -464,5 +463,5 @@ int main(void)
         cmocka_unit_test(a_node_that_closes_does_not_wait_for_them),
         cmocka_unit_test(data_before_the_hello_response_is_rejected),
     };
-    return cmocka_run_group_tests(tests, cluster_make_pki, cluster_remove_pki);
+    return cmocka_run_group_tests(tests, cluster_make_pki, NULL);
 }

@@ -113,5 +113,5 @@ int main(void)
                                         stop),
         cmocka_unit_test_setup_teardown(a_member_whose_ca_is_dropped_loses_both_links, start, stop),
     };
-    return cmocka_run_group_tests(tests, cluster_make_pki, cluster_remove_pki);
+    return cmocka_run_group_tests(tests, cluster_make_pki, NULL);
 }

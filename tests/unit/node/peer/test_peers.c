@@ -278,5 +278,5 @@ int main(void)
         cmocka_unit_test(members_are_found_by_name),
         cmocka_unit_test(open_errors_are_explained),
     };
-    return cmocka_run_group_tests(tests, cluster_make_pki, cluster_remove_pki);
+    return cmocka_run_group_tests(tests, cluster_make_pki, NULL);
 }

@@ -334,5 +334,5 @@ int main(void)
         cmocka_unit_test(all_members_may_be_replaced),
         cmocka_unit_test(only_a_batched_member_waits_for_small_frames),
     };
-    return cmocka_run_group_tests(tests, cluster_make_pki, cluster_remove_pki);
+    return cmocka_run_group_tests(tests, cluster_make_pki, NULL);
 }

@@ -459,5 +459,5 @@ int main(void)
         cmocka_unit_test(unauthenticated_clients_cannot_keep_members_out),
         cmocka_unit_test(an_address_in_use_is_an_error),
     };
-    return cmocka_run_group_tests(tests, cluster_make_pki, cluster_remove_pki);
+    return cmocka_run_group_tests(tests, cluster_make_pki, NULL);
 }

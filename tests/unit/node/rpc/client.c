@@ -132,7 +132,6 @@ bool test_client_connect_as(struct test_client *client, unsigned port, const cha
                             const char *alpn)
 {
     char file[128];
-    signal(SIGPIPE, SIG_IGN);
     *client = (struct test_client){.fd = -1};
     client->responses = sr_calloc(TEST_RESPONSES_MAX, sizeof(*client->responses));
     for (size_t i = 0; i < TEST_RESPONSES_MAX; i++) {

@@ -17,6 +17,7 @@
 #include "base/alloc.h"
 #include "etcd.h"
 #include "test_pki.h"
+#include "tests/unit/environment.h"
 
 #define HELD_MAX  8192
 #define FED_BYTES ((size_t)64 * 1024)
@@ -252,8 +253,8 @@ void test_server_start(struct test_server *server, unsigned loop_count, size_t c
 {
     char files[3][96];
     struct sr_err err = {0};
-    *server = (struct test_server){.dir = "/tmp/sr-rpc-XXXXXX", .loop_count = loop_count};
-    assert_non_null(mkdtemp(server->dir));
+    *server = (struct test_server){.loop_count = loop_count};
+    test_directory_create(server->dir);
     test_pki_make(server->dir);
     snprintf(files[0], sizeof(files[0]), "%s/node-1.crt", server->dir);
     snprintf(files[1], sizeof(files[1]), "%s/node-1.key", server->dir);
@@ -292,11 +293,9 @@ void test_server_release(struct test_server *server)
 
 void test_server_stop(struct test_server *server)
 {
-    char command[128];
     sr_rpc_stop(server->rpc);
     assert_int_equal(sr_gauge_read(&sr_rpc_metrics(server->rpc)->open_calls), 0);
     sr_rpc_free(server->rpc);
     sr_free(server->loops);
-    snprintf(command, sizeof(command), "rm -r %s", server->dir);
-    assert_int_equal(system(command), 0);
+    test_directory_remove(server->dir);
 }

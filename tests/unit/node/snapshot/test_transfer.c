@@ -19,6 +19,7 @@
 #include "node/snapshot/sender.h"
 #include "storage/snapshot/snapshot.h"
 #include "test_pki.h"
+#include "tests/unit/environment.h"
 #include "tests/unit/storage/commands.h"
 
 #define TIMEOUT_MS  60000
@@ -692,16 +693,8 @@ static void a_snapshot_that_is_not_newer_is_not_installed(void **state)
 static int make_pki(void **state)
 {
     (void)state;
-    snprintf(pki, sizeof(pki), "/tmp/sr-image-XXXXXX");
-    assert_non_null(mkdtemp(pki));
+    test_directory_create(pki);
     test_pki_make(pki);
-    return 0;
-}
-
-static int remove_pki(void **state)
-{
-    (void)state;
-    clear(pki);
     return 0;
 }
 
@@ -721,7 +714,6 @@ static void the_rate_falls_with_client_load(void **state)
 int main(int argc, char **argv)
 {
     (void)argv;
-    signal(SIGPIPE, SIG_IGN);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_rate_falls_with_client_load),
         cmocka_unit_test(a_snapshot_arrives_intact),
@@ -739,6 +731,6 @@ int main(int argc, char **argv)
     const struct CMUnitTest long_one[] = {
         cmocka_unit_test(a_stalled_transfer_is_aborted),
     };
-    return argc > 1 ? cmocka_run_group_tests(long_one, make_pki, remove_pki)
-                    : cmocka_run_group_tests(tests, make_pki, remove_pki);
+    return argc > 1 ? cmocka_run_group_tests(long_one, make_pki, NULL)
+                    : cmocka_run_group_tests(tests, make_pki, NULL);
 }

@@ -14,6 +14,7 @@
 #include "storage/backup/restore/fetch.h"
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/restore/stage.h"
+#include "tests/unit/environment.h"
 
 static inline void write_keys(struct world *world, unsigned count)
 {
@@ -182,19 +183,5 @@ static inline bool plan_has_warning(const struct sr_plan *plan, const char *text
 }
 
 /* ---- Download directories ---- */
-
-static inline void work_dir_create(char out[64])
-{
-    const char *base = getenv("TMPDIR");
-    (void)snprintf(out, 64, "%.32s/restore-XXXXXX", base != NULL ? base : "/tmp");
-    assert_non_null(mkdtemp(out));
-}
-
-static inline void work_dir_remove(const char *dir)
-{
-    char command[128];
-    (void)snprintf(command, sizeof(command), "rm -r '%s'", dir);
-    assert_int_equal(system(command), 0);
-}
 
 #endif

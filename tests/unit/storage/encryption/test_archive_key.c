@@ -301,8 +301,7 @@ static void expect_rejected(bool secret, int status, const char *part)
 static int file_setup(void **state)
 {
     (void)state;
-    (void)snprintf(path, sizeof(path), "%.40s/recovery-XXXXXX",
-                   getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp");
+    (void)snprintf(path, sizeof(path), "recovery-XXXXXX");
     int fd = mkstemp(path);
     return fd < 0 ? -1 : close(fd);
 }

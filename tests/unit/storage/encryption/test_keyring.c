@@ -14,6 +14,7 @@
 
 #include "base/secret.h"
 #include "storage/encryption/keyring.h"
+#include "tests/unit/environment.h"
 
 #define CLUSTER UINT64_C(0x1111)
 #define MEMBER  UINT64_C(0x2222)
@@ -25,9 +26,7 @@ static const uint8_t master_key[SR_KEY_BYTES + 1] = "an operator's master key, 3
 static int make_dir(void **state)
 {
     (void)state;
-    const char *base = getenv("TMPDIR");
-    snprintf(dir, sizeof(dir), "%.32s/keyring-XXXXXX", base != NULL ? base : "/tmp");
-    assert_non_null(mkdtemp(dir));
+    test_directory_create(dir);
     snprintf(path, sizeof(path), "%s/file", dir);
     return 0;
 }

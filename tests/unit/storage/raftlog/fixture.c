@@ -15,6 +15,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "tests/unit/environment.h"
 
 char fx_dir[64];
 struct sr_keyring *fx_keyring;
@@ -54,12 +55,7 @@ const struct sr_raftlog_disk fx_disk_fast = {.write = write_through, .sync = syn
 int fx_set_up(void **state)
 {
     (void)state;
-    const char *base = getenv("TMPDIR");
-    if (access("/dev/shm", W_OK) == 0) { /* thousands of small files would be slow on a disk */
-        base = "/dev/shm";
-    }
-    snprintf(fx_dir, sizeof(fx_dir), "%.32s/raftlog-XXXXXX", base != NULL ? base : "/tmp");
-    sr_check(mkdtemp(fx_dir) != NULL);
+    test_directory_create_in_memory(fx_dir);
     snprintf(keyring_path, sizeof(keyring_path), "%s.keyring", fx_dir);
     sr_check(sr_keyring_create(keyring_path, master_key, CLUSTER, MEMBER, NULL) == SR_OK);
     sr_check(sr_keyring_open(keyring_path, master_key, CLUSTER, MEMBER, &fx_keyring, NULL) ==
@@ -79,9 +75,7 @@ void fx_rotate(void)
 int fx_tear_down(void **state)
 {
     (void)state;
-    struct fx_image nothing = {0};
-    fx_image_write(&nothing, fx_dir);
-    rmdir(fx_dir);
+    test_directory_remove(fx_dir);
     unlink(keyring_path);
     sr_keyring_close(fx_keyring);
     return 0;

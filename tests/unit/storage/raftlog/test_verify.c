@@ -39,7 +39,7 @@ static struct sr_raftlog *open_filled(void)
 static void run_in_log(const char *script)
 {
     char command[256];
-    snprintf(command, sizeof(command), "cd %s && %s", fx_dir, script);
+    snprintf(command, sizeof(command), "cd -P %s && %s", fx_dir, script);
     assert_int_equal(system(command), 0);
 }
 

@@ -144,7 +144,7 @@ static void test_every_prefix(void **state)
 static void test_file(void **state)
 {
     static const char text[] = "[default]\naws_access_key_id=a\naws_secret_access_key=b\n";
-    char path[] = "/tmp/strongroom-credentials-XXXXXX";
+    char path[] = "credentials-XXXXXX";
     struct sr_credentials_source source = {.file = path};
     (void)state;
     int fd = mkstemp(path);
@@ -157,7 +157,7 @@ static void test_file(void **state)
     assert_non_null(strstr(err.text, "mode 0604 is too permissive"));
     unlink(path);
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_NOT_FOUND);
-    source.file = "/tmp";
+    source.file = ".";
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_INVALID);
 }
 
@@ -176,7 +176,6 @@ static void test_command(void **state)
     source.command = "kill -9 $$";
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "signal 9"));
-    (void)signal(SIGPIPE, SIG_IGN); /* as a node does */
     source.command = "kill -PIPE $$";
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "signal 13"));
@@ -195,12 +194,6 @@ static void test_environment(void **state)
 {
     struct sr_credentials_source source = {0};
     (void)state;
-    unsetenv("AWS_ACCESS_KEY_ID");
-    unsetenv("AWS_SECRET_ACCESS_KEY");
-    unsetenv("AWS_SESSION_TOKEN");
-    unsetenv("AWS_WEB_IDENTITY_TOKEN_FILE");
-    unsetenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
-    unsetenv("AWS_CONTAINER_CREDENTIALS_FULL_URI");
     setenv("AWS_EC2_METADATA_DISABLED", "true", 1);
     assert_int_equal(sr_credentials_load(&source, got, &err), SR_NOT_FOUND);
     setenv("AWS_ACCESS_KEY_ID", "k", 1);

@@ -5,6 +5,7 @@
  */
 #include <dirent.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,8 +17,9 @@
 #include "base/alloc.h"
 #include "storage/target/target.h"
 #include "tests/unit/cmocka.h"
+#include "tests/unit/environment.h"
 
-static char dir[] = "/tmp/strongroom-target-XXXXXX";
+static char dir[TEST_PATH_BYTES];
 static char url[64];
 static struct sr_err err;
 static struct sr_target *target;
@@ -25,10 +27,7 @@ static struct sr_target *target;
 static int setup(void **state)
 {
     (void)state;
-    strcpy(dir + strlen(dir) - 6, "XXXXXX");
-    if (mkdtemp(dir) == NULL) {
-        return -1;
-    }
+    test_directory_create(dir);
     snprintf(url, sizeof(url), "file://%s/", dir);
     const struct sr_target_config config = {.url = url, .region = "here"};
     return sr_target_open(&config, &target, &err);
@@ -36,11 +35,10 @@ static int setup(void **state)
 
 static int teardown(void **state)
 {
-    char command[64];
     (void)state;
     sr_target_close(target);
-    snprintf(command, sizeof(command), "rm -r %s", dir);
-    return system(command);
+    test_directory_remove(dir);
+    return 0;
 }
 
 static int put(const char *name, const char *content, bool replace)

@@ -23,7 +23,7 @@ static inline void staging_open(struct staging *staging, const struct world *wor
     struct sr_err err = {0};
     *staging = (struct staging){.plan = uploaded_plan_ok(world, options)};
     staging->target = uploaded_target(world);
-    work_dir_create(staging->dir);
+    test_directory_create(staging->dir);
     staging->fetch = (struct sr_fetch){.target = staging->target, .dir = staging->dir};
     for (size_t i = 0; i < staging->plan->step_count; i++) {
         fixture_ok(sr_fetch_archive(&staging->fetch, staging->plan->steps[i], &err), &err);
@@ -41,7 +41,7 @@ static inline void staging_close(struct staging *staging)
 {
     sr_plan_free(staging->plan);
     sr_target_close(staging->target);
-    work_dir_remove(staging->dir);
+    test_directory_remove(staging->dir);
     fixture_close(&staging->to);
 }
 

@@ -41,7 +41,7 @@ static int large_open(void **state)
     assert_in_range(large->size, 2 * GROUP + 1, 3 * GROUP - 1);
     large->file = uploaded_read(large->world, large->name);
     large->target = uploaded_target(large->world);
-    work_dir_create(large->dir);
+    test_directory_create(large->dir);
     large->fetch =
         (struct sr_fetch){.target = large->target, .dir = large->dir, .is_background = true};
     fixture_ok(sr_fetch_path(&large->fetch, large->manifest, large->path, &err), &err);
@@ -56,7 +56,7 @@ static int large_close(void **state)
     sr_target_close(large->target);
     sr_plan_free(large->plan);
     sr_buf_close(&large->file);
-    work_dir_remove(large->dir);
+    test_directory_remove(large->dir);
     world_close(large->world);
     sr_free(large);
     return 0;

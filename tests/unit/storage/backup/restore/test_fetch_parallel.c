@@ -387,12 +387,12 @@ static void test_all_archives_are_fetched(void **state)
     for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
         struct sr_fetch fetch;
         char dir[64];
-        work_dir_create(dir);
+        test_directory_create(dir);
         fetch_all_ok(remote, counts[i], dir, &fetch);
         assert_int_equal(fetch.kept_bytes, 0);
         fetch_all_ok(remote, counts[i], dir, &fetch);
         assert_int_equal(fetch.fetched_bytes, 0);
-        work_dir_remove(dir);
+        test_directory_remove(dir);
     }
 }
 
@@ -405,13 +405,13 @@ static void test_resumes_after_cancellation(void **state)
     struct sr_err err = {0};
     size_t failed = 0;
     char dir[64];
-    work_dir_create(dir);
+    test_directory_create(dir);
     assert_int_equal(fetch_all(remote, 4, dir, &watched, &first, &failed, &err), SR_CLOSED);
     assert_in_range(watched.completed, 1, remote->all->step_count - 1);
     fetch_all_ok(remote, 4, dir, &second);
     assert_true(second.kept_bytes > 0);
     assert_true(second.fetched_bytes > 0);
-    work_dir_remove(dir);
+    test_directory_remove(dir);
 }
 
 static void test_the_first_corrupt_archive_is_reported(void **state)
@@ -425,7 +425,7 @@ static void test_the_first_corrupt_archive_is_reported(void **state)
         struct sr_err err = {0};
         size_t failed = 0;
         char dir[64];
-        work_dir_create(dir);
+        test_directory_create(dir);
         flip(remote, remote->all->steps[at[i]]->body->object);
         lowest = at[i] < lowest ? at[i] : lowest;
         assert_int_equal(fetch_all(remote, TARGETS_MAX, dir, &watched, &fetch, &failed, &err),
@@ -433,7 +433,7 @@ static void test_the_first_corrupt_archive_is_reported(void **state)
         assert_int_equal(failed, lowest);
         assert_non_null(strstr(err.text, remote->all->steps[lowest]->body->object));
         assert_int_equal(strncmp(err.text, "edited: ", 8), 0);
-        work_dir_remove(dir);
+        test_directory_remove(dir);
     }
     for (size_t i = 0; i < 3; i++) {
         flip(remote, remote->all->steps[at[i]]->body->object);

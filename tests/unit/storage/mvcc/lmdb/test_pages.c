@@ -92,9 +92,8 @@ static const uint64_t transaction = 1;
 /* A table with one entry; the pages after it are free. */
 static int set_up(void **state)
 {
-    const char *base = getenv("TMPDIR");
     (void)state;
-    (void)snprintf(path, sizeof(path), "%.32s/pages-XXXXXX", base != NULL ? base : "/tmp");
+    (void)snprintf(path, sizeof(path), "pages-XXXXXX");
     int fd = mkstemp(path);
     assert_true(fd >= 0);
     close(fd);
