@@ -17,11 +17,11 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "storage/target/target_impl.h"
 
 enum state { IDLE, RUNNING, CHUNK_READY, DONE };
@@ -240,19 +240,10 @@ static struct detached *detached_of(struct sr_target *target)
     return (struct detached *)target;
 }
 
-static struct timespec deadline_after(unsigned ms)
-{
-    struct timespec at;
-    clock_gettime(CLOCK_MONOTONIC, &at);
-    at.tv_nsec += (long)(ms % 1000) * 1000000;
-    at.tv_sec += (time_t)(ms / 1000) + at.tv_nsec / 1000000000;
-    at.tv_nsec %= 1000000000;
-    return at;
-}
-
 /* The remaining time to wait for a result. Used with the lock held. */
 struct timer {
     unsigned left_ms;
+    uint64_t poll_ns; /* when the current interval of POLL_MS ends; 0: none has begun */
     unsigned long long moved_bytes;
     bool is_canceled;
 };
@@ -260,10 +251,14 @@ struct timer {
 static void wait_for_progress(struct detached *detached, struct timer *timer)
 {
     struct worker *worker = detached->worker;
-    struct timespec at = deadline_after(POLL_MS);
     unsigned long long moved = atomic_load(&worker->inner->moved_bytes);
-    bool slept = pthread_cond_timedwait(&worker->changed, &worker->mutex, &at) != 0;
-    timer->left_ms -= slept ? (timer->left_ms < POLL_MS ? timer->left_ms : POLL_MS) : 0;
+    if (timer->poll_ns == 0) {
+        timer->poll_ns = sr_clock_monotonic_ns() + POLL_MS * UINT64_C(1000000);
+    }
+    if (!sr_clock_wait(&worker->changed, &worker->mutex, timer->poll_ns)) {
+        timer->poll_ns = 0;
+        timer->left_ms -= timer->left_ms < POLL_MS ? timer->left_ms : POLL_MS;
+    }
     if (atomic_load(&detached->base.canceled) && !timer->is_canceled) {
         timer->is_canceled = true;
         timer->left_ms = timer->left_ms < CANCEL_GRACE_MS ? timer->left_ms : CANCEL_GRACE_MS;
@@ -306,6 +301,7 @@ static int await(struct detached *detached, chunk_cb on_chunk, void *arg, struct
         if (worker->state == CHUNK_READY) {
             deliver_chunk(worker, on_chunk, arg);
             timer.left_ms = detached->timeout_ms;
+            timer.poll_ns = 0;
         } else if (timer.left_ms == 0) {
             return abandon_job(detached, &timer, err);
         } else {

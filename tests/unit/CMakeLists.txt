@@ -6,11 +6,21 @@ set(longest snapshot_transfer peers_members archive_memory restore_signer store_
 
 add_library(unit_environment OBJECT environment.c)
 target_link_libraries(unit_environment PUBLIC sr_base)
+add_library(unit_clock OBJECT clock.c)
+target_link_libraries(unit_clock PUBLIC sr_base PkgConfig::cmocka ${CMAKE_DL_LIBS})
+target_link_options(unit_clock INTERFACE LINKER:--wrap=sr_clock_wait,--wrap=sr_clock_sleep)
 
-# strongroom_test(NAME SOURCE LINK ...): builds the cmocka program test_NAME and registers it as unit.NAME.
+# strongroom_test(NAME SOURCE LINK ... [REAL_CLOCK])
+#
+# Builds the cmocka program test_NAME and registers it as unit.NAME. It has the clock of clock.h,
+# unless the real clock is its subject.
 function(strongroom_test name source)
+    cmake_parse_arguments(ARG "REAL_CLOCK" "" "" ${ARGN})
     add_executable(test_${name} ${source})
-    target_link_libraries(test_${name} PRIVATE ${ARGN} unit_environment PkgConfig::cmocka)
+    target_link_libraries(test_${name} PRIVATE ${ARG_UNPARSED_ARGUMENTS} unit_environment PkgConfig::cmocka)
+    if(NOT ARG_REAL_CLOCK)
+        target_link_libraries(test_${name} PRIVATE unit_clock)
+    endif()
     add_test(NAME unit.${name} COMMAND test_${name})
     set_tests_properties(unit.${name} PROPERTIES LABELS unit TIMEOUT 900)
     list(FIND longest ${name} position)

@@ -69,7 +69,7 @@ static const char *parent_of_root(void)
         return chosen;
     }
     bool has_space = access(MEMORY, W_OK) == 0 && statvfs(MEMORY, &memory) == 0 &&
-                    (unsigned long long)memory.f_bavail * memory.f_frsize >= MEMORY_BYTES_MIN;
+                     (unsigned long long)memory.f_bavail * memory.f_frsize >= MEMORY_BYTES_MIN;
     return has_space ? MEMORY : "/tmp";
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/mailbox.h"
+#include "tests/unit/clock.h"
 
 #define PRODUCERS    4
 #define PER_PRODUCER 50000
@@ -176,7 +177,11 @@ static void a_wakeup_interrupts_a_wait_without_a_message(void **state)
     sr_mailbox_init(&box, 1, NULL, NULL);
     sr_mailbox_wake(&box);
     sr_mailbox_wait(&box, -1); /* would hang without the wakeup */
-    sr_mailbox_wait(&box, 1);  /* the wakeup is consumed, so this times out */
+    uint64_t began_ms = test_clock_ms();
+    test_clock_run();
+    sr_mailbox_wait(&box, 1); /* the wakeup is consumed, so this times out */
+    test_clock_stop();
+    assert_true(test_clock_ms() > began_ms);
     assert_null(sr_mailbox_take(&box));
     sr_mailbox_close(&box);
 }

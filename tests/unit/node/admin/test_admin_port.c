@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "client/cli/encryption/certificate.h"
+#include "tests/unit/clock.h"
 #include "tests/unit/cmocka.h"
 #include "tests/unit/environment.h"
 #include "tests/unit/node/admin/fakes.h"
@@ -239,7 +240,7 @@ static void test_connection_limit(void **state)
     }
     assert_int_equal(poll(held, 64, 0), 0);
     assert_int_equal(request("GET", "/livez"), 200);
-    assert_int_equal(poll(held, 64, 5000), 1);
+    assert_int_equal(poll(held, 64, WAIT_TIMEOUT_MS), 1);
     for (size_t i = 0; i < 64; i++) {
         close(held[i].fd);
     }
@@ -429,8 +430,10 @@ static void test_tls_takes_new_files(void **state)
     sr_tls_port_set(tls_port, bundle);
     assert_int_equal(request_tls("theirs/alice", TLS1_3_VERSION), 200);
     assert_int_equal(request_tls("ours/alice", TLS1_3_VERSION), 0);
-    assert_int_equal(poll(&(struct pollfd){.fd = SSL_get_fd(old), .events = POLLRDHUP}, 1, 5000),
-                     1);
+    test_clock_run();
+    assert_int_equal(
+        poll(&(struct pollfd){.fd = SSL_get_fd(old), .events = POLLRDHUP}, 1, WAIT_TIMEOUT_MS), 1);
+    test_clock_stop();
     SSL_free(old);
 }
 

@@ -209,6 +209,7 @@ static void open_store(struct world *world, uint64_t disk_reserve_bytes)
 static int open_world(void **state, uint64_t disk_reserve_bytes, bool prefetches)
 {
     struct world *world = sr_zalloc(sizeof(*world));
+    test_clock_reset();
     test_directory_create(world->dir);
     open_store(world, disk_reserve_bytes);
     consensus = (struct test_consensus){.feature_level = SR_FEATURE_LEVEL,
@@ -439,14 +440,28 @@ void *expect_reply(struct test_call *test, const ProtobufCMessageDescriptor *des
 
 /* ---- Consensus and the loop ---- */
 
+void advance(struct world *world, uint64_t ms)
+{
+    test_clock_advance(ms);
+    world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns());
+}
+
 void await_message(struct world *world)
 {
-    uint64_t until_ns = sr_clock_monotonic_ns() + 60 * SECOND_NS;
-    while (!iterate(world)) { /* a counted message may not be in the mailbox yet */
-        assert_true(sr_clock_monotonic_ns() < until_ns);
-        (void)sr_clock_sleep(1, NULL);
-    }
+    WAIT_UNTIL(iterate(world)); /* a counted message may not be in the mailbox yet */
     iterate_until_idle(world);
+}
+
+static bool has_responded(struct world *world, const struct test_call *test)
+{
+    world->handler.on_wake(world->handler.arg);
+    iterate_until_idle(world);
+    return test->responded;
+}
+
+void await_response(struct world *world, const struct test_call *test)
+{
+    WAIT_UNTIL(has_responded(world, test));
 }
 
 bool iterate(struct world *world)

@@ -17,12 +17,12 @@
 #include "proto/limits.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/mvcc/lease/leases.h"
+#include "tests/unit/clock.h"
 
 #define CLUSTER_ID UINT64_C(0x1122334455667788)
 #define MEMBER_ID  UINT64_C(0xfedcba9876543210)
 #define TERM       7
 #define TIMEOUT_MS 7000
-#define SECOND_NS  UINT64_C(1000000000)
 
 struct test_call {
     struct sr_call call;
@@ -125,8 +125,12 @@ static inline ProtobufCBinaryData bytes(const char *text)
 
 /* ---- Consensus and the loop ---- */
 
+/* Advances the clock by @ms, and then ticks the loop. */
+void advance(struct world *world, uint64_t ms);
 /* Waits for a message from the password hashing thread, and delivers it. */
 void await_message(struct world *world);
+/* Runs the loop until @test has its response, which depends on another thread. */
+void await_response(struct world *world, const struct test_call *test);
 /* Runs one loop iteration. Returns false if no mailbox message was pending. */
 bool iterate(struct world *world);
 /* Runs loop iterations until the mailbox stays empty. */

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "node/backup/retention.h"
+#include "tests/unit/clock.h"
 #include "tests/unit/cmocka.h"
 
 #define HOUR UINT64_C(3600000)

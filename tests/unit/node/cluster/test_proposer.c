@@ -11,11 +11,12 @@
 #include "base/alloc.h"
 #include "node/consensus/proposer.h"
 #include "proto/command.pb-c.h"
+#include "tests/unit/clock.h"
 
 static struct sr_origins origins;
 static bool is_full;
 static bool is_silent;
-static size_t proposed;
+static atomic_size_t proposed;
 static enum sr_api_error next_result;
 static char last_actor[32];
 
@@ -116,7 +117,9 @@ static void a_proposal_times_out(void **state)
 {
     sr_proposer_start(*state, some_consensus());
     is_silent = true;
+    test_clock_run();
     assert_int_equal(remove_seven(*state, 20), SR_API_TIMED_OUT);
+    test_clock_stop();
     is_silent = false;
     assert_int_equal(remove_seven(*state, 10000), SR_API_NONE);
 }
@@ -135,7 +138,7 @@ static void a_stop_wakes_waiting_callers(void **state)
     is_silent = true;
     sr_proposer_start(*state, some_consensus());
     assert_int_equal(pthread_create(&thread, NULL, wait_long, *state), 0);
-    usleep(20000); /* whether or not it is waiting yet, it must return */
+    WAIT_UNTIL(proposed == 1);
     sr_proposer_stop(*state);
     assert_int_equal(pthread_join(thread, &result), 0);
     assert_int_equal(*(enum sr_api_error *)result, SR_API_STOPPED);

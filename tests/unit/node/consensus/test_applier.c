@@ -11,6 +11,7 @@
 #include "node/consensus/compaction_pacer.h"
 #include "proto/limits.h"
 #include "storage/state/entry.h"
+#include "tests/unit/clock.h"
 
 #define TERM 3
 
@@ -229,6 +230,7 @@ static int set_up(void **state)
                                          .arg = fixture};
     fixture->applier = sr_applier_start(&options);
     *state = fixture;
+    test_clock_run();
     return 0;
 }
 
@@ -245,6 +247,7 @@ static int tear_down(void **state)
     pthread_cond_destroy(&fixture->store.changed);
     pthread_mutex_destroy(&fixture->store.mutex);
     sr_free(fixture);
+    test_clock_stop();
     return 0;
 }
 
@@ -296,21 +299,24 @@ static void entries_are_applied_in_order_and_results_delivered(void **state)
     assert_int_equal(sequence, 1000);
 }
 
-/* With timed flushes alone, this would take ten minutes. */
+static bool is_durable(struct sr_store *store, uint64_t index)
+{
+    pthread_mutex_lock(&store->mutex);
+    bool is_reached = store->durable >= index;
+    pthread_mutex_unlock(&store->mutex);
+    return is_reached;
+}
+
+/* The clock stands still, so no timed flush helps. */
 static void a_requested_flush_runs_at_once(void **state)
 {
     struct fixture *fixture = *state;
-    time_t began = time(NULL);
+    test_clock_stop();
     for (uint64_t index = 1; index <= 300; index++) {
         post(fixture, index, index);
         wait_for_applied(fixture, index);
         sr_applier_flush(fixture->applier, index);
-        pthread_mutex_lock(&fixture->store.mutex);
-        while (fixture->store.durable < index) {
-            pthread_cond_wait(&fixture->store.changed, &fixture->store.mutex);
-        }
-        pthread_mutex_unlock(&fixture->store.mutex);
-        assert_true(time(NULL) - began < 120);
+        WAIT_UNTIL(is_durable(&fixture->store, index));
     }
     sr_applier_stop(fixture->applier);
 }

@@ -17,12 +17,12 @@
 #include "proto/command.pb-c.h"
 #include "proto/limits.h"
 #include "test_pki.h"
+#include "tests/unit/clock.h"
 #include "tests/unit/cmocka.h"
 #include "tests/unit/environment.h"
 
 #define CLUSTER    UINT64_C(0xc1)
 #define NODES      3
-#define TIMEOUT_MS 60000
 
 #ifdef __SANITIZE_THREAD__
 /* libuv closes files with a system call that ThreadSanitizer does not intercept, so it reports a
@@ -215,7 +215,7 @@ static size_t wait_results(struct node *node, size_t count, uint64_t *ret_index)
     for (size_t i = 0; i < count;) {
         struct sr_msg *list = sr_mailbox_take(&node->results);
         if (list == NULL) {
-            sr_mailbox_wait(&node->results, TIMEOUT_MS);
+            sr_mailbox_wait(&node->results, WAIT_TIMEOUT_MS);
         }
         while (list != NULL) {
             struct sr_result *result = sr_container(list, struct sr_result, msg);
@@ -231,33 +231,26 @@ static size_t wait_results(struct node *node, size_t count, uint64_t *ret_index)
     return good;
 }
 
-static size_t wait_leader(size_t not_this)
+/* Returns NODES if no node other than @not_this leads. */
+static size_t find_leader(size_t not_this)
 {
-    for (unsigned waited_ms = 0; waited_ms < TIMEOUT_MS; waited_ms += 10) {
-        for (size_t i = 0; i < NODES; i++) {
-            struct sr_consensus_info info = {0};
-            if (i != not_this && nodes[i].consensus != NULL) {
-                sr_consensus_info(nodes[i].consensus, &info);
-            }
-            if (info.is_leader) {
-                return i;
-            }
+    for (size_t i = 0; i < NODES; i++) {
+        struct sr_consensus_info info = {0};
+        if (i != not_this && nodes[i].consensus != NULL) {
+            sr_consensus_info(nodes[i].consensus, &info);
         }
-        usleep(10000);
+        if (info.is_leader) {
+            return i;
+        }
     }
-    fail_msg("no leader");
     return NODES;
 }
 
-static void wait_applied(struct node *node, uint64_t index)
+static size_t wait_leader(size_t not_this)
 {
-    for (unsigned waited_ms = 0; waited_ms < TIMEOUT_MS; waited_ms += 10) {
-        if (sr_store_applied_index(node->store) >= index) {
-            return;
-        }
-        usleep(10000);
-    }
-    fail_msg("index %llu is not applied", (unsigned long long)index);
+    size_t leader = NODES;
+    WAIT_UNTIL((leader = find_leader(not_this)) != NODES);
+    return leader;
 }
 
 /* ---- the tests ---- */
@@ -269,6 +262,7 @@ static int set_up(void **state)
     test_directory_create(root);
     assert_int_equal(getrandom(net, sizeof(net), 0), sizeof(net));
     test_pki_make(root);
+    test_clock_run();
     for (size_t i = 0; i < NODES; i++) {
         snprintf(addresses[i], sizeof(addresses[i]), "127.%d.%d.%zu:7390", net[0] % 200 + 20,
                  net[1], i + 1);
@@ -283,6 +277,7 @@ static int tear_down(void **state)
     for (size_t i = 0; i < NODES; i++) {
         sr_keyring_close(nodes[i].keyring);
     }
+    test_clock_stop();
     test_directory_remove(root);
     return 0;
 }
@@ -319,7 +314,7 @@ static void expect_equal_states(void)
     }
     for (size_t i = 0; i < NODES; i++) {
         uint64_t at = 0;
-        wait_applied(&nodes[i], index);
+        WAIT_UNTIL(sr_store_applied_index(nodes[i].store) >= index);
         sr_store_state_hash(nodes[i].store, hashes[i], &revisions[i], &at);
         assert_memory_equal(hashes[i], hashes[0], sizeof(hashes[0]));
         assert_int_equal(revisions[i], revisions[0]);
@@ -351,12 +346,8 @@ static void forget(struct node *node)
     struct sr_err err;
     uint64_t index = sr_store_applied_index(node->store);
     must(sr_raftlog_read(node->log, index, &scratch, &entry, &err), &err);
-    for (unsigned waited_ms = 0; !sr_consensus_truncate_log(node->consensus, index);
-         waited_ms += 10) {
-        assert_true(waited_ms < TIMEOUT_MS);
-        sr_consensus_flush(node->consensus, sr_store_applied_index(node->store));
-        usleep(10000);
-    }
+    WAIT_UNTIL((sr_consensus_flush(node->consensus, sr_store_applied_index(node->store)),
+ sr_consensus_truncate_log(node->consensus, index)));
     assert_int_equal(sr_raftlog_read(node->log, index, &scratch, &entry, &err), SR_NOT_FOUND);
     sr_buf_close(&scratch);
 }
@@ -374,7 +365,7 @@ static void test_three_nodes(void **state)
     size_t leader = wait_leader(NODES);
     forget(&nodes[(leader + 1) % NODES]);
     forget(&nodes[leader]);
-    assert_true(sr_consensus_step_down(nodes[leader].consensus, TIMEOUT_MS));
+    assert_true(sr_consensus_step_down(nodes[leader].consensus, WAIT_TIMEOUT_MS));
     stop(leader);
     wait_leader(leader);
     write_everywhere(leader, 200);

@@ -9,10 +9,10 @@
 
 #include "base/log.h"
 #include "node/consensus/writer.h"
+#include "tests/unit/clock.h"
 #include "tests/unit/storage/raftlog/fixture.h"
 
 #define SEGMENT_BYTES 8192
-#define TIMEOUT_MS    60000
 
 static struct {
     struct sr_raftlog *log;
@@ -58,12 +58,6 @@ static void on_failure(void *arg, const struct sr_err *err)
     test.failures++;
 }
 
-#define wait_until(condition)                                                                      \
-    for (unsigned waited_ms = 0; !(condition); waited_ms++) {                                      \
-        assert_true(waited_ms < TIMEOUT_MS);                                                       \
-        usleep(1000);                                                                              \
-    }
-
 static int set_up(void **state)
 {
     static const struct sr_raftlog_disk disk = {.write = disk_write, .sync = disk_sync};
@@ -98,7 +92,7 @@ static void append(size_t size)
 
 static void wait_done(size_t ops)
 {
-    wait_until(sr_mailbox_count(&test.ops_done) == ops);
+    WAIT_UNTIL(sr_mailbox_count(&test.ops_done) == ops);
 }
 
 /* Stops the writer, and asserts how many ops it has completed and how many failures it has
@@ -139,13 +133,15 @@ static void a_full_disk_delays_ops_and_keeps_their_order(void **state)
     wait_done(1);
     test.data_error = ENOSPC;
     append(20);
-    wait_until(test.times_full == 1);
+    WAIT_UNTIL(test.times_full == 1);
     sr_writer_op(test.writer, &truncation);
     append(30);
     assert_int_equal(sr_mailbox_count(&test.ops_done), 1);
     assert_int_equal(test.times_resumed, 0);
     test.data_error = 0;
+    test_clock_run();
     wait_done(4);
+    test_clock_stop();
     assert_int_equal(test.times_full, 1);
     assert_int_equal(test.times_resumed, 1);
     stop_writer(4, 0);
@@ -157,7 +153,7 @@ static void a_full_disk_does_not_block_a_stop(void **state)
     (void)state;
     test.data_error = ENOSPC;
     append(10);
-    wait_until(test.times_full == 1);
+    WAIT_UNTIL(test.times_full == 1);
     stop_writer(0, 0);
     assert_int_equal(assert_on_disk(NULL, 0), 0);
 }
@@ -169,7 +165,7 @@ static void after_a_failed_sync_nothing_is_done(void **state)
     wait_done(1);
     test.sync_error = EIO;
     append(20);
-    wait_until(test.failures == 1);
+    WAIT_UNTIL(test.failures == 1);
     assert_int_equal(test.failure.status, SR_IO);
     test.sync_error = 0;
     append(30);
@@ -183,7 +179,7 @@ static void a_failed_preallocation_is_fatal(void **state)
     (void)state;
     test.zeros_error = EIO;
     append(5000);
-    wait_until(test.failures == 1);
+    WAIT_UNTIL(test.failures == 1);
     assert_int_equal(test.failure.status, SR_IO);
     assert_non_null(strstr(test.failure.text, "failed to preallocate"));
     stop_writer(1, 1);
@@ -195,7 +191,7 @@ static void without_space_for_a_segment_the_current_one_is_filled(void **state)
     (void)state;
     test.zeros_error = ENOSPC;
     append(5000);
-    wait_until(test.zeros_failed > 0);
+    WAIT_UNTIL(test.zeros_failed > 0);
     append(10);
     wait_done(2);
     assert_int_equal(test.times_full, 0);

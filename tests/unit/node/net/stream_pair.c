@@ -11,9 +11,8 @@
 #include <unistd.h>
 
 #include "test_pki.h"
+#include "tests/unit/clock.h"
 #include "tests/unit/environment.h"
-
-#define TIMEOUT_MS 120000
 
 static char pki_dir[64];
 
@@ -104,7 +103,8 @@ static void on_accept(void *arg, uv_os_sock_t fd)
 void fixture_open(struct fixture *fixture, const char *alpn, bool resumption)
 {
     memset(fixture, 0, sizeof(*fixture));
-    fixture->timeout_ms = TIMEOUT_MS;
+    test_clock_run();
+    fixture->timeout_ms = WAIT_TIMEOUT_MS;
     assert_int_equal(uv_loop_init(&fixture->loop), 0);
     struct sr_tls_files files = {.certificate = fixture_path("node-1", "crt"),
                                  fixture_path("node-1", "key"),
@@ -136,6 +136,7 @@ void fixture_close(struct fixture *fixture)
         sr_buf_close(&fixture->accepted[i].received);
     }
     sr_tls_free(fixture->server_tls);
+    test_clock_stop();
 }
 
 struct sr_tls *fixture_client_tls(const char *stem, const char *ca, const char *alpn)
@@ -185,7 +186,7 @@ void fixture_run(struct fixture *fixture, bool (*condition)(void *arg), void *ar
 {
     uv_timer_t impatience;
     uv_timer_init(&fixture->loop, &impatience);
-    uv_timer_start(&impatience, on_timeout, TIMEOUT_MS, 0);
+    uv_timer_start(&impatience, on_timeout, WAIT_TIMEOUT_MS, 0);
     while (!condition(arg)) {
         uv_run(&fixture->loop, UV_RUN_ONCE);
     }

@@ -16,6 +16,7 @@
 
 #include "base/check.h"
 #include "node/net/address.h"
+#include "tests/unit/clock.h"
 
 struct counter {
     struct sr_listener *listener;
@@ -95,9 +96,9 @@ static void out_of_descriptors_connections_wait(void **state)
     }
     assert_int_equal(counter.accepted, 0);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
-    while (counter.accepted == 0) {
-        uv_run(&loop, UV_RUN_ONCE);
-    }
+    test_clock_run();
+    WAIT_UNTIL((uv_run(&loop, UV_RUN_NOWAIT), counter.accepted > 0));
+    test_clock_stop();
     close(client);
     sr_listener_close(counter.listener, on_closed, &counter);
     uv_run(&loop, UV_RUN_DEFAULT);

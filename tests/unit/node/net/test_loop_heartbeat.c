@@ -17,6 +17,7 @@
 
 #include "base/check.h"
 #include "node/net/loop_heartbeat.h"
+#include "tests/unit/clock.h"
 #include "tests/unit/cmocka.h"
 
 static sem_t go_on;
@@ -38,15 +39,30 @@ static void *stand_still(void *fifo)
     return NULL;
 }
 
-static bool becomes_missing(bool is_missing)
+static bool is_missing_after_a_moment(void)
 {
-    for (int i = 0; i < 3000; i++) {
-        if (sr_loop_heartbeat_is_missing(0) == is_missing) {
-            return true;
-        }
-        usleep(10000);
+    test_clock_advance(1);
+    return sr_loop_heartbeat_is_missing(0);
+}
+
+static uint64_t processor_us(void)
+{
+    struct timespec used;
+    assert_int_equal(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used), 0);
+    return (uint64_t)used.tv_sec * 1000000 + (uint64_t)used.tv_nsec / 1000;
+}
+
+/* Checks the load after a window of 200 ms in which the thread works for at least @work_us. */
+static void expect_load_after(uint64_t work_us)
+{
+    uint64_t before_us = processor_us();
+    test_clock_advance(200);
+    sr_loop_heartbeat();
+    for (uint64_t began_us = processor_us(); processor_us() <= began_us + work_us;) {
     }
-    return false;
+    test_clock_advance(200);
+    sr_loop_heartbeat();
+    assert_in_range(sr_loop_load(), work_us / 200, (processor_us() - before_us) / 200 + 1);
 }
 
 static void a_wait_for_the_disk_is_excused(void **state)
@@ -57,12 +73,11 @@ static void a_wait_for_the_disk_is_excused(void **state)
     assert_int_equal(mkfifo(fifo, 0600), 0);
     sem_init(&go_on, 0, 0);
     assert_int_equal(pthread_create(&loop, NULL, stand_still, fifo), 0);
-    assert_true(becomes_missing(true));
+    WAIT_UNTIL(is_missing_after_a_moment());
     sem_post(&go_on);
-    bool is_excused = becomes_missing(false);
+    WAIT_UNTIL(!is_missing_after_a_moment());
     close(open(fifo, O_WRONLY | O_CLOEXEC));
-    assert_true(is_excused);
-    assert_true(becomes_missing(true));
+    WAIT_UNTIL(is_missing_after_a_moment());
     sem_post(&go_on);
     pthread_join(loop, NULL);
     assert_false(sr_loop_heartbeat_is_missing(0));
@@ -72,15 +87,8 @@ static void the_load_follows_the_processor_time(void **state)
 {
     (void)state;
     assert_int_equal(sr_loop_load(), 0);
-    for (time_t start = time(NULL); sr_loop_load() < 20 && time(NULL) - start < 60;) {
-        sr_loop_heartbeat();
-    }
-    assert_in_range(sr_loop_load(), 20, 1100);
-    for (int i = 0; i < 1200 && sr_loop_load() >= 10; i++) {
-        usleep(50000);
-        sr_loop_heartbeat();
-    }
-    assert_true(sr_loop_load() < 10);
+    expect_load_after(50000);
+    expect_load_after(1000);
     sr_loop_heartbeat_stop();
     assert_int_equal(sr_loop_load(), 0);
 }

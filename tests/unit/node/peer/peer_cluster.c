@@ -10,9 +10,8 @@
 
 #include "base/alloc.h"
 #include "node/net/address.h"
+#include "tests/unit/clock.h"
 #include "tests/unit/node/net/stream_pair.h"
-
-#define TIMEOUT_MS 120000
 
 int cluster_make_pki(void **state)
 {
@@ -24,6 +23,7 @@ void cluster_init(struct cluster *cluster)
     static const char *const names[MEMBERS] = {"node-1", "node-2", "node-3"};
     uint8_t net[2];
     memset(cluster, 0, sizeof(*cluster));
+    test_clock_run();
     assert_int_equal(uv_loop_init(&cluster->loop), 0);
     assert_int_equal(getrandom(net, sizeof(net), 0), sizeof(net));
     for (size_t i = 0; i < MEMBERS; i++) {
@@ -150,6 +150,7 @@ void cluster_close(struct cluster *cluster)
         assert_null(cluster->nodes[i].peers);
         sr_buf_close(&cluster->nodes[i].last_payload);
     }
+    test_clock_stop();
 }
 
 static void on_timeout(uv_timer_t *timer)
@@ -162,7 +163,7 @@ void cluster_run(struct cluster *cluster, bool (*condition)(void *arg), void *ar
 {
     uv_timer_t impatience;
     uv_timer_init(&cluster->loop, &impatience);
-    uv_timer_start(&impatience, on_timeout, TIMEOUT_MS, 0);
+    uv_timer_start(&impatience, on_timeout, WAIT_TIMEOUT_MS, 0);
     while (!condition(arg)) {
         uv_run(&cluster->loop, UV_RUN_ONCE);
         for (size_t i = 0; i < MEMBERS; i++) {
@@ -344,7 +345,7 @@ void puppet_connect(struct cluster *cluster, struct puppet *puppet, size_t to, c
     struct sr_tls *tls = cluster_tls(stem, false);
     struct sr_stream_target target = {(struct sockaddr *)&address, cluster->members[to].name};
     puppet->stream =
-        sr_stream_connect(&cluster->loop, &target, tls, TIMEOUT_MS, &puppet_events, puppet, NULL);
+        sr_stream_connect(&cluster->loop, &target, tls, WAIT_TIMEOUT_MS, &puppet_events, puppet, NULL);
     sr_tls_free(tls);
     assert_non_null(puppet->stream);
     cluster_run(cluster, puppet_is_open, puppet);
@@ -357,7 +358,7 @@ static void puppet_on_accept(void *arg, uv_os_sock_t fd)
     struct sr_tls *tls = cluster_tls("node-2", true);
     assert_null(puppet->stream);
     puppet->stream =
-        sr_stream_accept(&puppet->cluster->loop, fd, tls, TIMEOUT_MS, &puppet_events, puppet, NULL);
+        sr_stream_accept(&puppet->cluster->loop, fd, tls, WAIT_TIMEOUT_MS, &puppet_events, puppet, NULL);
     assert_non_null(puppet->stream);
     sr_tls_free(tls);
 }

@@ -16,6 +16,7 @@
 
 #include "base/alloc.h"
 #include "node/peer/bulk.h"
+#include "tests/unit/clock.h"
 #include "tests/unit/node/net/stream_pair.h"
 
 #define PIECE_BYTES ((size_t)1024 * 1024)
@@ -181,19 +182,10 @@ static bool client_is_done(void *arg)
     return atomic_load(&((struct client *)arg)->is_done);
 }
 
-static void nudge(uv_timer_t *timer)
-{
-    (void)timer;
-}
-
+/* Polls, because the awaited event happens on another thread. */
 static void run_until(struct server *server, bool (*condition)(void *arg), void *arg)
 {
-    uv_timer_t timer; /* the awaited event happens on another thread */
-    uv_timer_init(&server->cluster.loop, &timer);
-    uv_timer_start(&timer, nudge, 5, 5);
-    cluster_run(&server->cluster, condition, arg);
-    uv_close((uv_handle_t *)&timer, NULL);
-    uv_run(&server->cluster.loop, UV_RUN_NOWAIT);
+    WAIT_UNTIL((uv_run(&server->cluster.loop, UV_RUN_NOWAIT), condition(arg)));
 }
 
 static void run_clients(struct server *server, struct client *clients, size_t count)

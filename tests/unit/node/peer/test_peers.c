@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "tests/unit/clock.h"
 
 struct wait {
     struct cluster *cluster;
@@ -38,6 +39,7 @@ static bool has_found_port_closed(void *arg)
 static bool has_round_trips(void *arg)
 {
     struct wait *wait = arg;
+    test_clock_advance(1); /* otherwise a round trip would take no time */
     const struct sr_peer_metrics *metrics = cluster_metrics(wait->cluster, wait->at, wait->from);
     uint64_t count = 0;
     for (size_t i = 0; i < SR_HISTOGRAM_BUCKETS; i++) {

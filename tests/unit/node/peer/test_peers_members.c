@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "tests/unit/clock.h"
 
 struct wait {
     struct cluster *cluster;
@@ -221,7 +222,7 @@ struct reader {
 static void *read_metrics(void *arg)
 {
     struct reader *reader = arg;
-    while (!atomic_load(&reader->stop)) {
+    for (unsigned reads = 1; !atomic_load(&reader->stop); reads++) {
         const struct sr_peer_metrics *metrics[SR_PEERS_MAX];
         size_t count = sr_peers_metrics(reader->peers, metrics);
         for (size_t i = 0; i < count; i++) {
@@ -229,6 +230,9 @@ static void *read_metrics(void *arg)
             (void)sr_gauge_read(&metrics[i]->up);
         }
         sr_peers_metrics_done(reader->peers);
+        if (reads % 1000 == 0) {
+            (void)sr_clock_sleep(1, NULL); /* the clock runs only while all threads are blocked */
+        }
     }
     return NULL;
 }

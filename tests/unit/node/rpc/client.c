@@ -20,7 +20,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
-#include "base/clock.h"
+#include "tests/unit/clock.h"
 
 /* The unsent part of a request. */
 struct test_upload {
@@ -277,14 +277,14 @@ void test_client_pump(struct test_client *client, int wait_ms)
 
 struct test_response *test_client_finish(struct test_client *client, int32_t stream_id)
 {
-    uint64_t end_ns = sr_clock_monotonic_ns() + 120000000000ULL;
+    uint64_t end_ms = test_real_ms() + WAIT_TIMEOUT_MS;
     struct test_response *response =
         stream_id == 0 ? NULL : test_client_response(client, stream_id);
     while (response == NULL ? !client->gone : !response->closed) {
         if (response != NULL && client->gone) {
             fail_msg("connection closed before stream %d was", stream_id);
         }
-        assert_true(sr_clock_monotonic_ns() < end_ns);
+        assert_true(test_real_ms() < end_ms);
         test_client_pump(client, 50);
     }
     return response;

@@ -29,11 +29,6 @@ struct test_loop {
     size_t held_count;
 };
 
-void test_nap(void)
-{
-    nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
-}
-
 static void reply_bytes(struct sr_call *call, const void *data, size_t size)
 {
     struct sr_buf reply = {0};

@@ -22,6 +22,7 @@
 #include <stddef.h>
 
 #include "node/rpc/rpc.h"
+#include "tests/unit/clock.h"
 
 struct test_server {
     char dir[64];
@@ -43,15 +44,5 @@ void test_server_start(struct test_server *server, unsigned loop_count, size_t c
 /* Responds to all held calls with their own request. */
 void test_server_release(struct test_server *server);
 void test_server_stop(struct test_server *server);
-
-/* Waits until @condition holds; fails the test after 20 s. */
-#define test_wait_until(condition)                                                                 \
-    do {                                                                                           \
-        for (unsigned test_spins = 0; !(condition); test_spins++) {                                \
-            assert_true(test_spins < 20000);                                                       \
-            test_nap();                                                                            \
-        }                                                                                          \
-    } while (0)
-void test_nap(void); /* a millisecond */
 
 #endif

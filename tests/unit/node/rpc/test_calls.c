@@ -122,7 +122,7 @@ static void many_streams(void **state)
         snprintf(text, sizeof(text), "call %u", i);
         ids[i] = test_client_call(&client, "/test.S/Hold", text, strlen(text));
     }
-    test_wait_until((test_client_pump(&client, 1), atomic_load(&server.calls) == before + COUNT));
+    WAIT_UNTIL((test_client_pump(&client, 1), atomic_load(&server.calls) == before + COUNT));
     assert_int_equal(sr_gauge_read(&sr_rpc_metrics(server.rpc)->open_calls), COUNT);
     test_server_release(&server);
     for (unsigned i = 0; i < COUNT; i++) {

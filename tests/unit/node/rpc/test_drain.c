@@ -40,8 +40,16 @@ static void open_client(struct fixture *fixture, uint32_t window)
 
 static void wait_for_calls(struct fixture *fixture, unsigned count)
 {
-    test_wait_until(
+    WAIT_UNTIL(
         (test_client_pump(&fixture->client, 1), atomic_load(&fixture->server.calls) >= count));
+}
+
+static bool accepts_connections(struct fixture *fixture)
+{
+    struct test_client client = {0};
+    bool is_connected = test_client_connect(&client, fixture->server.port, fixture->server.dir);
+    test_client_close(&client);
+    return is_connected;
 }
 
 static void *drain_thread(void *arg)
@@ -54,16 +62,14 @@ static void *drain_thread(void *arg)
 static void drain(void **state)
 {
     struct fixture *fixture = *state;
-    struct test_client late = {0};
     pthread_t thread;
     open_client(fixture, 0);
     int32_t id = test_client_call(&fixture->client, "/test.S/Hold", "x", 1);
     wait_for_calls(fixture, 1);
     assert_int_equal(pthread_create(&thread, NULL, drain_thread, fixture), 0);
-    test_wait_until((test_client_pump(&fixture->client, 1), fixture->client.is_goaway));
+    WAIT_UNTIL((test_client_pump(&fixture->client, 1), fixture->client.is_goaway));
     assert_false(test_client_response(&fixture->client, id)->closed);
-    assert_false(test_client_connect(&late, fixture->server.port, fixture->server.dir));
-    test_client_close(&late);
+    assert_false(accepts_connections(fixture));
 
     test_server_release(&fixture->server);
     assert_int_equal(test_client_finish(&fixture->client, id)->grpc_status, 0);
@@ -82,19 +88,9 @@ static void drain_serves_calls_in_flight(void **state)
     assert_int_equal(pthread_create(&thread, NULL, drain_thread, fixture), 0);
     /* Once new connections fail, the notice has been sent. Start a call without reading it or
      * acknowledging the ping. */
-    struct test_client late = {0};
-    while (test_client_connect(&late, fixture->server.port, fixture->server.dir)) {
-        test_client_close(&late);
-        test_nap();
-    }
-    test_client_close(&late);
+    WAIT_UNTIL(!accepts_connections(fixture));
     int32_t id = test_client_call(&fixture->client, "/test.S/Echo", "x", 1);
-    const struct test_response *response = test_client_finish(&fixture->client, id);
-    if (fixture->client.goaway_last_id >= id) {
-        assert_int_equal(response->grpc_status, 0);
-    } else { /* the notice timed out first: GOAWAY shows that the call had no effect */
-        assert_int_equal(response->grpc_status, -1);
-    }
+    assert_int_equal(test_client_finish(&fixture->client, id)->grpc_status, 0);
     assert_int_equal(pthread_join(thread, NULL), 0);
     test_client_close(&fixture->client);
 }
@@ -105,9 +101,11 @@ static void drain_times_out(void **state)
     open_client(fixture, 0);
     test_client_call(&fixture->client, "/test.S/Hold", "x", 1);
     wait_for_calls(fixture, 1);
+    test_clock_run();
     sr_rpc_drain(fixture->server.rpc, 30);
     assert_int_equal(atomic_load(&fixture->server.cancelled), 0);
     sr_rpc_stop(fixture->server.rpc);
+    test_clock_stop();
     assert_int_equal(atomic_load(&fixture->server.cancelled), 1);
     test_client_finish(&fixture->client, 0);
     test_client_close(&fixture->client);

@@ -229,7 +229,7 @@ static void a_message_is_a_chunk(void **state)
     /* The stream continues although the request is complete. */
     unsigned cancelled = atomic_load(&server.cancelled);
     test_client_vanish(&web.client);
-    test_wait_until(atomic_load(&server.cancelled) > cancelled);
+    WAIT_UNTIL(atomic_load(&server.cancelled) > cancelled);
     close_web(&web);
 }
 
@@ -331,12 +331,12 @@ static void a_stream_pauses_for_a_client_that_does_not_read(void **state)
     (void)state;
     open_web(&web, "");
     post(&web, "/v3/election/observe", "{}");
-    test_wait_until(atomic_load(&server.sends) > 0);
+    WAIT_UNTIL(atomic_load(&server.sends) > 0);
     unsigned sends = 0;
     for (unsigned ticks = atomic_load(&server.ticks); sends != atomic_load(&server.sends);
          ticks = atomic_load(&server.ticks)) {
         sends = atomic_load(&server.sends);
-        test_wait_until(atomic_load(&server.ticks) > ticks + 5);
+        WAIT_UNTIL(atomic_load(&server.ticks) > ticks + 5);
     }
     /* As much again may have been sent but not yet released. */
     assert_true(sr_gauge_read(&sr_rpc_metrics(server.rpc)->response_bytes) <=
@@ -373,7 +373,7 @@ static void a_drain_serves_started_requests(void **state)
     expect_body(&idle, "{\"kvs\":[{}],\"count\":\"1\"}");
     unsigned calls = atomic_load(&server.calls);
     post(&busy, "/v3/lock/lock", "{}");
-    test_wait_until(atomic_load(&server.calls) > calls);
+    WAIT_UNTIL(atomic_load(&server.calls) > calls);
     assert_int_equal(pthread_create(&thread, NULL, drain_server, NULL), 0);
     expect_end(&idle);
     test_server_release(&server);
@@ -400,5 +400,6 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_drain_serves_started_requests, setup, teardown),
     };
+    test_clock_run(); /* the server feeds and resumes streams when it ticks */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,7 +63,7 @@ static void check_alive(struct test_client *client)
 
 static void wait_for_calls(struct fixture *fixture, unsigned count)
 {
-    test_wait_until(
+    WAIT_UNTIL(
         (test_client_pump(&fixture->client, 1), atomic_load(&fixture->server.calls) >= count));
 }
 
@@ -86,10 +86,12 @@ static void deadline(void **state)
     request.size = sizeof(body);
     int32_t patient = test_client_send(&fixture->client, &request);
 
+    test_clock_run();
     const struct test_response *response = test_client_finish(&fixture->client, id);
     assert_int_equal(response->grpc_status, 4);
     assert_string_equal(response->message, "context deadline exceeded");
     response = test_client_finish(&fixture->client, slow);
+    test_clock_stop();
     assert_int_equal(response->grpc_status, 4);
     assert_int_equal(atomic_load(&fixture->server.cancelled), 1);
     assert_false(test_client_response(&fixture->client, patient)->closed);
@@ -116,10 +118,12 @@ static void many_deadlines(void **state)
                                        .size = sizeof(body)};
         ids[i] = test_client_send(&fixture->client, &request);
     }
+    test_clock_run();
     for (unsigned i = 0; i < COUNT; i++) {
         const struct test_response *response = test_client_finish(&fixture->client, ids[i]);
         assert_int_equal(response->grpc_status, i % 3 == 0 ? 0 : 4);
     }
+    test_clock_stop();
     test_client_close(&fixture->client);
 }
 
@@ -130,7 +134,7 @@ static void cancel(void **state)
     int32_t id = test_client_call(&fixture->client, "/test.S/Hold", "x", 1);
     wait_for_calls(fixture, 1);
     nghttp2_submit_rst_stream(fixture->client.session, NGHTTP2_FLAG_NONE, id, NGHTTP2_CANCEL);
-    test_wait_until(
+    WAIT_UNTIL(
         (test_client_pump(&fixture->client, 1), atomic_load(&fixture->server.cancelled) == 1));
     check_alive(&fixture->client);
     test_server_release(&fixture->server);
@@ -148,7 +152,7 @@ static void vanish(void **state)
     wait_for_calls(fixture, 10);
     assert_int_equal(connections(fixture), 1);
     test_client_vanish(&fixture->client);
-    test_wait_until(connections(fixture) == 0);
+    WAIT_UNTIL(connections(fixture) == 0);
     assert_int_equal(atomic_load(&fixture->server.cancelled), 10);
     assert_int_equal(sr_gauge_read(&sr_rpc_metrics(fixture->server.rpc)->open_calls), 0);
     test_client_close(&fixture->client);
@@ -170,7 +174,7 @@ static void tiny_window(void **state)
     open_client(fixture, WINDOW);
     int32_t id = request_big(&fixture->client, SIZE);
     struct test_response *response = test_client_response(&fixture->client, id);
-    test_wait_until((test_client_pump(&fixture->client, 1), response->body.size == WINDOW));
+    WAIT_UNTIL((test_client_pump(&fixture->client, 1), response->body.size == WINDOW));
     check_alive(&fixture->client);
     while (!response->closed) {
         assert_false(fixture->client.gone);
@@ -203,9 +207,9 @@ static void waiting_responses(void **state)
     for (unsigned i = 0; i < COUNT; i++) {
         ids[i] = request_big(&fixture->client, SIZE);
     }
-    test_wait_until((test_client_pump(&fixture->client, 1),
+    WAIT_UNTIL((test_client_pump(&fixture->client, 1),
                      sr_gauge_read(&sr_rpc_metrics(fixture->server.rpc)->open_calls) == COUNT));
-    test_wait_until((test_client_pump(&fixture->client, 1),
+    WAIT_UNTIL((test_client_pump(&fixture->client, 1),
                      test_client_response(&fixture->client, ids[TAKEN - 1])->body.size == 10));
     assert_int_equal(atomic_load(&fixture->server.calls), TAKEN);
     /* One waiting call is canceled; the others are served once there is space. */
@@ -244,7 +248,7 @@ static void window_does_not_leak(void **state)
         test_client_finish(&fixture->client, id);
     }
     check_alive(&fixture->client);
-    test_wait_until((test_client_pump(&fixture->client, 1),
+    WAIT_UNTIL((test_client_pump(&fixture->client, 1),
                      nghttp2_session_get_remote_window_size(fixture->client.session) >
                          SR_CONNECTION_BODY_BYTES_MAX / 2));
     test_client_close(&fixture->client);
@@ -293,7 +297,7 @@ static void garbage(void **state)
     test_client_raw(&client, "\xff\xff\xff\x00\x00\x00\x00\x00\x01", 9);
     test_client_finish(&client, 0);
     test_client_close(&client);
-    test_wait_until(connections(fixture) == 0);
+    WAIT_UNTIL(connections(fixture) == 0);
     assert_true(sr_counter_read(&sr_rpc_metrics(fixture->server.rpc)->failed_handshakes) >= 1);
 
     open_client(fixture, 0);
@@ -316,7 +320,7 @@ static void connection_limit(void **state)
     assert_int_equal(sr_counter_read(&sr_rpc_metrics(server.rpc)->rejected), 1);
 
     test_client_close(&clients[0]);
-    test_wait_until(sr_gauge_read(&sr_rpc_metrics(server.rpc)->connections) == 1);
+    WAIT_UNTIL(sr_gauge_read(&sr_rpc_metrics(server.rpc)->connections) == 1);
     test_client_open(&clients[2], server.port, server.dir, 0);
     check_alive(&clients[2]);
     test_client_close(&clients[1]);
@@ -333,7 +337,7 @@ static bool is_turned_away(int fd, unsigned port)
     struct pollfd ready = {.fd = fd, .events = POLLIN};
     char byte = 0;
     assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
-    assert_int_equal(poll(&ready, 1, 20000), 1);
+    assert_int_equal(poll(&ready, 1, WAIT_TIMEOUT_MS), 1);
     return read(fd, &byte, 1) <= 0;
 }
 
@@ -354,6 +358,7 @@ static void no_descriptors(void **state)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
     for (unsigned i = 0; i < 3; i++) {
         assert_true(is_turned_away(sockets[i], fixture->server.port));
+        test_clock_advance(1000); /* the server accepts again at its next tick */
     }
     check_alive(&fixture->client);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
@@ -404,7 +409,9 @@ static void a_failed_start_closes_nothing_else(void **state)
 static void ticks(void **state)
 {
     struct fixture *fixture = *state;
-    test_wait_until(atomic_load(&fixture->server.ticks) >= 2);
+    test_clock_run();
+    WAIT_UNTIL(atomic_load(&fixture->server.ticks) >= 2);
+    test_clock_stop();
 }
 
 int main(void)

@@ -94,7 +94,7 @@ static void a_stream_pauses_for_a_client_that_does_not_read(void **state)
     assert_false(response->closed);
     unsigned cancelled = atomic_load(&server.cancelled);
     test_client_vanish(&client);
-    test_wait_until(atomic_load(&server.cancelled) > cancelled);
+    WAIT_UNTIL(atomic_load(&server.cancelled) > cancelled);
     test_client_close(&client);
 }
 
@@ -233,5 +233,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_message_may_be_larger_than_the_window, setup, teardown),
         cmocka_unit_test_setup_teardown(a_bad_message_ends_the_stream, setup, teardown),
     };
+    test_clock_run(); /* the server feeds and resumes streams when it ticks */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,8 +12,8 @@
 #include "base/clock.h"
 #include "fake_stream.h"
 #include "node/rpc/internal.h"
+#include "tests/unit/clock.h"
 
-#define SECOND_NS 1000000000ULL
 
 static const uint8_t preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0";
 
@@ -48,6 +48,7 @@ static int setup(void **state)
 {
     struct sr_err err;
     (void)state;
+    test_clock_reset();
     response_size = 0;
     memset(&rpc, 0, sizeof(rpc));
     atomic_store(&rpc.metrics.methods[0].path, "other");
@@ -83,8 +84,12 @@ static void receive(const void *data, size_t size)
     rpc_loop_flush(loop);
 }
 
-static void tick_at(uint64_t now_ns)
+/* Advances the clock to @second of the test, and ticks the connection. */
+static void tick_at(uint64_t second)
 {
+    assert_true(TEST_CLOCK_START_MS + second * 1000 >= test_clock_ms());
+    test_clock_advance(TEST_CLOCK_START_MS + second * 1000 - test_clock_ms());
+    uint64_t now_ns = sr_clock_monotonic_ns();
     rpc_budget_update_pressure(loop, now_ns);
     rpc_connection_tick(loop->connections, now_ns);
     rpc_loop_flush(loop);
@@ -129,13 +134,12 @@ static bool is_body_open(void)
 
 static void no_preface(void **state)
 {
-    uint64_t start_ns = sr_clock_monotonic_ns();
     (void)state;
     fake_stream.events->on_open(fake_stream.arg, &fake_stream);
     receive(preface, 20);
-    tick_at(start_ns + 9 * SECOND_NS);
+    tick_at(9);
     assert_false(fake_stream.closed);
-    tick_at(start_ns + 11 * SECOND_NS);
+    tick_at(11);
     assert_true(fake_stream.closed);
 }
 
@@ -144,17 +148,16 @@ static void silent_client(void **state)
     (void)state;
     fake_stream.events->on_open(fake_stream.arg, &fake_stream);
     receive(preface, sizeof(preface));
-    uint64_t start_ns = sr_clock_monotonic_ns();
     uint64_t sent = fake_stream.sent;
-    tick_at(start_ns + 59 * SECOND_NS);
+    tick_at(59);
     assert_int_equal(fake_stream.sent, sent);
-    tick_at(start_ns + 61 * SECOND_NS); /* notices that the initial frames were read */
-    tick_at(start_ns + 122 * SECOND_NS);
+    tick_at(61); /* notices that the initial frames were read */
+    tick_at(122);
     assert_int_equal(fake_stream.sent, sent + 17); /* a PING */
-    tick_at(start_ns + 123 * SECOND_NS);
-    tick_at(start_ns + 242 * SECOND_NS);
+    tick_at(123);
+    tick_at(242);
     assert_false(fake_stream.closed);
-    tick_at(start_ns + 244 * SECOND_NS);
+    tick_at(244);
     assert_true(fake_stream.closed);
 }
 
@@ -165,11 +168,10 @@ static void responsive_client(void **state)
     (void)state;
     fake_stream.events->on_open(fake_stream.arg, &fake_stream);
     receive(preface, sizeof(preface));
-    uint64_t start_ns = sr_clock_monotonic_ns();
-    tick_at(start_ns + 61 * SECOND_NS);
-    tick_at(start_ns + 122 * SECOND_NS);
+    tick_at(61);
+    tick_at(122);
     receive(pong, sizeof(pong));
-    tick_at(sr_clock_monotonic_ns() + 59 * SECOND_NS);
+    tick_at(122 + 59);
     assert_false(fake_stream.closed);
 }
 
@@ -181,10 +183,9 @@ static void drain_without_pong(void **state)
     receive(preface, sizeof(preface));
     rpc_connection_drain(loop->connections);
     rpc_loop_flush(loop);
-    uint64_t start_ns = sr_clock_monotonic_ns();
-    tick_at(start_ns);
+    tick_at(0);
     assert_false(fake_stream.closed);
-    tick_at(start_ns + 2 * SECOND_NS);
+    tick_at(2);
     assert_true(fake_stream.closed);
 }
 
@@ -287,10 +288,9 @@ static void slow_head(void **state)
 {
     (void)state;
     begin_request(false);
-    uint64_t start_ns = sr_clock_monotonic_ns();
-    tick_at(start_ns + 9 * SECOND_NS);
+    tick_at(9);
     assert_false(fake_stream.closed);
-    tick_at(start_ns + 11 * SECOND_NS);
+    tick_at(11);
     assert_true(fake_stream.closed);
 }
 
@@ -302,13 +302,12 @@ static void slow_head_of_http1(void **state)
     fake_stream.is_undecided = true;
     fake_stream.events->on_open(fake_stream.arg, &fake_stream);
     receive(request, strlen(request));
-    uint64_t start_ns = sr_clock_monotonic_ns();
-    tick_at(start_ns + 1000 * SECOND_NS);
+    tick_at(1000);
     assert_false(fake_stream.closed);
     receive(request, 5);
-    tick_at(start_ns + 9 * SECOND_NS);
+    tick_at(1009);
     assert_false(fake_stream.closed);
-    tick_at(sr_clock_monotonic_ns() + 11 * SECOND_NS);
+    tick_at(1011);
     assert_true(fake_stream.closed);
     fake_stream.is_undecided = false;
 }
@@ -319,10 +318,10 @@ static void slow_body(void **state)
     (void)state;
     begin_request(true);
     begin_message(60000, 40000);
-    uint64_t start_ns = sr_clock_monotonic_ns();
-    tick_at(start_ns + 34 * SECOND_NS);
+    tick_at(10); /* with memory pressure, it would be aborted by now */
+    tick_at(34);
     assert_true(is_body_open());
-    tick_at(start_ns + 36 * SECOND_NS);
+    tick_at(36);
     assert_false(is_body_open());
     assert_false(fake_stream.closed);
     assert_int_equal(sr_gauge_read(&rpc.metrics.arriving_bytes), 0);
@@ -334,14 +333,11 @@ static void stalled_bodies_are_aborted(void **state)
     (void)state;
     begin_request(true);
     begin_message(60000, 40000);
-    uint64_t start_ns = sr_clock_monotonic_ns();
-    tick_at(start_ns + 10 * SECOND_NS);
-    assert_true(is_body_open());
     sr_gauge_add(&rpc.metrics.arriving_bytes, (int64_t)SR_BODY_BYTES_MAX);
-    tick_at(start_ns + 6 * SECOND_NS); /* 40,000 bytes in 6 s are not slow yet */
+    tick_at(6); /* 40,000 bytes in 6 s are not slow yet */
     assert_true(is_body_open());
     for (uint64_t second = 7; second < 12; second++) {
-        tick_at(start_ns + second * SECOND_NS);
+        tick_at(second);
     }
     assert_false(is_body_open());
     sr_gauge_add(&rpc.metrics.arriving_bytes, -(int64_t)SR_BODY_BYTES_MAX);
@@ -356,12 +352,11 @@ static void unread_responses_are_aborted(void **state)
     begin_request(true);
     begin_message(1, 1);
     assert_int_equal(sr_gauge_read(&rpc.metrics.response_bytes), response_size);
-    uint64_t start_ns = sr_clock_monotonic_ns();
-    tick_at(start_ns + 30 * SECOND_NS);
+    tick_at(30);
     assert_false(fake_stream.closed);
     sr_gauge_add(&rpc.metrics.response_bytes, (int64_t)SR_RESPONSE_BYTES_TOTAL_MAX);
     for (uint64_t second = 31; second < 42; second++) {
-        tick_at(start_ns + second * SECOND_NS);
+        tick_at(second);
     }
     assert_true(fake_stream.closed);
     assert_int_equal(sr_gauge_read(&rpc.metrics.response_bytes), SR_RESPONSE_BYTES_TOTAL_MAX);
@@ -390,7 +385,7 @@ static void unauthenticated_requests_leave_half_of_the_served_bytes(void **state
     begin_message(10000, 10000);
     assert_int_equal(loop->connections->ready_count, 1);
     loop->connections->has_logged_in = true;
-    tick_at(sr_clock_monotonic_ns());
+    tick_at(0);
     assert_int_equal(loop->connections->ready_count, 0);
 }
 

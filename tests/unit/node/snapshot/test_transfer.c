@@ -19,13 +19,14 @@
 #include "node/snapshot/sender.h"
 #include "storage/snapshot/snapshot.h"
 #include "test_pki.h"
+#include "tests/unit/clock.h"
 #include "tests/unit/environment.h"
 #include "tests/unit/storage/commands.h"
 
-#define TIMEOUT_MS  60000
 #define SOURCE_ID   ((uint64_t)101)
 #define TARGET_ID   FIXTURE_MEMBER /* of both stores */
 #define VALUE_BYTES 60000
+#define POLL_MS 10 /* how soon the proxy notices a change of its settings */
 
 static char pki[64];
 
@@ -94,12 +95,12 @@ static void serve_one(struct proxy *proxy, int client)
         size_t stall = atomic_load(&proxy->stall_after);
         atomic_store(&proxy->is_stalled, stall != 0 && down > stall);
         if (atomic_load(&proxy->is_stalled)) {
-            usleep(10000);
+            (void)poll(NULL, 0, POLL_MS);
             continue;
         }
         struct pollfd both[2] = {{.fd = client, .events = POLLIN},
                                  {.fd = server, .events = POLLIN}};
-        if (poll(both, 2, 50) <= 0) {
+        if (poll(both, 2, POLL_MS) <= 0) {
             continue;
         }
         if ((both[0].revents != 0 && !pass(client, server, &up)) ||
@@ -123,7 +124,7 @@ static void *run_proxy(void *arg)
     struct proxy *proxy = arg;
     while (!atomic_load(&proxy->stop)) {
         struct pollfd one = {.fd = proxy->listener, .events = POLLIN};
-        if (poll(&one, 1, 50) > 0) {
+        if (poll(&one, 1, POLL_MS) > 0) {
             int client = accept(proxy->listener, NULL, NULL);
             if (client >= 0) {
                 serve_one(proxy, client);
@@ -351,6 +352,7 @@ static void open_world(struct world *world, int entries, unsigned keep_ms, uint6
     world->proxy.port = port_of(world->proxy.listener);
     assert_int_equal(pthread_create(&world->proxy.thread, NULL, run_proxy, &world->proxy), 0);
     start_receiver(world);
+    test_clock_run();
 }
 
 static void close_world(struct world *world)
@@ -363,6 +365,7 @@ static void close_world(struct world *world)
     pthread_join(world->loop_thread, NULL);
     assert_int_equal(uv_loop_close(&world->loop), 0);
     sr_snapshot_sender_stop(world->sender);
+    test_clock_stop();
     clear(world->incoming);
     fixture_close(&world->source);
     fixture_close(&world->target);
@@ -370,13 +373,10 @@ static void close_world(struct world *world)
 
 /* ---- Waiting ---- */
 
+/* Keeps requesting a snapshot meanwhile, as a leader does. */
 static void wait_until(struct world *world, bool (*condition)(struct world *world))
 {
-    for (int waited = 0; !condition(world); waited += 10) {
-        assert_true(waited < TIMEOUT_MS);
-        sr_snapshot_receiver_request(world->receiver, SOURCE_ID);
-        usleep(10000);
-    }
+    WAIT_UNTIL(condition(world) || (sr_snapshot_receiver_request(world->receiver, SOURCE_ID), false));
 }
 
 static bool is_complete(struct world *world)
@@ -398,6 +398,26 @@ static bool has_received_much(struct world *world)
 {
     return sr_counter_read(&sr_snapshot_receiver_metrics(world->receiver)->received_bytes) >
            3000000;
+}
+
+static bool is_held(struct world *world)
+{
+    struct sr_store *store = world->source.store;
+    pthread_mutex_lock(&store->mutex);
+    bool held = store->pins != NULL;
+    pthread_mutex_unlock(&store->mutex);
+    return held;
+}
+
+static bool has_no_transfers(struct world *world)
+{
+    return sr_gauge_read(&sr_snapshot_sender_metrics(world->sender)->sending) == 0 &&
+           !is_held(world);
+}
+
+static bool has_failed(struct world *world)
+{
+    return sr_counter_read(&sr_snapshot_receiver_metrics(world->receiver)->failures) > 0;
 }
 
 /* ---- Checking ---- */
@@ -460,7 +480,7 @@ static void a_snapshot_that_the_sender_dropped_is_restarted(void **state)
     atomic_store(&world.proxy.cut_after, 5000000);
     wait_until(&world, is_cut);
     atomic_store(&world.proxy.cut_after, 1); /* nothing gets through while it is dropped */
-    usleep(2500000);
+    WAIT_UNTIL(has_no_transfers(&world));
     atomic_store(&world.proxy.cut_after, 0);
     wait_until(&world, is_complete);
     assert_int_equal(atomic_load(&world.discarded), 1);
@@ -575,10 +595,7 @@ static void an_overtaken_snapshot_is_discarded(void **state)
 /* Waits for the staged data to be removed, and requests nothing in the meantime. */
 static void wait_until_abandoned(struct world *world)
 {
-    for (int waited = 0; access(world->incoming, F_OK) == 0; waited += 10) {
-        assert_true(waited < TIMEOUT_MS);
-        usleep(10000);
-    }
+    WAIT_UNTIL(access(world->incoming, F_OK) != 0);
     assert_int_equal(atomic_load(&world->completed), 0);
 }
 
@@ -635,21 +652,6 @@ static size_t views_open(struct world *world)
     return count;
 }
 
-static bool is_held(struct world *world)
-{
-    struct sr_store *store = world->source.store;
-    pthread_mutex_lock(&store->mutex);
-    bool held = store->pins != NULL;
-    pthread_mutex_unlock(&store->mutex);
-    return held;
-}
-
-static bool has_no_transfers(struct world *world)
-{
-    return sr_gauge_read(&sr_snapshot_sender_metrics(world->sender)->sending) == 0 &&
-           !is_held(world);
-}
-
 /* A stalled receiver does not pin a view, and the sender eventually releases everything. */
 static void a_stalled_transfer_is_aborted(void **state)
 {
@@ -659,15 +661,9 @@ static void a_stalled_transfer_is_aborted(void **state)
     atomic_store(&world.proxy.stall_after, 2000000);
     wait_until(&world, is_stalled);
     assert_true(is_sending(&world) && is_held(&world));
-    for (int waited = 0; views_open(&world) > 0; waited += 10) {
-        assert_true(waited < TIMEOUT_MS);
-        usleep(10000);
-    }
+    WAIT_UNTIL(views_open(&world) == 0);
     assert_true(is_sending(&world));
-    for (int waited = 0; !has_no_transfers(&world); waited += 10) {
-        assert_true(waited < TIMEOUT_MS);
-        usleep(10000);
-    }
+    WAIT_UNTIL(has_no_transfers(&world));
     assert_true(sr_counter_read(&sr_snapshot_sender_metrics(world.sender)->failures) >= 1);
     assert_false(is_complete(&world));
     close_world(&world);
@@ -680,11 +676,7 @@ static void a_snapshot_that_is_not_newer_is_not_installed(void **state)
     open_world(&world, 5, 0, 0);
     fill(&world.target, 50);
     const struct sr_snapshot_receiver_metrics *got = sr_snapshot_receiver_metrics(world.receiver);
-    for (int waited = 0; sr_counter_read(&got->failures) == 0; waited += 100) {
-        assert_true(waited < TIMEOUT_MS);
-        sr_snapshot_receiver_request(world.receiver, SOURCE_ID);
-        usleep(100000);
-    }
+    wait_until(&world, has_failed);
     assert_int_equal(sr_counter_read(&got->received_bytes), 0);
     assert_int_equal(atomic_load(&world.completed), 0);
     close_world(&world);
@@ -698,7 +690,6 @@ static int make_pki(void **state)
     return 0;
 }
 
-/* Without an argument, runs all tests except the slow stall test. */
 static void the_rate_falls_with_client_load(void **state)
 {
     const uint64_t mib = 1 << 20;
@@ -711,9 +702,8 @@ static void the_rate_falls_with_client_load(void **state)
     assert_int_equal(sr_snapshot_rate(mib, 8000), mib);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    (void)argv;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_rate_falls_with_client_load),
         cmocka_unit_test(a_snapshot_arrives_intact),
@@ -727,10 +717,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_snapshot_that_is_no_longer_requested_is_discarded),
         cmocka_unit_test(a_snapshot_that_does_not_fit_is_discarded_when_requests_stop),
         cmocka_unit_test(a_snapshot_that_is_not_newer_is_not_installed),
-    };
-    const struct CMUnitTest long_one[] = {
         cmocka_unit_test(a_stalled_transfer_is_aborted),
     };
-    return argc > 1 ? cmocka_run_group_tests(long_one, make_pki, NULL)
-                    : cmocka_run_group_tests(tests, make_pki, NULL);
+    return cmocka_run_group_tests(tests, make_pki, NULL);
 }

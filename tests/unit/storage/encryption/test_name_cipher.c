@@ -12,7 +12,6 @@
 
 #include "base/alloc.h"
 #include "base/buf.h"
-#include "base/clock.h"
 #include "storage/encryption/name_cipher_impl.h"
 
 #define NAMES_MAX 2000
@@ -352,25 +351,6 @@ static void threads_can_share_a_cipher(void **state)
     }
 }
 
-/* Prints what a comparison costs; asserts nothing about time. */
-static void cost_of_a_comparison(void **state)
-{
-    (void)state;
-    const struct name *a = &names[name_count / 2];
-    for (size_t c = 0; c < cipher_count; c++) {
-        int sum = 0;
-        uint64_t start = sr_clock_monotonic_ns();
-        for (size_t i = 0; i < 200000; i++) {
-            const struct name *b = &names[i % name_count];
-            sum += sr_name_compare(ciphers[c], a->encrypted_name, a->encrypted_name_size + 8,
-                                   b->encrypted_name, b->encrypted_name_size + 8);
-        }
-        uint64_t each = (sr_clock_monotonic_ns() - start) / 200000;
-        print_message("comparison by %s: %llu ns (%d)\n", c == 0 ? "OpenSSL" : "AES-NI",
-                      (unsigned long long)each, sum);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -382,7 +362,6 @@ int main(void)
         cmocka_unit_test(arbitrary_bytes_are_totally_ordered),
         cmocka_unit_test(invalid_ciphertext_is_rejected),
         cmocka_unit_test(threads_can_share_a_cipher),
-        cmocka_unit_test(cost_of_a_comparison),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

@@ -11,10 +11,10 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
-#include "base/clock.h"
+#include "tests/unit/clock.h"
 #include "tests/unit/cmocka.h"
 
-#define TIMEOUT_MS 400
+#define TIMEOUT_MS 10000
 
 static struct {
     atomic_bool hangs; /* calls block until this is false */
@@ -28,9 +28,7 @@ static struct {
 static int hang(void)
 {
     atomic_fetch_add(&fake.waiting, 1);
-    while (atomic_load(&fake.hangs)) {
-        usleep(1000);
-    }
+    WAIT_UNTIL(!atomic_load(&fake.hangs));
     atomic_fetch_sub(&fake.waiting, 1);
     return SR_OK;
 }
@@ -150,13 +148,6 @@ static struct sr_target *open_fake(void)
     return sr_target_detach(inner, TIMEOUT_MS);
 }
 
-static void await(const atomic_int *number, int wanted)
-{
-    while (atomic_load(number) != wanted) {
-        usleep(1000);
-    }
-}
-
 static int count_up(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     uint64_t *next = arg;
@@ -212,21 +203,19 @@ static void test_a_hung_call_times_out(void **state)
     assert_non_null(strstr(err.text, "still not responding"));
     assert_int_equal(atomic_load(&fake.waiting), 1); /* the second call did not reach the target */
     atomic_store(&fake.hangs, false);
-    while (sr_target_head(target, "a", &object, &err) == SR_TIMEOUT) {
-        usleep(1000); /* until the hung call has returned */
-    }
+    WAIT_UNTIL(sr_target_head(target, "a", &object, &err) != SR_TIMEOUT); /* the hung call returns */
     assert_non_null(strstr(err.text, "there is no a"));
     atomic_store(&fake.hangs, true);
     assert_int_equal(sr_target_probe(target, false, &err), SR_TIMEOUT);
     sr_target_close(target);
     assert_int_equal(atomic_load(&fake.open), 1);
     atomic_store(&fake.hangs, false);
-    await(&fake.open, 0);
+    WAIT_UNTIL(atomic_load(&fake.open) == 0);
 }
 
 static void *cancel(void *arg)
 {
-    await(&fake.waiting, 1);
+    WAIT_UNTIL(atomic_load(&fake.waiting) == 1);
     sr_target_cancel(arg);
     return NULL;
 }
@@ -243,17 +232,17 @@ static void test_a_put_that_hangs_is_canceled(void **state)
     assert_int_equal(sr_target_put_begin(target, "a", NULL, &put, &err), SR_OK);
     atomic_store(&fake.hangs, true);
     assert_int_equal(pthread_create(&other, NULL, cancel, target), 0);
-    uint64_t begun_ns = sr_clock_monotonic_ns();
+    uint64_t begun_ms = test_clock_ms();
     assert_int_equal(sr_target_put_write(put, bytes, 5, &err), SR_CLOSED);
     assert_int_equal(pthread_join(other, NULL), 0);
     sr_target_put_abort(put);
     memset(bytes, 0, 5);
     sr_free(bytes);
     sr_target_close(target);
-    assert_true(sr_clock_monotonic_ns() - begun_ns < UINT64_C(20000000000));
+    assert_true(test_clock_ms() - begun_ms < TIMEOUT_MS);
     assert_int_equal(atomic_load(&fake.puts), 1);
     atomic_store(&fake.hangs, false);
-    await(&fake.open, 0);
+    WAIT_UNTIL(atomic_load(&fake.open) == 0);
     assert_int_equal(atomic_load(&fake.puts), 0); /* the put was aborted */
     assert_memory_equal(fake.bytes, "bytes", 5);
 }
@@ -265,5 +254,6 @@ int main(void)
         cmocka_unit_test(test_a_hung_call_times_out),
         cmocka_unit_test(test_a_put_that_hangs_is_canceled),
     };
+    test_clock_run();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -272,13 +272,13 @@ static void tokens_expire(void **state)
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
     succeeds(put_as(world, token, "a"));
     world->env.login_rules.token_idle_timeout_ms = 20;
-    (void)sr_clock_sleep(50, NULL);
+    test_clock_advance(50);
     expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
     world->env.login_rules.token_idle_timeout_ms = 900000;
     succeeds(put_as(world, token, "a"));
     world->env.login_rules.token_max_age_ms = 20;
-    (void)sr_clock_sleep(50, NULL);
+    test_clock_advance(50);
     expect_error(put_as(world, token, "a"), SR_API_INVALID_TOKEN);
 }
 
@@ -302,14 +302,14 @@ static void token_uses_are_replicated(void **state)
     configure(world);
     snprintf(token, sizeof(token), "%s", token_of(log_in(world, "anna", "anna")));
     uint64_t before_ms = used_ms(world);
-    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+    advance(world, 0);
     assert_null(consensus.proposals);
     world->env.login_rules.token_idle_timeout_ms = 400;
-    (void)sr_clock_sleep(150, NULL);
+    test_clock_advance(150);
     succeeds(get_as(world, token, "a"));
-    world->handler.on_tick(world->handler.arg, 2000 * SECOND_NS);
+    advance(world, 1000);
     commit(world);
-    assert_true(used_ms(world) >= before_ms + 100);
+    assert_int_equal(used_ms(world), before_ms + 150);
 }
 
 /* ---- Lockout ---- */
@@ -321,7 +321,7 @@ static void configure_lockout(struct world *world)
     world->env.login_rules.lockout_duration_ms = 3600000;
     configure(world);
     consensus.info.is_leader = true;
-    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS); /* the leader's rules count */
+    advance(world, 2000); /* the leader's rules count */
     commit(world);
 }
 
@@ -367,13 +367,6 @@ static struct test_call *start_login(struct world *world, const char *password)
     complete_reads(world, SR_API_NONE);
     iterate_until_idle(world);
     return test;
-}
-
-static void await_response(struct world *world, const struct test_call *test)
-{
-    while (!test->responded) {
-        await_message(world);
-    }
 }
 
 static bool is_locked(struct world *world)
@@ -648,17 +641,17 @@ static void login_required_serves_no_record_before_authentication_is_on(void **s
     expect_error(get_as(world, "", "a"), SR_API_AUTH_PENDING);
     struct test_call *watch = watch_as(world, "", "a", "c");
     consensus.info.is_leader = false;
-    world->handler.on_tick(world->handler.arg, 998 * SECOND_NS);
+    advance(world, 0);
     expect_error(watch, SR_API_AUTH_PENDING);
     expect_error(add_user(world, "", "mine", "mine"), SR_API_AUTH_PENDING);
     expect_error(log_in(world, "root", "root"), SR_API_AUTH_PENDING);
 
     consensus.info.is_leader = true;
     world->env.audit.enabled = true; /* configured, but not started */
-    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+    advance(world, 2000);
     assert_null(consensus.proposals);
     world->env.audit.enabled = false;
-    world->handler.on_tick(world->handler.arg, 1002 * SECOND_NS);
+    advance(world, 2000);
     commit(world);
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
     const char *root = token_of(log_in(world, "root", "root"));
@@ -666,7 +659,7 @@ static void login_required_serves_no_record_before_authentication_is_on(void **s
     expect_error(call_as(world, root, AUTH "AuthDisable", &disable.base), SR_API_AUTH_REQUIRED);
 
     world->env.login_rules.required = false;
-    world->handler.on_tick(world->handler.arg, 1004 * SECOND_NS);
+    advance(world, 2000);
     commit(world);
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
     succeeds(call_as(world, root, AUTH "AuthDisable", &disable.base));
@@ -739,7 +732,7 @@ static void a_watch_is_canceled_when_its_permission_is_revoked(void **state)
     expect_no_message(test);
     expect_watch(other, false, NULL, 1);
     expect_open(deaf);
-    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+    advance(world, 0);
     expect_error(deaf, SR_API_PERMISSION_DENIED); /* the only way to notify this client */
     call_cancel(world, test);
     call_cancel(world, other);
@@ -773,7 +766,7 @@ static void a_progress_request_detects_a_revoked_permission(void **state)
     test->is_not_reading = false;
     succeeds(put_as(world, root, "a"));
     expect_no_message(test); /* the stream has space again, but nothing is sent */
-    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+    advance(world, 0);
     expect_error(test, SR_API_PERMISSION_DENIED);
 }
 
@@ -784,7 +777,7 @@ static void watches_created_before_auth_enable_need_a_user_too(void **state)
     expect_watch(test, true, NULL, 0);
     configure(world);
     iterate_until_idle(world);
-    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
+    advance(world, 0);
     expect_watch(test, false, GRPC_ERROR("InvalidArgument", "user name is empty"), 0);
     call_cancel(world, test);
 }
@@ -793,15 +786,10 @@ static void watches_created_before_auth_enable_need_a_user_too(void **state)
 
 #define LOG_IN_AGAIN "strongroom: the auth token of this call is no longer valid: log in again"
 
-static void tick(struct world *world)
-{
-    world->handler.on_tick(world->handler.arg, 1000 * SECOND_NS);
-}
-
 static void expire_tokens(struct world *world)
 {
     world->env.login_rules.token_max_age_ms = 1;
-    (void)sr_clock_sleep(5, NULL);
+    test_clock_advance(5);
 }
 
 static struct test_call *open_watch(struct world *world, char token[128])
@@ -818,15 +806,15 @@ static void a_watch_ends_when_its_token_expires(void **state)
     struct world *world = *state;
     char token[128];
     struct test_call *test = open_watch(world, token);
-    tick(world);
+    advance(world, 0);
     expect_open(test);
     expire_tokens(world);
-    tick(world);
+    advance(world, 0);
     expect_no_message(test); /* clients do not resume a canceled watcher */
     expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
 
     test = watch_as(world, token, "a", "c"); /* some clients log in only after this response */
-    tick(world);
+    advance(world, 0);
     complete_reads(world, SR_API_NONE);
     iterate_until_idle(world);
     expect_watch(test, true, GRPC_ERROR("Unauthenticated", "invalid auth token"), 0);
@@ -846,7 +834,7 @@ static void a_new_watcher_with_an_expired_token_ends_the_call(void **state)
     expire_tokens(world);
     assert_false(call_send_message(world, test, &request.base));
     assert_null(consensus.reads);
-    tick(world);
+    advance(world, 0);
     expect_no_message(test);
     expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
 }
@@ -859,7 +847,7 @@ static void a_watch_gets_no_event_after_a_password_change(void **state)
     const char *root = token_of(log_in(world, "root", "root"));
     succeeds(set_password(world, root, "anna", "other", ""));
     succeeds(put_as(world, root, "a"));
-    tick(world);
+    advance(world, 0);
     expect_no_message(test);
     expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
 }
@@ -903,7 +891,7 @@ static void a_range_stream_ends_with_its_permission_or_token(void **state)
     expect_error(revoked, SR_API_PERMISSION_DENIED);
     expire_tokens(world);
     expired->is_full = false;
-    tick(world);
+    advance(world, 0);
     expect_no_message(expired);
     expect_error(expired, SR_API_INVALID_TOKEN);
 }
@@ -944,12 +932,12 @@ static void an_export_ends_with_its_role(void **state)
     test->call.token = root;
     test->is_not_reading = true;
     call_make(world, test);
-    tick(world);
+    advance(world, 0);
     expect_open(test);
     Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
     removal.role = text("export");
     succeeds(call_as(world, root, AUTH "RoleDelete", &removal.base));
-    tick(world);
+    advance(world, 0);
     expect_error(test, SR_API_EXPORT_DENIED);
 }
 
@@ -967,7 +955,7 @@ static void an_observer_ends_when_its_token_expires(void **state)
     iterate_until_idle(world);
     expect_open(test);
     expire_tokens(world);
-    tick(world);
+    advance(world, 0);
     iterate_until_idle(world);
     expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
 }

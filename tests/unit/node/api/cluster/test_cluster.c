@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
 #include "proto/health.pb-c.h"
 #include "proto/level.h"
 #include "proto/strongroom.pb-c.h"
@@ -121,11 +120,6 @@ static Etcdserverpb__MemberListResponse *list(struct world *world)
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     return expect_reply(call(world, LIST, &request.base),
                         &etcdserverpb__member_list_response__descriptor);
-}
-
-static void tick(struct world *world)
-{
-    world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns());
 }
 
 /* Commits the pending proposals and delivers their results. */
@@ -259,11 +253,11 @@ static void a_removal_responds_once_it_has_taken_effect(void **state)
     set_progress(7, SR_ROLE_VOTER, false);
     struct test_call *test = member_remove(world, 7);
     settle(world);
-    tick(world);
+    advance(world, 0);
     expect_open(test);
     assert_true(sr_store_membership_epoch(world->store) == 2);
     set_progress(7, SR_ROLE_NONE, false);
-    tick(world);
+    advance(world, 0);
     Etcdserverpb__MemberRemoveResponse *response =
         expect_reply(test, &etcdserverpb__member_remove_response__descriptor);
     assert_int_equal(response->n_members, 2);
@@ -282,7 +276,7 @@ static void a_slow_removal_gets_a_response_too(void **state)
     settle(world);
     release(expect_reply(gone, &etcdserverpb__member_update_response__descriptor));
     expect_open(test);
-    world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns() + 3 * SECOND_NS);
+    advance(world, 3000);
     release(expect_reply(test, &etcdserverpb__member_remove_response__descriptor));
 }
 
@@ -299,7 +293,7 @@ static void one_removal_at_a_time(void **state)
     struct test_call *test = member_remove(world, 7);
     settle(world);
     set_progress(7, SR_ROLE_NONE, false);
-    tick(world);
+    advance(world, 0);
     release(expect_reply(test, &etcdserverpb__member_remove_response__descriptor));
 }
 
@@ -326,7 +320,7 @@ static void a_caller_may_cancel_while_the_change_takes_effect(void **state)
     settle(world);
     call_cancel(world, test);
     set_progress(7, SR_ROLE_NONE, false);
-    tick(world);
+    advance(world, 0);
 }
 
 /* The member was added through another node. A client that saw that succeed must not get "member
@@ -380,7 +374,7 @@ static void a_change_is_revalidated_after_an_epoch_conflict(void **state)
     /* By now the member has been removed. */
     expect_error(caught_up(world, second), SR_API_MEMBER_NOT_FOUND);
     set_progress(7, SR_ROLE_NONE, false);
-    tick(world);
+    advance(world, 0);
     release(expect_reply(first, &etcdserverpb__member_remove_response__descriptor));
 }
 
@@ -475,7 +469,7 @@ static void only_a_learner_in_sync_is_promoted(void **state)
     settle(world);
     expect_open(test);
     set_progress(id, SR_ROLE_VOTER, true);
-    tick(world);
+    advance(world, 0);
     release(expect_reply(test, &etcdserverpb__member_promote_response__descriptor));
     expect_error(caught_up(world, member_promote(world, id)), SR_API_NOT_A_LEARNER);
 }
@@ -609,10 +603,10 @@ static void a_learner_serves_only_some_calls(void **state)
     init_cluster(world);
     assert_false(status_is_learner(world));
     consensus.info.role = SR_ROLE_NONE; /* it has joined, but is not in the configuration yet */
-    tick(world);
+    advance(world, 0);
     expect_error(call_put(world, "k", "v"), SR_API_NOT_FOR_LEARNER);
     consensus.info.role = SR_ROLE_LEARNER;
-    tick(world);
+    advance(world, 0);
     assert_true(status_is_learner(world));
     expect_error(call_put(world, "k", "v"), SR_API_NOT_FOR_LEARNER);
     expect_error(call_range(world, "k", "", false), SR_API_NOT_FOR_LEARNER);
@@ -624,7 +618,7 @@ static void a_learner_serves_only_some_calls(void **state)
     iterate_until_idle(world);
     release(expect_reply(read, &etcdserverpb__range_response__descriptor));
     consensus.info.role = SR_ROLE_VOTER;
-    tick(world);
+    advance(world, 0);
     put(world, "k", "v");
 }
 

@@ -16,14 +16,13 @@ static void queue_writes(struct world *world)
 {
     for (size_t i = 0; i < COUNT; i++) {
         queued[i] = call_put(world, "k", "v");
-        queued[i]->call.started_ns += 3600 * SECOND_NS; /* recent, however slow this test is */
     }
     assert_int_equal(consensus.proposal_count, COUNT);
 }
 
 static void make_old(struct test_call *test)
 {
-    test->call.started_ns -= 3600 * SECOND_NS + (uint64_t)API_OVERLOAD_WAIT_MS * 1000000;
+    test->call.started_ns -= (uint64_t)API_OVERLOAD_WAIT_MS * 1000000 + 1;
 }
 
 static void expect_proposed(struct world *world, struct test_call *test, size_t total)

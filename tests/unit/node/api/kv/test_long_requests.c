@@ -4,7 +4,6 @@
  */
 #include "tests/unit/node/api/harness.h"
 
-#include "base/clock.h"
 #include "proto/level.h"
 
 #define TXN  "/etcdserverpb.KV/Txn"
@@ -158,7 +157,7 @@ static void large_responses_wait_for_memory(void **state)
     expect_open(large);
     assert_int_equal(large->gathered, 0);
     consensus.lacks_memory = false;
-    world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns());
+    advance(world, 0);
     iterate_until_idle(world);
     assert_true(large->gathered > SR_RECORD_CHUNK_BYTES);
     Etcdserverpb__RangeResponse *response =

@@ -22,9 +22,7 @@ int __wrap_getrusage(int who, struct rusage *usage)
 {
     static _Thread_local long faults;
     bool is_loop = pthread_equal(pthread_self(), loop_thread);
-    while (!is_loop && lookups_hang) {
-        usleep(1000);
-    }
+    WAIT_UNTIL(is_loop || !lookups_hang);
     faults += lookups_fault;
     *usage = (struct rusage){.ru_majflt = is_loop ? loop_faults : faults};
     return who == RUSAGE_THREAD ? 0 : -1;
@@ -44,11 +42,7 @@ static int open_prefetching(void **state)
 
 static void await_value(struct world *world, struct test_call *test, const char *value)
 {
-    while (!test->responded) {
-        usleep(100);
-        world->handler.on_wake(world->handler.arg);
-        iterate_until_idle(world);
-    }
+    await_response(world, test);
     Etcdserverpb__RangeResponse *response =
         expect_reply(test, &etcdserverpb__range_response__descriptor);
     assert_int_equal(response->n_kvs, 1);

@@ -168,7 +168,7 @@ static void nothing_is_read_for_a_stalled_client(void **state)
     struct received received = {0};
     receive(test, &received);
     assert_int_equal(received.messages, 1);
-    world->handler.on_tick(world->handler.arg, SECOND_NS);
+    advance(world, 0);
     iterate_until_idle(world);
     expect_no_message(test);
     test->is_full = false;
@@ -190,7 +190,7 @@ static void a_message_waits_for_memory(void **state)
     iterate_until_idle(world);
     expect_no_message(test);
     test->is_not_reading = false;
-    world->handler.on_tick(world->handler.arg, SECOND_NS);
+    advance(world, 0);
     iterate_until_idle(world);
     struct received received = {0};
     receive(test, &received);

@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
 
 #define RANGE "/etcdserverpb.KV/Range"
 #define TXN   "/etcdserverpb.KV/Txn"
@@ -146,11 +145,10 @@ static void consensus_errors_are_returned(void **state)
 static void reads_time_out(void **state)
 {
     struct world *world = *state;
-    uint64_t before_ns = sr_clock_monotonic_ns();
     struct test_call *test = call_range(world, "k", "", false);
-    world->handler.on_tick(world->handler.arg, before_ns + 6 * SECOND_NS);
+    advance(world, TIMEOUT_MS - 1);
     expect_open(test);
-    world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns() + 7 * SECOND_NS);
+    advance(world, 1);
     expect_error(test, SR_API_TIMED_OUT);
     complete_reads(world, SR_API_NONE); /* too late */
     iterate_until_idle(world);
@@ -262,7 +260,7 @@ static void long_reads_take_longer_than_the_timeout(void **state)
     assert_true(iterate(world));
     expect_open(stale);
     expect_open(fresh);
-    world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns() + 60 * SECOND_NS);
+    advance(world, 60000);
     iterate_until_idle(world);
     release(expect_range(stale, sr_store_revision(world->store), 2500));
     release(expect_range(fresh, sr_store_revision(world->store), 2500));

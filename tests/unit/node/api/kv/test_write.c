@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 
-#include "base/clock.h"
 
 #define PUT          "/etcdserverpb.KV/Put"
 #define DELETE_RANGE "/etcdserverpb.KV/DeleteRange"
@@ -119,7 +118,6 @@ static void command_carries_the_caller_and_time(void **state)
     struct test_call *test = call_new(PUT, &request.base);
     test->call.has_request_id = true;
     memset(test->call.request_id, 0xab, sizeof(test->call.request_id));
-    uint64_t before_ms = sr_clock_wall_ms();
     call_make(world, test);
     struct sr_proposal *proposal = take_proposal();
     Strongroom__Command *command =
@@ -132,7 +130,7 @@ static void command_carries_the_caller_and_time(void **state)
     /* The ID is the key of the digest, so the log must not have it. */
     assert_memory_not_equal(command->request_id.data, test->call.request_id, 16);
     assert_true(command->request_digest != 0);
-    assert_true(command->wall_ms >= before_ms && command->wall_ms <= sr_clock_wall_ms());
+    assert_int_equal(command->wall_ms, test_clock_ms());
     assert_int_equal(command->operation_case, STRONGROOM__COMMAND__OPERATION_PUT);
     assert_memory_equal(command->put->key.data, "k", 1);
     strongroom__command__free_unpacked(command, NULL);
@@ -341,13 +339,11 @@ static void sequences_never_repeat(void **state)
 static void writes_time_out(void **state)
 {
     struct world *world = *state;
-    uint64_t before_ns = sr_clock_monotonic_ns();
     struct test_call *first = call_put(world, "a", "v");
     struct test_call *second = call_put(world, "b", "v");
-    uint64_t after_ns = sr_clock_monotonic_ns();
-    world->handler.on_tick(world->handler.arg, before_ns + 6 * SECOND_NS);
+    advance(world, TIMEOUT_MS - 1);
     expect_open(first);
-    world->handler.on_tick(world->handler.arg, after_ns + 7 * SECOND_NS);
+    advance(world, 1);
     expect_error(first, SR_API_TIMED_OUT);
     expect_error(second, SR_API_TIMED_OUT);
     commit(world); /* the late results are dropped */
@@ -362,13 +358,12 @@ static void waiting_calls_are_bounded(void **state)
     for (size_t i = 0; i < SR_CALLS_WAITING_MAX; i++) {
         calls[i] = call_put(world, "k", "v");
         expect_open(calls[i]);
-        calls[i]->call.started_ns += 3600 * SECOND_NS; /* a slow test must not look like overload */
     }
     expect_error(call_put(world, "k", "v"), SR_API_TOO_MANY_REQUESTS);
     call_cancel(world, calls[7]);
     calls[7] = call_put(world, "k", "v");
     expect_open(calls[7]);
-    world->handler.on_tick(world->handler.arg, UINT64_MAX);
+    advance(world, TIMEOUT_MS);
     for (size_t i = 0; i < SR_CALLS_WAITING_MAX; i++) {
         expect_error(calls[i], SR_API_TIMED_OUT);
     }

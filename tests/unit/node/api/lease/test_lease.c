@@ -208,11 +208,6 @@ static void complete_renewals(struct world *world)
     iterate_until_idle(world);
 }
 
-static void tick(struct world *world, uint64_t now_ns)
-{
-    world->handler.on_tick(world->handler.arg, now_ns);
-}
-
 static void renewal_responses_are_in_order(void **state)
 {
     struct world *world = *state;
@@ -257,11 +252,11 @@ static void an_expired_lease_is_reported_once_it_is_deleted(void **state)
     assert_true(renew_more(world, stream, 8));
     complete_renewals(world);
     expect_no_message(stream);
-    tick(world, SECOND_NS);
+    advance(world, 1000);
     complete_renewals(world);
     expect_no_message(stream);
     revoke_lease(world, 7);
-    tick(world, 2 * SECOND_NS);
+    advance(world, 1000);
     complete_renewals(world);
     expect_renewal(stream, 7, 0);
     complete_renewals(world);
@@ -271,8 +266,8 @@ static void an_expired_lease_is_reported_once_it_is_deleted(void **state)
     consensus.now_ms = 999000;
     assert_true(renew_more(world, stream, 8));
     complete_renewals(world);
-    tick(world, 3 * SECOND_NS);
-    tick(world, 3 * SECOND_NS + (TIMEOUT_MS + 1) * UINT64_C(1000000));
+    advance(world, 1000);
+    advance(world, TIMEOUT_MS + 1);
     expect_error(stream, SR_API_TIMED_OUT);
 }
 
@@ -294,7 +289,7 @@ static void a_stream_of_renewals_is_bounded(void **state)
     complete_renewals(world);
     expect_no_message(stream);
     stream->is_not_reading = false;
-    tick(world, SECOND_NS);
+    advance(world, 1000);
     complete_renewals(world);
     for (int i = 1; i < SR_RENEWALS_WAITING_MAX; i++) {
         expect_renewal(stream, 7, 60);

@@ -29,7 +29,7 @@ static void settle(struct world *world)
             complete_reads(world, SR_API_NONE);
         }
         world->handler.on_wake(world->handler.arg);
-        world->handler.on_tick(world->handler.arg, SECOND_NS);
+        advance(world, 0);
         iterate_until_idle(world);
     } while (consensus.proposals != NULL || consensus.reads != NULL);
 }

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "node/cluster/defragment_queue.h"
 #include "proto/health.pb-c.h"
 
@@ -203,11 +202,7 @@ static Etcdserverpb__HashKVResponse *hash_of(struct world *world, int64_t revisi
     struct sr_err err = {0};
     sr_store_freeze(world->store, true);
     assert_int_equal(sr_store_flush(world->store, &err), SR_OK);
-    while (!test->responded) {
-        (void)sr_clock_sleep(1, NULL);
-        iterate(world);
-        world->handler.on_wake(world->handler.arg);
-    }
+    await_response(world, test);
     return expect_reply(test, &etcdserverpb__hash_kvresponse__descriptor);
 }
 
@@ -258,12 +253,12 @@ static void defragment_waits_for_its_result(void **state)
     uint64_t number = sr_defragment_pending(&queue);
     struct test_call *second = call_raw(world, "/etcdserverpb.Maintenance/Defragment", "", 0);
     sr_defragment_finish(&queue, number, &(struct sr_err){0});
-    world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns());
+    advance(world, 0);
     release(expect_reply(first, &etcdserverpb__defragment_response__descriptor));
     expect_open(second);
     sr_defragment_finish(&queue, sr_defragment_pending(&queue),
                          &(struct sr_err){.status = SR_NO_SPACE, .text = "no space"});
-    world->handler.on_tick(world->handler.arg, sr_clock_monotonic_ns());
+    advance(world, 0);
     expect_status(second, SR_GRPC_FAILED_PRECONDITION,
                   "strongroom: defragmentation failed: no space");
     assert_int_equal(atomic_load(&queue.waiters), 0);
@@ -343,14 +338,14 @@ static void leader_is_moved(void **state)
 
     struct test_call *moving = move_to(world, 5);
     assert_int_equal(consensus.moved_to, 5);
-    world->handler.on_tick(world->handler.arg, 1);
+    advance(world, 1);
     assert_false(moving->responded);
     consensus.info.is_leader = false;
     consensus.info.leader = 0;
-    world->handler.on_tick(world->handler.arg, 2);
+    advance(world, 1);
     assert_false(moving->responded);
     consensus.info.leader = 5;
-    world->handler.on_tick(world->handler.arg, 3);
+    advance(world, 1);
     expect_empty_reply(moving);
 }
 
@@ -369,7 +364,7 @@ static void leader_is_not_moved(void **state)
     struct test_call *late = move_to(world, 5);
     struct test_call *gone = move_to(world, 5);
     call_cancel(world, gone);
-    world->handler.on_tick(world->handler.arg, UINT64_MAX);
+    advance(world, TIMEOUT_MS);
     expect_error(late, SR_API_TRANSFER_TIMED_OUT);
 }
 
@@ -415,7 +410,7 @@ static void failed_store_rejects_everything(void **state)
     break_store(world);
     iterate_until_idle(world);
     expect_error(ready, SR_API_STORE_FAILED);
-    world->handler.on_tick(world->handler.arg, 1);
+    advance(world, 1);
     expect_error(write, SR_API_OUTCOME_UNKNOWN); /* the others may have it */
     expect_error(read, SR_API_STORE_FAILED);
     expect_error(call_put(world, "k", "v"), SR_API_STORE_FAILED);
@@ -440,7 +435,7 @@ static void health_is_watched(void **state)
     Grpc__Health__V1__HealthCheckRequest request = GRPC__HEALTH__V1__HEALTH_CHECK_REQUEST__INIT;
     struct test_call *watch = call(world, HEALTH_WATCH, &request.base);
     assert_health_status(watch, 1); /* SERVING */
-    world->handler.on_tick(world->handler.arg, 0);
+    advance(world, 0);
     expect_no_message(watch);
     request.service = "other";
     struct test_call *other = call(world, HEALTH_WATCH, &request.base);
@@ -448,7 +443,7 @@ static void health_is_watched(void **state)
     call_cancel(world, other);
 
     break_store(world);
-    world->handler.on_tick(world->handler.arg, 0);
+    advance(world, 0);
     assert_health_status(watch, 2); /* NOT_SERVING */
     world->handler.on_drain(world->handler.arg);
     expect_error(watch, SR_API_STOPPED);

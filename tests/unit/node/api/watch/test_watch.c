@@ -148,9 +148,9 @@ static void compact(struct world *world, int64_t revision)
         expect_reply(test, &etcdserverpb__compaction_response__descriptor), NULL);
 }
 
-static void tick(struct world *world, uint64_t now_ns)
+static void tick(struct world *world, uint64_t ms)
 {
-    world->handler.on_tick(world->handler.arg, now_ns);
+    advance(world, ms);
     iterate_until_idle(world);
 }
 
@@ -303,15 +303,15 @@ static void a_call_without_watchers_ends(void **state)
     expect(test, "0 created 1");
     expect(test, "-1 created canceled 1 mvcc: watcher range is empty");
     call_half_close(world, test);
-    tick(world, SECOND_NS);
-    tick(world, 9 * SECOND_NS);
+    tick(world, 1000);
+    tick(world, 8000);
     expect_open(test); /* the first one is still there */
     call_cancel(world, test);
     test = watch(world, range("b", "a"));
     call_half_close(world, test);
-    tick(world, 10 * SECOND_NS);
+    tick(world, 1000);
     expect_open(test); /* or the client would retry immediately */
-    tick(world, 11 * SECOND_NS);
+    tick(world, 1000);
     expect_status(test, SR_GRPC_OK, "");
 }
 
@@ -491,7 +491,7 @@ static void a_stalled_client_drops_out_of_its_group(void **state)
     expect_revisions(quick, 2, COUNT + 1);
     expect(slow, "");
     slow->is_not_reading = false;
-    tick(world, SECOND_NS);
+    tick(world, 1000);
     expect_revisions(slow, 2, COUNT + 1);
     expect(quick, "");
     call_cancel(world, slow);
@@ -626,14 +626,14 @@ static void a_stalled_client_misses_nothing(void **state)
     put(world, "a", "3");
     assert_false(watch_more(world, slow, range("b", "")));
     put(world, "a", "4");
-    tick(world, SECOND_NS);
+    tick(world, 1000);
     expect(slow, "");
     expect(quick, "0 2: a=2");
     expect(quick, "0 3: a=3");
     expect(quick, "0 4: a=4");
     assert_int_equal(sr_gauge_read(&world->watch_metrics.slow), 1);
     slow->is_not_reading = false;
-    tick(world, 2 * SECOND_NS);
+    tick(world, 1000);
     expect(slow, "0 4: a=2 a=3 a=4");
     assert_true(slow->resumed); /* the rejected request is delivered again */
     assert_true(watch_more(world, slow, range("b", "")));
@@ -655,7 +655,7 @@ static void a_stalled_client_can_be_overtaken_by_compaction(void **state)
     put(world, "a", "3");
     compact(world, 3);
     slow->is_not_reading = false;
-    tick(world, SECOND_NS);
+    tick(world, 1000);
     expect(slow, "0 canceled 0 compacted 3");
     expect(slow, "");
     call_cancel(world, slow);
@@ -689,7 +689,7 @@ static void progress_never_runs_ahead(void **state)
     iterate_until_idle(world); /* the second one stays behind */
     test->is_not_reading = false;
     expect(test, "");
-    tick(world, SECOND_NS);
+    tick(world, 1000);
     request_progress(world, test);
     expect(test, "1 3: a=2");
     expect(test, "-1 3");
@@ -699,27 +699,26 @@ static void progress_never_runs_ahead(void **state)
 static void idle_watchers_get_progress_notifications(void **state)
 {
     struct world *world = *state;
-    uint64_t period_ns = 11 * 60 * SECOND_NS; /* ten minutes, and up to a tenth more */
+    uint64_t period_ms = 11 * 60000; /* ten minutes, and up to a tenth more */
     create_request create = range("a", "");
     create.progress_notify = true;
     struct test_call *test = watch(world, create);
     assert_true(watch_more(world, test, range("a", "")));
     expect(test, "0 created 1");
     expect(test, "1 created 1");
-    tick(world, SECOND_NS);
+    tick(world, 1000);
     put(world, "b", "2");
-    tick(world, 590 * SECOND_NS);
+    tick(world, 589000);
     expect(test, "");
-    tick(world, SECOND_NS + period_ns);
+    tick(world, period_ms - 589000);
     expect(test, "0 2");
     expect(test, "");
     put(world, "a", "3");
     expect(test, "0 3: a=3");
     expect(test, "1 3: a=3");
-    tick(world,
-         SECOND_NS + 2 * period_ns); /* it had an event, so it is notified in the next period */
+    tick(world, period_ms); /* it had an event, so it is notified in the next period */
     expect(test, "");
-    tick(world, SECOND_NS + 3 * period_ns);
+    tick(world, period_ms);
     expect(test, "0 3");
     call_cancel(world, test);
 }
@@ -737,10 +736,10 @@ static void progress_is_sent_with_a_compaction_and_before_shutdown(void **state)
     sr_buf_clear(&test->sent);
     compact(world, 4);
     test->is_not_reading = true;
-    tick(world, SECOND_NS);
+    tick(world, 1000);
     test->is_not_reading = false;
     for (int i = 0; i < 3; i++) {
-        tick(world, SECOND_NS);
+        tick(world, 1000);
     }
     expect(test, "0 4");
     expect(test, "");

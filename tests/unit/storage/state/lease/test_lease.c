@@ -5,7 +5,6 @@
  */
 #include "tests/unit/storage/commands.h"
 
-#include "base/clock.h"
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/mvcc/lease/leases.h"
 
@@ -209,11 +208,6 @@ static void no_lease_is_lost_among_many(void **state)
     }
 }
 
-static double seconds_since(uint64_t start_ns)
-{
-    return (double)(sr_clock_monotonic_ns() - start_ns) / 1e9;
-}
-
 /* Apply @make(number) for all, 1,000 in an entry. */
 static void apply_many(struct fixture *fixture, int64_t count,
                        Strongroom__Command *(*make)(int64_t number))
@@ -257,35 +251,21 @@ static void handles_a_hundred_thousand_leases(void **state)
     struct fixture *fixture = *state;
     enum { COUNT = 100000 };
     static struct sr_lease found[COUNT + 1];
-    uint64_t start_ns = sr_clock_monotonic_ns();
     apply_many(fixture, COUNT, grant_one);
-    double granted_s = seconds_since(start_ns);
     apply_many(fixture, COUNT, put_one);
     fixture_flush(fixture);
-    start_ns = sr_clock_monotonic_ns();
     fixture_reopen(fixture);
-    double opened_s = seconds_since(start_ns);
     assert_int_equal(sr_lease_count(fixture->store), COUNT);
     assert_string_equal(keys_of(fixture, 7919, 10), "key of 1 ");
-    start_ns = sr_clock_monotonic_ns();
     sr_leases_promote(fixture->store, 1);
     for (int64_t i = 1; i <= COUNT; i++) {
         assert_int_equal(sr_lease_renew(fixture->store, i * 7919, 1000), 60000);
     }
-    double renewed_s = seconds_since(start_ns);
     assert_int_equal(sr_leases_find_expired(fixture->store, 60999, 1000, found, COUNT), 0);
-    start_ns = sr_clock_monotonic_ns();
     assert_int_equal(sr_leases_find_expired(fixture->store, 61000, 1000, found, COUNT + 1), COUNT);
-    double found_s = seconds_since(start_ns);
-    start_ns = sr_clock_monotonic_ns();
     apply_many(fixture, COUNT, expire_one);
-    double expired_s = seconds_since(start_ns);
     assert_int_equal(sr_lease_count(fixture->store), 0);
     assert_string_equal(pair_of(fixture, "key of 1"), "none");
-    print_message("100,000 leases: granted in %.2f s, opened in %.2f s, renewed in %.3f s, found "
-                  "expired in %.3f s, "
-                  "expired with a key each in %.2f s\n",
-                  granted_s, opened_s, renewed_s, found_s, expired_s);
 }
 
 /* ---- Against a model ---- */
