@@ -119,20 +119,6 @@ uint64_t sr_clock_wall_ms(void)
     return read_clock_ns(CLOCK_REALTIME) / 1000000u;
 }
 
-static uint64_t real_monotonic_ns(void *arg)
-{
-    (void)arg;
-    return sr_clock_monotonic_ns();
-}
-
-static uint64_t real_wall_ms(void *arg)
-{
-    (void)arg;
-    return sr_clock_wall_ms();
-}
-
-const struct sr_clock sr_clock_real = {.monotonic_ns = real_monotonic_ns, .wall_ms = real_wall_ms};
-
 /* ---- The checked clock ---- */
 
 #define DOWNTIME_MS_MAX (UINT64_C(31) * 24 * 3600 * 1000)

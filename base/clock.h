@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Provides monotonic time for durations and wall-clock time for timestamps. Code that also runs in
- * the simulator takes a struct sr_clock; other code may call the functions directly.
+ * Provides monotonic time for durations and wall-clock time for timestamps. Call these functions
+ * directly: the simulator and the unit tests replace the clock at link time.
  */
 #ifndef SR_BASE_CLOCK_H
 #define SR_BASE_CLOCK_H
@@ -30,15 +30,6 @@ bool sr_clock_wait(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t until_
 /* Sleep for @ms, or until @stop is true; it is read 20 times a second, and may be NULL. Returns
  * false when @stop is true. Never call this in an event loop. */
 bool sr_clock_sleep(uint64_t ms, const atomic_bool *stop);
-
-struct sr_clock {
-    uint64_t (*monotonic_ns)(void *arg);
-    uint64_t (*wall_ms)(void *arg);
-    void *arg;
-};
-
-/* The system clock. */
-extern const struct sr_clock sr_clock_real;
 
 /* ---- The checked clock ----
  *

@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "storage/audit/checkpoint.h"
 #include "storage/backup/restore/subject_keys.h"
@@ -54,11 +55,6 @@ void sr_audit_mover_close(struct sr_audit_mover *mover)
         sr_target_close(mover->targets[i].target);
         mover->targets[i].target = NULL;
     }
-}
-
-static uint64_t now_ns(const struct sr_audit_mover *mover)
-{
-    return mover->context->env.monotonic_ns(mover->context->env.arg);
 }
 
 /* ---- Moving ---- */
@@ -157,8 +153,7 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     struct sr_buf file = {0};
     if (config->object_lock_mode != SR_TARGET_LOCK_NONE) {
-        options.retain_until_ms =
-            context->env.wall_ms(context->env.arg) + config->object_lock_days * DAY_MS;
+        options.retain_until_ms = sr_clock_wall_ms() + config->object_lock_days * DAY_MS;
     }
     sr_audit_segment_name(&segment, name);
     sr_fingerprint(move->secret->public_key, fingerprint);
@@ -240,16 +235,16 @@ static void move_if_due(struct sr_audit_mover *mover, const Strongroom__BackupCa
     }
     if (mover->move_ns == 0 || base != mover->base) {
         bool is_leader = context->env.rank(context->env.arg) == SR_RANK_LEADER;
-        mover->move_ns = now_ns(mover) + (is_leader ? 0 : wait_ns);
+        mover->move_ns = sr_clock_monotonic_ns() + (is_leader ? 0 : wait_ns);
         mover->base = base;
     }
     /* After a move, wait for the flush that shows the new size, but not forever. */
-    if (now_ns(mover) < mover->move_ns + (bytes == mover->moved_bytes ? wait_ns : 0)) {
+    if (sr_clock_monotonic_ns() < mover->move_ns + (bytes == mover->moved_bytes ? wait_ns : 0)) {
         return;
     }
     int status = move_segment(mover, catalog, &err);
     mover->moved_bytes = status == SR_OK ? bytes : 0;
-    mover->move_ns = now_ns(mover) + (status == SR_OK ? 0 : wait_ns);
+    mover->move_ns = sr_clock_monotonic_ns() + (status == SR_OK ? 0 : wait_ns);
     if (status != SR_OK && status != SR_CLOSED) {
         sr_log(SR_LOG_WARN, "audit", "failed to move audit entries to the backup targets; retrying",
                "reason=\"%s\"", err.text);
@@ -327,7 +322,7 @@ static void delete_expired(struct sr_audit_mover *mover, unsigned index,
     struct sr_err err = {0};
     bool is_done = false;
     /* The first backup determines which prefix belongs to this cluster (prefix.h). */
-    if (until <= at->deleted_until || now_ns(mover) < at->delete_ns ||
+    if (until <= at->deleted_until || sr_clock_monotonic_ns() < at->delete_ns ||
         sr_backup_newest(catalog, target, false) == NULL) {
         return;
     }
@@ -337,7 +332,7 @@ static void delete_expired(struct sr_audit_mover *mover, unsigned index,
     if (is_done) {
         at->deleted_until = until;
     } else if (status != SR_OK && status != SR_CLOSED) {
-        at->delete_ns = now_ns(mover) + DELETE_RETRY_MS * MS_NS;
+        at->delete_ns = sr_clock_monotonic_ns() + DELETE_RETRY_MS * MS_NS;
         sr_log(SR_LOG_WARN, "audit", "failed to delete expired audit entries at a target; retrying",
                "target=%s reason=\"%s\"", target, err.text);
     }

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "storage/backup/signers.h"
 #include "storage/state/backup/related.h"
 
@@ -157,7 +158,7 @@ static void fill_times(struct sr_backup *backup, Strongroom__Manifest *manifest)
         chain->until_revision == backup->info.header.revision) {
         backup->newest_change_ms = chain->newest_change_ms; /* only the audit log has grown */
     }
-    backup->finished_ms = context->env.wall_ms(context->env.arg);
+    backup->finished_ms = sr_clock_wall_ms();
     if (backup->finished_ms < backup->started_ms) { /* the clock moved backward */
         backup->finished_ms = backup->started_ms;
     }
@@ -330,7 +331,7 @@ int sr_backup_create(struct sr_backup *backup, struct sr_err *err)
     if (status != SR_OK) {
         return sr_err_set(err, SR_AGAIN, "the cluster has no backup secret yet");
     }
-    backup->started_ms = context->env.wall_ms(context->env.arg);
+    backup->started_ms = sr_clock_wall_ms();
     if (backup->config->object_lock_mode != SR_TARGET_LOCK_NONE) {
         backup->locked_until_ms = backup->started_ms + backup->config->object_lock_days * DAY_MS;
     }

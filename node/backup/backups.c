@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Provides the environment of the scheduler and the restore tests: clocks, this member's role, the
+ * Provides the environment of the scheduler and the restore tests: this member's role, the
  * membership, and a way to propose commands.
  */
 #include "node/backup/backups.h"
@@ -35,18 +35,6 @@ struct sr_backups {
 };
 
 /* ---- The scheduler's environment ---- */
-
-static uint64_t wall_ms(void *arg)
-{
-    (void)arg;
-    return sr_clock_wall_ms();
-}
-
-static uint64_t monotonic_ns(void *arg)
-{
-    (void)arg;
-    return sr_clock_monotonic_ns();
-}
 
 static void flush(void *arg, uint64_t index)
 {
@@ -124,9 +112,7 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
                      struct sr_backups_setup *setup, struct sr_err *err)
 {
     const struct sr_datadir *dir = backups->dir;
-    struct sr_backup_env env = {.wall_ms = wall_ms,
-                                .monotonic_ns = monotonic_ns,
-                                .rank = rank,
+    struct sr_backup_env env = {.rank = rank,
                                 .is_member = is_member,
                                 .change = propose_backup,
                                 .erasure = propose_erasure,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * State shared by all backup jobs of a node: its identity, settings, and environment. The
- * environment is a table of functions, so that tests can control the clock and the Raft log.
+ * environment is a table of functions, so that tests can control the Raft log.
  * Private to node/backup.
  */
 #ifndef SR_NODE_BACKUP_CONTEXT_H
@@ -26,8 +26,6 @@ enum sr_backup_rank {
 
 /* All functions may be called on any thread. */
 struct sr_backup_env {
-    uint64_t (*wall_ms)(void *arg);
-    uint64_t (*monotonic_ns)(void *arg);
     enum sr_backup_rank (*rank)(void *arg);
     bool (*is_member)(void *arg, uint64_t member);
     /* Propose @change, and wait until this node has applied it. */

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 
@@ -49,7 +50,7 @@ static void report_missing(struct sr_backup_job *job, uint64_t sequence, int64_t
     report.target = job->config->name;
     report.sequence = sequence;
     report.incremental_until = incremental_until;
-    report.now_ms = missing ? job->context->env.wall_ms(job->context->env.arg) : 0;
+    report.now_ms = missing ? sr_clock_wall_ms() : 0;
     sr_count(&job->metrics.missing_detected, missing ? 1 : 0);
     sr_log(missing ? SR_LOG_ERROR : SR_LOG_WARN, "backup",
            missing ? "backup is missing from the target" : "missing backup has reappeared",
@@ -118,7 +119,7 @@ static void check_incrementals(struct sr_backup_job *job, const Strongroom__Back
 void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = job->context;
-    uint64_t now_ns = context->env.monotonic_ns(context->env.arg);
+    uint64_t now_ns = sr_clock_monotonic_ns();
     uint64_t interval_ns =
         CHECK_INTERVAL_FACTOR * context->config->claim_timeout_ms * UINT64_C(1000000);
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, job->config->name, job->kind);

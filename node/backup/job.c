@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
 #include "storage/encryption/aead.h"
@@ -62,10 +63,10 @@ static bool can_claim(struct sr_backup_job *job, const Strongroom__BackupClaim *
     const struct sr_backup_context *context = job->context;
     bool defers = rank == SR_RANK_LEADER && !atomic_load(&job->requested);
     uint64_t grace_ns = defers ? timeout_ns(job) / 2 : 0;
-    bool abandoned =
-        sr_backup_watch_check(&job->watch, claim, job_now_ns(job), timeout_ns(job) + grace_ns);
+    bool abandoned = sr_backup_watch_check(&job->watch, claim, sr_clock_monotonic_ns(),
+                                           timeout_ns(job) + grace_ns);
     if (claim == NULL) {
-        return job->due_since_ns != 0 && job_now_ns(job) - job->due_since_ns >= grace_ns;
+        return job->due_since_ns != 0 && sr_clock_monotonic_ns() - job->due_since_ns >= grace_ns;
     }
     return abandoned || claim->member_id == context->member_id ||
            !context->env.is_member(context->env.arg, claim->member_id);
@@ -83,7 +84,7 @@ static enum sr_api_error propose_claim(struct sr_backup_job *job,
     claim.kind = job->kind;
     claim.member_id = context->member_id;
     claim.token = job->token;
-    claim.now_ms = context->env.wall_ms(context->env.arg);
+    claim.now_ms = sr_clock_wall_ms();
     if (before != NULL) {
         claim.replaces_number = before->number;
         claim.replaces_renewals = before->renewals;
@@ -181,7 +182,7 @@ static void check_catalog(struct sr_backup_job *job, const Strongroom__BackupCat
         return;
     }
     job_check_existence(job, catalog);
-    if (!due || job_now_ns(job) < job->not_before_ns) {
+    if (!due || sr_clock_monotonic_ns() < job->not_before_ns) {
         return;
     }
     if (ours || (claimable && claim(job, found))) {
@@ -214,9 +215,9 @@ static bool is_progressing(struct sr_backup_job *job, bool idle)
     }
     if (job->progress_ns == 0 || bytes != job->progress_bytes) {
         job->progress_bytes = bytes;
-        job->progress_ns = job_now_ns(job);
+        job->progress_ns = sr_clock_monotonic_ns();
     }
-    return job_now_ns(job) - job->progress_ns < SR_BACKUP_JOB_STALL_MS * UINT64_C(1000000);
+    return sr_clock_monotonic_ns() - job->progress_ns < SR_BACKUP_JOB_STALL_MS * UINT64_C(1000000);
 }
 
 static void abandon_claim(struct sr_backup_job *job)
@@ -272,7 +273,7 @@ static void measure_lag(struct sr_backup_job *job, const Strongroom__BackupCatal
         return;
     }
     int64_t lag = sr_store_revision(context->store) - since;
-    uint64_t now_ms = context->env.wall_ms(context->env.arg);
+    uint64_t now_ms = sr_clock_wall_ms();
     uint64_t written_ms = sr_time_samples_time_after(context->samples, since);
     if (written_ms == 0 || !sr_time_samples_cover(context->samples, since)) {
         /* It was written before this node's first sample, but after the last backup. */

@@ -5,14 +5,10 @@
  */
 #include <string.h>
 
+#include "base/clock.h"
 #include "node/backup/job.h"
 #include "node/backup/job_internal.h"
 #include "storage/mvcc/audit/audit_table.h"
-
-uint64_t job_now_ns(const struct sr_backup_job *job)
-{
-    return job->context->env.monotonic_ns(job->context->env.arg);
-}
 
 bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                int64_t *ret_since)
@@ -40,10 +36,10 @@ static bool is_due_by_elapsed_time(struct sr_backup_job *job, const Strongroom__
         sr_schedule_next(schedule, wall_ms) - sr_schedule_last(schedule, wall_ms);
     if (newest->sequence != job->seen_sequence) {
         job->seen_sequence = newest->sequence;
-        job->seen_ns = job_now_ns(job);
+        job->seen_ns = sr_clock_monotonic_ns();
     }
     return newest->started_ms > wall_ms &&
-           job_now_ns(job) - job->seen_ns >= interval_ms * UINT64_C(1000000);
+           sr_clock_monotonic_ns() - job->seen_ns >= interval_ms * UINT64_C(1000000);
 }
 
 static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__BackupChain *chain)
@@ -96,7 +92,7 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__BackupCatal
 {
     const struct sr_backup_context *context = job->context;
     const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
-    uint64_t wall_ms = context->env.wall_ms(context->env.arg);
+    uint64_t wall_ms = sr_clock_wall_ms();
     bool is_overdue = newest != NULL && is_due_by_elapsed_time(job, newest, wall_ms);
     return atomic_load(&job->requested) || is_overdue ||
            (newest != NULL &&
@@ -117,7 +113,8 @@ static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__Back
            (sr_store_revision(job->context->store) > since ||
             sr_store_audit_span(job->context->store).head.number >
                 sr_backup_audit_since(catalog, job->config->name, since)) &&
-           (job->last_attempt_ns == 0 || job_now_ns(job) - job->last_attempt_ns >= interval_ns);
+           (job->last_attempt_ns == 0 ||
+            sr_clock_monotonic_ns() - job->last_attempt_ns >= interval_ns);
 }
 
 bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
@@ -129,7 +126,7 @@ bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *cata
     if (!due) {
         job->due_since_ns = 0;
     } else if (job->due_since_ns == 0) {
-        job->due_since_ns = job_now_ns(job);
+        job->due_since_ns = sr_clock_monotonic_ns();
     }
     return due;
 }

@@ -49,7 +49,6 @@ void job_run(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog
 /* ---- job_due.c ---- */
 
 /* The monotonic time of the job's env. */
-uint64_t job_now_ns(const struct sr_backup_job *job);
 /* Whether a backup of this job is due according to @catalog. */
 bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 

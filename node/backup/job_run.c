@@ -164,7 +164,6 @@ static void copy_truncated(char *out, size_t size, const char *text)
 /* Releases the claim, so that another member can retry immediately. */
 static void release_claim(struct sr_backup_job *job, uint64_t number, const char *reason)
 {
-    const struct sr_backup_context *context = job->context;
     char text[SR_BACKUP_REASON_BYTES_MAX];
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupFail failed = STRONGROOM__BACKUP_FAIL__INIT;
@@ -173,7 +172,7 @@ static void release_claim(struct sr_backup_job *job, uint64_t number, const char
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL;
     change.fail = &failed;
     failed.number = number;
-    failed.now_ms = context->env.wall_ms(context->env.arg);
+    failed.now_ms = sr_clock_wall_ms();
     failed.reason = text;
     (void)job_propose(job, &change); /* if this fails, the claim expires */
 }
@@ -183,8 +182,7 @@ void job_back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, c
     const struct sr_backup_context *context = job->context;
     uint64_t wait_ns = context->config->claim_timeout_ms * UINT64_C(1000000) / 6;
     sr_count(&job->metrics.failed[reason], 1);
-    job->not_before_ns =
-        context->env.monotonic_ns(context->env.arg) + (wait_ns << job->consecutive_failures);
+    job->not_before_ns = sr_clock_monotonic_ns() + (wait_ns << job->consecutive_failures);
     job->consecutive_failures += job->consecutive_failures < 6 ? 1 : 0;
     sr_log(SR_LOG_WARN, "backup", "backup failed", "target=%s type=%s class=%s reason=\"%s\"",
            job->config->name, sr_archive_kind_text(job->kind), sr_backup_job_reason_text(reason),
@@ -397,7 +395,7 @@ void job_run(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog
         .claim_lost = &job->claim_lost,
         .progress_bytes = &job->metrics.progress_bytes,
     };
-    job->last_attempt_ns = context->env.monotonic_ns(context->env.arg);
+    job->last_attempt_ns = sr_clock_monotonic_ns();
     if (job->kind == SR_ARCHIVE_INCREMENTAL && !job_since(job, catalog, &backup.since)) {
         return;
     }

@@ -399,7 +399,7 @@ void sr_backup_job_prune(struct sr_backup_job *job)
     if (sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
         return;
     }
-    struct sr_time_range now = sr_checked_clock(context->env.wall_ms(context->env.arg));
+    struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
     struct prune prune = {.job = job,
                           .catalog = catalog,
                           .prefix_id =

@@ -84,7 +84,7 @@ static int64_t needed_after(const struct sr_backup_scheduler *scheduler,
                             const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = &scheduler->context;
-    uint64_t now_ms = context->env.wall_ms(context->env.arg);
+    uint64_t now_ms = sr_clock_wall_ms();
     int64_t min_revision = INT64_MAX;
     for (unsigned i = 0; i < context->config->targets_count; i++) {
         const char *name = context->config->targets[i].name;
@@ -112,8 +112,7 @@ static void update_state(struct sr_backup_scheduler *scheduler)
     const struct sr_backup_context *context = &scheduler->context;
     struct sr_err err = {0};
     Strongroom__BackupCatalog *catalog = NULL;
-    sr_time_samples_add(context->samples, sr_store_revision(context->store),
-                        context->env.wall_ms(context->env.arg));
+    sr_time_samples_add(context->samples, sr_store_revision(context->store), sr_clock_wall_ms());
     if (sr_store_catalog_epoch(context->store) == 0 ||
         sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
         return;
@@ -132,7 +131,7 @@ static void run_renewer(struct sr_backup_scheduler *scheduler)
     uint64_t tick_ms = min_u64(RENEWER_TICK_MS, context->config->claim_timeout_ms / 10);
     uint64_t renewed_ns = 0;
     while (wait_for_tick(scheduler, tick_ms)) {
-        uint64_t now_ns = context->env.monotonic_ns(context->env.arg);
+        uint64_t now_ns = sr_clock_monotonic_ns();
         update_state(scheduler);
         if (now_ns - renewed_ns < renew_ns) {
             continue;
@@ -352,7 +351,7 @@ void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
             .incremental = &scheduler->jobs[i + 1].metrics,
         };
     }
-    ret->next_ms = sr_schedule_next(&context->schedule, context->env.wall_ms(context->env.arg));
+    ret->next_ms = sr_schedule_next(&context->schedule, sr_clock_wall_ms());
 }
 
 bool sr_backup_scheduler_same_keys(const struct sr_backup_scheduler *a,

@@ -27,7 +27,6 @@
 #include "storage/state/cluster/cluster.h"
 
 struct sr_controller_env {
-    uint64_t (*now_ms)(void *arg); /* monotonic, above 0 */
     bool (*is_leader)(void *arg);
     /* The feature level in the last hello from @member; 0: none received yet. */
     unsigned (*feature_level_of)(void *arg, uint64_t member);

@@ -37,12 +37,6 @@ struct sr_controller_loop {
 
 /* ---- The controller's environment ---- */
 
-static uint64_t now_ms(void *arg)
-{
-    (void)arg;
-    return sr_clock_monotonic_ns() / 1000000 + 1;
-}
-
 static bool is_leader(void *arg)
 {
     const struct sr_controller_loop *loop = arg;
@@ -191,8 +185,7 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
         .history_retention_revisions = config->storage.history_retention_revisions,
         .preferred_zones = (const char *const *)config->cluster.preferred_zones,
         .preferred_zone_count = config->cluster.preferred_zones_count,
-        .env = {.now_ms = now_ms,
-                .is_leader = is_leader,
+        .env = {.is_leader = is_leader,
                 .feature_level_of = feature_level_of,
                 .incarnation_of = incarnation_of,
                 .progress = progress,

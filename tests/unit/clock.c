@@ -28,11 +28,11 @@
 #include "base/check.h"
 #include "tests/unit/cmocka.h"
 
-#define MS_NS       UINT64_C(1000000)
-#define UPTIME_MS   UINT64_C(1000000) /* the monotonic clock at the start */
-#define STEP_MS     20                /* the most that the running clock advances per real ms */
-#define BLOCK_MS    20                /* the longest real time for which a timed wait blocks */
-#define WAITERS_MAX 64
+#define MS_NS                UINT64_C(1000000)
+#define UPTIME_MS            UINT64_C(1000000) /* the monotonic clock at the start */
+#define STEP_MS              20 /* the most that the running clock advances per real ms */
+#define BLOCK_MS             20 /* the longest real time for which a timed wait blocks */
+#define WAITERS_MAX          64
 
 #define LOAD(object)         atomic_load_explicit(object, memory_order_relaxed)
 #define STORE(object, value) atomic_store_explicit(object, value, memory_order_relaxed)

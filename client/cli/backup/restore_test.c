@@ -38,12 +38,6 @@ static atomic_bool interrupted;
 
 /* ---- Progress ---- */
 
-static uint64_t wall_ms(void *arg)
-{
-    (void)arg;
-    return sr_clock_wall_ms();
-}
-
 static void on_progress(void *arg, const char *phase, uint64_t done, uint64_t size)
 {
     struct restore_test *restore_test = arg;
@@ -170,7 +164,6 @@ static int restore_backup(struct restore_test *restore_test, struct sr_restore_t
         .work = work,
         .signing_seed = restore_test->source.key->signing_seed,
         .tester = tester,
-        .wall_ms = wall_ms,
         .arg = restore_test,
         .stop = &interrupted,
         .progress = on_progress,

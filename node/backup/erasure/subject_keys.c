@@ -508,10 +508,10 @@ void sr_key_uploader_step(struct sr_key_uploader *uploader)
         return;
     }
     if (uploader->due_ns == 0) {
-        uploader->due_ns = env->monotonic_ns(env->arg) + grace_ns;
+        uploader->due_ns = sr_clock_monotonic_ns() + grace_ns;
     }
     if ((!has_failed && (is_alone || env->rank(env->arg) == SR_RANK_LEADER)) ||
-        env->monotonic_ns(env->arg) >= uploader->due_ns) {
+        sr_clock_monotonic_ns() >= uploader->due_ns) {
         (void)sr_key_uploader_ensure(uploader, false, &err); /* it reports its own errors */
         uploader->due_ns = 0;
     }

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/related/related.h"
 #include "storage/backup/successor.h"
@@ -124,7 +125,7 @@ void sr_marker_step(struct sr_related_task *task)
 {
     const struct sr_backup_context *context = task->context;
     Strongroom__Membership *membership = NULL;
-    uint64_t now_ns = context->env.monotonic_ns(context->env.arg);
+    uint64_t now_ns = sr_clock_monotonic_ns();
     if (now_ns < task->marker_ns || sr_store_catalog_epoch(context->store) == 0 ||
         !sr_backup_is_current(context->store, context->cluster_id) ||
         sr_store_membership(context->store, &membership, NULL) != SR_OK) {

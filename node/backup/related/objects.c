@@ -216,10 +216,9 @@ int sr_related_delete(struct sr_related_task *task, const Strongroom__BackupCata
                       const Strongroom__BackupRelated *related,
                       const struct sr_related_survey *survey, struct sr_err *err)
 {
-    const struct sr_backup_env *env = &task->context->env;
     struct deletion deletion = {.task = task,
                                 .related = related,
-                                .now_ms = sr_checked_clock(env->wall_ms(env->arg)).earliest_ms};
+                                .now_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms};
     int status = delete_all_keys(task, related->cluster_id, err);
     status = status == SR_OK ? delete_full_backups(&deletion, catalog, survey, err) : status;
     status = status == SR_OK ? delete_incrementals(&deletion, err) : status;

@@ -15,6 +15,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "storage/backup/restore/subject_keys.h"
 #include "storage/state/backup/related.h"
@@ -277,7 +278,7 @@ static void watch_changes(struct sr_related_task *task, const Strongroom__Backup
 static void run_due(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = task->context;
-    uint64_t now_ns = context->env.monotonic_ns(context->env.arg);
+    uint64_t now_ns = sr_clock_monotonic_ns();
     uint64_t retry_ns = now_ns + context->config->claim_timeout_ms * MS_NS;
     watch_changes(task, catalog);
     if (now_ns >= task->discover_ns) {

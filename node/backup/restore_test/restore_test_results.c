@@ -69,8 +69,7 @@ static bool equal(const ProtobufCBinaryData *a, const ProtobufCBinaryData *b)
 static bool is_newer(const struct restore_test_job *job, const Strongroom__BackupEntry *entry,
                      const Strongroom__RestoreTestResult *result)
 {
-    const struct sr_restore_tests_options *options = &job->tests->options;
-    uint64_t now_ms = options->env.wall_ms(options->env.arg);
+    uint64_t now_ms = sr_clock_wall_ms();
     return result->sequence == entry->sequence && equal(&result->archive_id, &entry->archive_id) &&
            equal(&result->manifest_sha256, &entry->manifest_sha256) &&
            strcmp(result->target, job->config->name) == 0 &&

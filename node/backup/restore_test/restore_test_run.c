@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/restore_test/restore_tests_internal.h"
 #include "storage/backup/restore/restore_test.h"
@@ -43,8 +44,7 @@ static void back_off(struct restore_test_job *job)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
     uint64_t wait_ns = options->config->claim_timeout_ms * UINT64_C(1000000);
-    job->not_before_ns =
-        options->env.monotonic_ns(options->env.arg) + (wait_ns << job->consecutive_failures);
+    job->not_before_ns = sr_clock_monotonic_ns() + (wait_ns << job->consecutive_failures);
     job->consecutive_failures += job->consecutive_failures < SHIFT_MAX ? 1 : 0;
 }
 
@@ -136,8 +136,6 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
         .state_bytes = (uint64_t)sr_gauge_read(&sr_store_metrics(options->store)->in_use_bytes),
         .signing_seed = secret->signing_seed,
         .tester = options->member_name,
-        .wall_ms = options->env.wall_ms,
-        .arg = options->env.arg,
         .stop = &tests->stopping,
     };
     status = sr_restore_test(&test_options, ret, err);

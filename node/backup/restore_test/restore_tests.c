@@ -27,11 +27,6 @@
  * addition to the test's duration. Also the polling interval for external results. */
 #define GRACE_FACTOR 10
 
-static uint64_t now_ns(const struct sr_restore_tests *tests)
-{
-    return tests->options.env.monotonic_ns(tests->options.env.arg);
-}
-
 static uint64_t timeout_ns(const struct sr_restore_tests *tests)
 {
     return tests->options.config->claim_timeout_ms * UINT64_C(1000000);
@@ -43,7 +38,7 @@ static void track_newest(struct restore_test_job *job, const Strongroom__BackupE
 {
     if (job->seen_sequence != newest->sequence) {
         job->seen_sequence = newest->sequence;
-        job->seen_ns = now_ns(job->tests);
+        job->seen_ns = sr_clock_monotonic_ns();
         job->not_before_ns = 0;
         job->consecutive_failures = 0;
     }
@@ -77,7 +72,7 @@ static bool has_interval_elapsed(const struct restore_test_job *job,
                                  const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_restore_tests_options *options = &job->tests->options;
-    uint64_t now_ms = options->env.wall_ms(options->env.arg);
+    uint64_t now_ms = sr_clock_wall_ms();
     uint64_t last_ms = 0;
     for (size_t i = 0; i < catalog->n_entry; i++) {
         const Strongroom__BackupEntry *entry = catalog->entry[i];
@@ -93,11 +88,11 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__BackupC
                    const Strongroom__BackupEntry *newest, enum sr_backup_rank rank)
 {
     const struct sr_restore_tests *tests = job->tests;
-    bool is_eligible = is_ours(job, newest) ||
-                       now_ns(tests) - job->seen_ns >= grace_period_ns(job, catalog, newest, rank);
+    bool is_eligible = is_ours(job, newest) || sr_clock_monotonic_ns() - job->seen_ns >=
+                                                   grace_period_ns(job, catalog, newest, rank);
     return tests->options.config->restore_test_enabled && newest->tested_ms == 0 &&
            sr_backup_can_decrypt(catalog, newest) && is_eligible &&
-           now_ns(tests) >= job->not_before_ns && has_interval_elapsed(job, catalog);
+           sr_clock_monotonic_ns() >= job->not_before_ns && has_interval_elapsed(job, catalog);
 }
 
 /* Whether to poll for results from other machines. The member that made the last backup polls
@@ -106,7 +101,7 @@ static bool are_results_due(const struct restore_test_job *job,
                             const Strongroom__BackupEntry *newest)
 {
     uint64_t interval_ns = GRACE_FACTOR * timeout_ns(job->tests) * (is_ours(job, newest) ? 1 : 4);
-    return job->results_ns == 0 || now_ns(job->tests) - job->results_ns >= interval_ns;
+    return job->results_ns == 0 || sr_clock_monotonic_ns() - job->results_ns >= interval_ns;
 }
 
 /* ---- A round ---- */
@@ -122,7 +117,7 @@ static void poll_target(struct restore_test_job *job, const Strongroom__BackupCa
     job->prefix_id = sr_backup_prefix_id(catalog, job->config->name, tests->options.cluster_id);
     track_newest(job, newest);
     if (are_results_due(job, newest)) {
-        job->results_ns = now_ns(tests);
+        job->results_ns = sr_clock_monotonic_ns();
         restore_test_import_all(job, catalog);
     } else if (is_due(job, catalog, newest, rank)) {
         restore_test_run(job, catalog, newest);

@@ -132,11 +132,6 @@ static void report_progress(const struct test_run *test_run, const char *phase, 
     }
 }
 
-static uint64_t wall_ms(const struct test_run *test_run)
-{
-    return test_run->options->wall_ms(test_run->options->arg);
-}
-
 /* ---- Identifying the archive ---- */
 
 static void set_bytes(ProtobufCBinaryData *out, uint8_t *copy, const void *data, size_t size)
@@ -165,7 +160,7 @@ static void start_test(struct test_run *test_run)
     struct sr_restore_test_result *result = test_run->result;
     strongroom__restore_test_result__init(&result->body);
     result->body.format = SR_MANIFEST_FORMAT;
-    result->body.started_ms = wall_ms(test_run);
+    result->body.started_ms = sr_clock_wall_ms();
     (void)snprintf(result->tester, sizeof(result->tester), "%s", options->tester);
     result->body.tester = result->tester;
     result->body.reason = result->reason;
@@ -346,7 +341,7 @@ static int finish_test(struct test_run *test_run, int status, struct sr_err *err
     if (status != SR_OK) {
         set_reason(result, err->text);
     }
-    uint64_t now_ms = wall_ms(test_run);
+    uint64_t now_ms = sr_clock_wall_ms();
     result->body.bytes = test_run->fetch.fetched_bytes;
     /* If the clock moved backward, the duration is unknown. */
     result->body.finished_ms = now_ms > result->body.started_ms ? now_ms : result->body.started_ms;

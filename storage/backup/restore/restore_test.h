@@ -40,11 +40,10 @@ struct sr_restore_test_options {
     uint64_t state_bytes;        /* the usual size of the state on disk; 0: unknown */
     const uint8_t *signing_seed; /* signs the result */
     const char *tester;
-    uint64_t (*wall_ms)(void *arg);
-    void *arg;
     const atomic_bool *stop; /* stop soon, with SR_CLOSED; NULL: never */
     /* Called periodically with a short name of the current phase. @size 0: unknown. Optional. */
     void (*progress)(void *arg, const char *phase, uint64_t done, uint64_t size);
+    void *arg;
 };
 
 struct sr_restore_test_result {

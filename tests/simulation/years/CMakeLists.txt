@@ -1,7 +1,7 @@
 # Simulates years of backups in virtual time. See docs/testing.md.
 if(cmocka_FOUND)
     add_executable(years years.c fakes.c parse_cache.c)
-    target_link_libraries(years PRIVATE sr_backup_jobs sr_restore unit_environment PkgConfig::cmocka)
+    target_link_libraries(years PRIVATE sr_backup_jobs sr_restore unit_clock unit_environment PkgConfig::cmocka)
     # fakes.c and parse_cache.c replace these functions.
     foreach(name sr_ed25519_public sr_ed25519_sign sr_ed25519_verify sr_x25519_public sr_x25519
                  strongroom__backup_catalog__unpack strongroom__backup_catalog__free_unpacked

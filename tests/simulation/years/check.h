@@ -152,11 +152,11 @@ static inline void check_with_recovery_key(struct years *years, struct sr_restor
 static inline void check_reach(const struct years *years, const struct sr_backup_window *window)
 {
     const struct world *world = years->world;
-    uint64_t back_ms = world->now_ms - world->config.retention.incremental_days * DAY;
+    uint64_t back_ms = test_clock_ms() - world->config.retention.incremental_days * DAY;
     if (years->seed == 0 && window->from_ms > back_ms && window->from_ms > MIDNIGHT + HOUR) {
         fail_msg("day %llu: only the last %llu days can be restored",
                  (unsigned long long)years->counts.days,
-                 (unsigned long long)((world->now_ms - window->from_ms) / DAY));
+                 (unsigned long long)((test_clock_ms() - window->from_ms) / DAY));
     }
 }
 

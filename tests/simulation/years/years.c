@@ -15,9 +15,7 @@
 #include <malloc.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
-#include <time.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "storage/snapshot/incremental.h"
 #include "tests/simulation/years/events.h"
@@ -31,15 +29,17 @@ static struct fixture *living;
 
 /* Replaces sleeps in the node code. They wait either for real time, which is irrelevant here, or
  * for a flush, which is run immediately. */
-int nanosleep(const struct timespec *span, struct timespec *left)
+/* NOLINTBEGIN(bugprone-reserved-identifier) */
+bool __wrap_sr_clock_sleep(uint64_t ms, const atomic_bool *stop);
+bool __wrap_sr_clock_sleep(uint64_t ms, const atomic_bool *stop)
 {
-    (void)span;
-    (void)left;
+    (void)ms;
     if (living != NULL) {
         fixture_flush(living);
     }
-    return 0;
+    return stop == NULL || !atomic_load(stop);
 }
+/* NOLINTEND(bugprone-reserved-identifier) */
 
 /* ---- Clusters ---- */
 
@@ -69,16 +69,15 @@ static void years_found(struct years *years)
     years->world = world;
     living = &world->fixture;
     world->flushes_late = true;
-    years->place.now_ms = &world->now_ms;
     choose_policy(years, &world->config);
-    world->now_ms = years->now_ms;
+    test_clock_advance(years->now_ms - test_clock_ms());
     years->names = 0;
     years->contents = (struct contents){0};
     for (unsigned number = 1; number <= 3; number++) {
         years_restart(years, number);
     }
     model_note(&years->model, sr_store_revision(world->fixture.store), &years->contents,
-               world->now_ms);
+               test_clock_ms());
     years->counts.clusters++;
 }
 
@@ -94,7 +93,7 @@ static void write_one(struct years *years)
                                : applied(fixture, put_text(name, "v"));
     sr_arena_reset(&commands_arena);
     years->contents.put_at[key] = removes ? 0 : revision;
-    model_note(&years->model, revision, &years->contents, years->world->now_ms);
+    model_note(&years->model, revision, &years->contents, test_clock_ms());
 }
 
 /* Compacts as far as the backup scheduler allows (node/backup/scheduler.c). */
@@ -135,8 +134,8 @@ static void burst(struct years *years)
             years_restart(years, number);
         }
     }
-    world->now_ms += DAY / BURSTS - TICKS * TICK_MS;
-    years->now_ms = world->now_ms;
+    test_clock_advance(DAY / BURSTS - TICKS * TICK_MS);
+    years->now_ms = test_clock_ms();
     note_clocks(years);
 }
 
@@ -180,7 +179,7 @@ static void publish_restore_test(struct years *years)
         tested.target = newest->target;
         tested.sequence = newest->sequence;
         tested.archive_id = newest->archive_id;
-        tested.now_ms = world->now_ms;
+        tested.now_ms = test_clock_ms();
         tested.success = chance(years, 20) != 0;
         tested.reason = tested.success ? none : bad;
         check_with_secret(years, &options);
@@ -206,12 +205,12 @@ static void run_day(struct years *years)
 
 /* ---- One run ---- */
 
-static void run(uint64_t seed, uint64_t days, uint64_t end_ns)
+static void run(uint64_t seed, uint64_t days, uint64_t end_ms)
 {
     struct years years = {.seed = seed, .random = seed * UINT64_C(0x9e3779b97f4a7c15) | 1};
     years.now_ms = MIDNIGHT;
     years_found(&years);
-    while (years.counts.days < days && (end_ns == 0 || sr_clock_monotonic_ns() < end_ns)) {
+    while (years.counts.days < days && (end_ms == 0 || test_real_ms() < end_ms)) {
         run_day(&years);
     }
     check_lost(&years);
@@ -275,12 +274,10 @@ static bool parse(int argc, char **argv, struct options *options)
 /* Runs the share of seeds of process @job, numbered from 0. */
 static void run_seeds(const struct options *options, uint64_t job)
 {
-    uint64_t end_ns = options->minutes == 0
-                          ? 0
-                          : sr_clock_monotonic_ns() + options->minutes * 60 * UINT64_C(1000000000);
-    for (uint64_t i = job; end_ns == 0 ? i < options->seeds : sr_clock_monotonic_ns() < end_ns;
+    uint64_t end_ms = options->minutes == 0 ? 0 : test_real_ms() + options->minutes * MINUTE;
+    for (uint64_t i = job; end_ms == 0 ? i < options->seeds : test_real_ms() < end_ms;
          i += options->jobs) {
-        run(options->seed + i, options->years * 365, end_ns);
+        run(options->seed + i, options->years * 365, end_ms);
     }
     fakes_close();
 }
@@ -306,7 +303,8 @@ static bool run_jobs(const struct options *options)
 
 int main(int argc, char **argv)
 {
-    struct options options = {.seed = (uint64_t)time(NULL), .years = 2, .seeds = 1, .jobs = 1};
+    struct options options = {.years = 2, .seeds = 1, .jobs = 1};
+    sr_random_bytes(&options.seed, sizeof(uint32_t));
     if (!parse(argc, argv, &options)) {
         return 2;
     }

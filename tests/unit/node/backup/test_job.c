@@ -39,12 +39,12 @@ static void test_five_in_a_day_and_three_kills(void **state)
     world_run(world, MINUTE, SECOND); /* the initial backup */
     assert_int_equal(entries(world), 1);
     for (size_t i = 0; i < 5; i++) {
-        slots[i] = sr_schedule_next(&world->members[0].context.schedule, world->now_ms);
+        slots[i] = sr_schedule_next(&world->members[0].context.schedule, test_clock_ms());
         for (unsigned k = 0; k < 3; k++) {
             world->members[k].kill_at = kills[i];
         }
         unsigned kills_before = world->kills;
-        while (world->now_ms < slots[i] + HOUR) {
+        while (test_clock_ms() < slots[i] + HOUR) {
             put_some(world, 3);
             world_run(world, 10 * MINUTE, 5 * SECOND);
         }
@@ -87,8 +87,8 @@ static void test_a_follower_backs_up_before_the_leader(void **state)
     /* If the leader is alone, it makes the backup after a short delay. */
     world->members[1].dead = true;
     world->members[2].dead = true;
-    uint64_t due_ms = sr_schedule_next(&world->members[0].context.schedule, world->now_ms);
-    world_run(world, due_ms - world->now_ms + 14 * SECOND, SECOND);
+    uint64_t due_ms = sr_schedule_next(&world->members[0].context.schedule, test_clock_ms());
+    world_run(world, due_ms - test_clock_ms() + 14 * SECOND, SECOND);
     assert_int_equal(entries(world), 1);
     world_run(world, 3 * SECOND, SECOND);
     record = world_record(world);

@@ -233,7 +233,7 @@ static void hang(struct member *member, uint64_t span_ms)
     struct world *world = member->world;
     world->members[2].dead = false;
     for (uint64_t gone_ms = 0; gone_ms < span_ms; gone_ms += 5 * SECOND) {
-        world->now_ms += 5 * SECOND;
+        test_clock_advance(5 * SECOND);
         sr_backup_job_renew(&member->full);
         sr_backup_job_renew(&world->members[2].full);
         sr_backup_job_step(&world->members[2].full);
@@ -334,26 +334,30 @@ static void test_a_restart_does_not_reset_the_backup_lag(void **state)
     world_close(world);
 }
 
-static uint64_t backward_ms;
+static uint64_t fall_ms; /* how far the wall clock goes back at each reading */
 
-/* A clock that goes back an hour at each reading. */
-static uint64_t falling_wall_ms(void *arg)
+/* NOLINTBEGIN(bugprone-reserved-identifier) */
+uint64_t __real_sr_clock_wall_ms(void);
+uint64_t __wrap_sr_clock_wall_ms(void);
+uint64_t __wrap_sr_clock_wall_ms(void)
 {
-    backward_ms += HOUR;
-    return world_wall_ms(arg) - backward_ms;
+    static uint64_t behind_ms;
+    behind_ms = fall_ms == 0 ? 0 : behind_ms + fall_ms;
+    return __real_sr_clock_wall_ms() - behind_ms;
 }
+/* NOLINTEND(bugprone-reserved-identifier) */
 
 static void test_a_clock_that_goes_backward_does_not_block_a_backup(void **state)
 {
     struct world *world = world_open(DAY);
     struct member *member = alone(world, 2);
     (void)state;
-    backward_ms = 0;
-    member->context.env.wall_ms = falling_wall_ms;
+    fall_ms = HOUR;
     world_run(world, 5 * SECOND, SECOND);
     assert_int_equal(entries(world), 1);
     put_some(world, 2);
     world_run(world, 15 * SECOND, SECOND);
+    fall_ms = 0;
     size_t chained = 0;
     assert_int_equal(manifests(world, SR_ARCHIVE_FULL, &chained), 1);
     assert_int_equal(manifests(world, SR_ARCHIVE_INCREMENTAL, &chained), 1);

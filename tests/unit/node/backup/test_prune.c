@@ -32,7 +32,7 @@ static void stamp(struct world *world, enum sr_archive_kind kind)
         path_of(world, objects.names[i], path);
         assert_int_equal(stat(path, &info), 0);
         if (info.st_mtim.tv_nsec != STAMPED_NS) {
-            set_time(path, world->now_ms);
+            set_time(path, test_clock_ms());
         }
     }
     sr_free(objects.names);
@@ -83,7 +83,7 @@ static void mark_tested(struct world *world, uint64_t sequence)
     tested.target = entry->target;
     tested.sequence = sequence;
     tested.archive_id = entry->archive_id;
-    tested.now_ms = world->now_ms;
+    tested.now_ms = test_clock_ms();
     tested.duration_ms = 1;
     tested.success = true;
     tested.reason = none;
@@ -130,7 +130,7 @@ static void test_a_locked_backup_is_kept_until_its_lock_expires(void **state)
 {
     struct world *world = open_alone(1);
     (void)state;
-    world->locked_until_ms = world->now_ms + 6 * HOUR;
+    world->locked_until_ms = test_clock_ms() + 6 * HOUR;
     live(world, 3);
     world->locked_until_ms = 0;
     live(world, 2);
@@ -306,7 +306,7 @@ static void test_a_clock_that_is_ahead_expires_nothing(void **state)
     (void)state;
     world->config.retention.incremental_days = 1;
     world->members[0].intercept = stamp_at_once;
-    world->locked_until_ms = world->now_ms + 6 * HOUR;
+    world->locked_until_ms = test_clock_ms() + 6 * HOUR;
     live(world, 3);
     world->locked_until_ms = 0;
     mark_tested(world, 4);
@@ -330,7 +330,8 @@ static void test_abandoned_uploads_are_removed(void **state)
     path_of(world, ".incoming-young", young);
     close(open(old, O_CREAT | O_WRONLY | O_CLOEXEC, 0600));
     close(open(young, O_CREAT | O_WRONLY | O_CLOEXEC, 0600));
-    set_time(old, ((uint64_t)time(NULL) - 2 * 86400) * 1000); /* the target's clock is not ours */
+    set_time(old, test_clock_ms() - 2 * DAY);
+    set_time(young, test_clock_ms());
     live(world, 1);
     assert_int_equal(access(old, F_OK), -1);
     assert_int_equal(access(young, F_OK), 0);

@@ -85,7 +85,7 @@ static void store_marker(struct world *signer, uint64_t from)
 static bool is_stopped(struct world *world)
 {
     stops = 0;
-    world->now_ms += world->config.incremental_interval_ms;
+    test_clock_advance(world->config.incremental_interval_ms);
     sr_marker_step(&task);
     sr_marker_step(&task); /* not due again */
     assert_in_range(stops, 0, 1);
@@ -195,7 +195,7 @@ static void plant(struct world *world, enum sr_archive_kind kind, uint64_t seque
         char name[SR_OBJECT_NAME_BYTES_MAX];
         char path[256];
         struct sr_err err = {0};
-        struct timespec time = {.tv_sec = (time_t)((world->now_ms - age_ms) / 1000)};
+        struct timespec time = {.tv_sec = (time_t)((test_clock_ms() - age_ms) / 1000)};
         sr_object_name(OTHER, kind, sequence, revision, type, name);
         fixture_ok(sr_target_put_bytes(task.target, name, "x", 1, NULL, &err), &err);
         uploaded_path(world, name, path);
@@ -225,7 +225,7 @@ static enum sr_api_error adopt(struct world *world, uint64_t cluster_id, bool re
     request.cluster_id = &cluster_id;
     request.n_cluster_id = 1;
     request.retire = retire;
-    request.forced_ms = force ? world->now_ms : 0;
+    request.forced_ms = force ? test_clock_ms() : 0;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT;
     change.adopt = &request;
     return world_apply(world, &change);
@@ -236,7 +236,7 @@ static void expect(struct world *world, bool adopted, uint64_t backups, const ch
 {
     struct sr_related_survey survey = {0};
     struct sr_err err = {0};
-    world->now_ms += HOUR;
+    test_clock_advance(HOUR);
     sr_related_step(&task);
     Strongroom__BackupCatalog *catalog = world_record(world);
     const Strongroom__BackupRelated *related = sr_backup_related(catalog, "far", OTHER);

@@ -4,7 +4,6 @@
  * scheduled and requested backups, and stopping during a backup.
  */
 #include <pthread.h>
-#include <time.h>
 
 #include "base/clock.h"
 #include "node/backup/scheduler.h"
@@ -17,18 +16,6 @@ struct threads {
     char key_path[96];
     char *key_paths[1];
 };
-
-static uint64_t wall_ms(void *arg)
-{
-    (void)arg;
-    return sr_clock_wall_ms();
-}
-
-static uint64_t monotonic_ns(void *arg)
-{
-    (void)arg;
-    return sr_clock_monotonic_ns();
-}
 
 static enum sr_backup_rank rank(void *arg)
 {
@@ -83,39 +70,33 @@ static void start(struct threads *threads)
         .cluster_id = FIXTURE_CLUSTER,
         .member_id = 9,
         .store = threads->world->fixture.store,
-        .env = {.wall_ms = wall_ms,
-                .monotonic_ns = monotonic_ns,
-                .rank = rank,
-                .is_member = is_member,
-                .change = change,
-                .arg = threads},
+        .env = {.rank = rank, .is_member = is_member, .change = change, .arg = threads},
     };
     fixture_ok(sr_backup_scheduler_open(&options, &threads->scheduler, &err), &err);
     sr_backup_scheduler_start(threads->scheduler);
+    test_clock_run();
 }
 
 static void stop(struct threads *threads)
 {
     sr_backup_scheduler_stop(threads->scheduler);
     sr_backup_scheduler_free(threads->scheduler);
+    test_clock_stop();
     pthread_mutex_destroy(&threads->log);
     world_close(threads->world);
 }
 
-/* Waits until @snapshots full backups and all incremental backups are stored. */
-static void await(struct threads *threads, size_t snapshots)
+/* Returns whether @snapshots full backups and all incremental backups are stored. */
+static bool is_stored(struct threads *threads, size_t snapshots)
 {
-    struct timespec pause = {.tv_nsec = 20000000};
-    for (bool there = false; !there; nanosleep(&pause, NULL)) {
-        Strongroom__BackupCatalog *record = world_record(threads->world);
-        const Strongroom__BackupChain *chain =
-            sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
-        int64_t revision = sr_store_revision(threads->world->fixture.store);
-        bool all = (chain != NULL && chain->until_revision == revision) ||
-                   (record->n_entry > 0 && record->entry[0]->revision == revision);
-        there = record->n_entry >= snapshots && all;
-        world_record_free(record);
-    }
+    Strongroom__BackupCatalog *record = world_record(threads->world);
+    const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
+    int64_t revision = sr_store_revision(threads->world->fixture.store);
+    bool has_revision = (chain != NULL && chain->until_revision == revision) ||
+                        (record->n_entry > 0 && record->entry[0]->revision == revision);
+    bool has_all = record->n_entry >= snapshots && has_revision;
+    world_record_free(record);
+    return has_all;
 }
 
 static void test_backs_up_with_threads(void **state)
@@ -124,16 +105,16 @@ static void test_backs_up_with_threads(void **state)
     struct sr_backup_scheduler_view view;
     (void)state;
     start(&threads);
-    await(&threads, 1);
+    WAIT_UNTIL(is_stored(&threads, 1));
     for (unsigned i = 0; i < 5; i++) {
         pthread_mutex_lock(&threads.log);
         applied(&threads.world->fixture, put_text("key", "value"));
         fixture_flush(&threads.world->fixture);
         pthread_mutex_unlock(&threads.log);
-        await(&threads, 1);
+        WAIT_UNTIL(is_stored(&threads, 1));
     }
     assert_int_equal(sr_backup_scheduler_run_now(threads.scheduler), 1);
-    await(&threads, 2);
+    WAIT_UNTIL(is_stored(&threads, 2));
     sr_backup_scheduler_view(threads.scheduler, &view);
     assert_int_equal(view.count, 1);
     assert_string_equal(view.targets[0].name, "far");
@@ -144,11 +125,10 @@ static void test_backs_up_with_threads(void **state)
 static void test_stops_at_any_moment(void **state)
 {
     (void)state;
-    for (long i = 0; i < 6; i++) {
+    for (uint64_t i = 0; i < 6; i++) {
         struct threads threads;
-        struct timespec moment = {.tv_nsec = i * 97000000};
         start(&threads);
-        nanosleep(&moment, NULL);
+        (void)sr_clock_sleep(i * 97, NULL);
         stop(&threads);
     }
 }

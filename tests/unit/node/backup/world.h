@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * A fixture of three members that back up to a directory, with one shared store and a fake clock.
+ * A fixture of three members that back up to a directory, with one shared store.
  * Commands are applied immediately, and a member can be killed before or after one.
  */
 #ifndef SR_TESTS_UNIT_NODE_BACKUP_WORLD_H
@@ -13,13 +13,14 @@
 #include "node/backup/job.h"
 #include "proto/level.h"
 #include "storage/backup/manifest.h"
+#include "tests/unit/clock.h"
 #include "tests/unit/environment.h"
 
 #define SECOND   UINT64_C(1000)
 #define MINUTE   (60 * SECOND)
 #define HOUR     (60 * MINUTE)
 #define DAY      (24 * HOUR)
-#define MIDNIGHT (UINT64_C(20600) * DAY)
+#define MIDNIGHT TEST_CLOCK_START_MS
 
 enum kill_at {
     KILL_NEVER,
@@ -38,7 +39,7 @@ struct member {
     enum kill_at kill_at;
     bool dead;
     bool is_learner;         /* a learner, which may not make backups */
-    uint64_t clock_ahead_ms; /* offset of its wall clock */
+    uint64_t clock_ahead_ms; /* offset of its wall clock in world_run */
     /* Optional. Intercepts a proposal; if it returns true, the proposal is not applied and *ret is
      * its result. */
     bool (*intercept)(struct member *member, const Strongroom__BackupChange *change,
@@ -47,6 +48,8 @@ struct member {
 
 /* The seed of the next fixture's backup secret, which determines the signing key. */
 static uint8_t world_secret = 7;
+/* Worlds that are open together share the clock. The first one starts at MIDNIGHT. */
+static unsigned worlds_open;
 
 struct world {
     struct fixture fixture;
@@ -59,7 +62,6 @@ struct world {
     unsigned leader; /* number; 0: none */
     unsigned gone;   /* number of one that was removed from the cluster; 0: none */
     uint64_t removals;
-    uint64_t now_ms;
     uint64_t locked_until_ms; /* simulates an object lock on uploads */
     unsigned claims;          /* granted claims for full backups */
     unsigned kills;
@@ -67,17 +69,6 @@ struct world {
 };
 
 /* ---- A member's environment ---- */
-
-static inline uint64_t world_wall_ms(void *arg)
-{
-    const struct member *member = arg;
-    return member->world->now_ms + member->clock_ahead_ms;
-}
-
-static inline uint64_t world_monotonic_ns(void *arg)
-{
-    return ((struct member *)arg)->world->now_ms * 1000000;
-}
 
 static inline enum sr_backup_rank world_rank(void *arg)
 {
@@ -169,12 +160,8 @@ static inline void world_start(struct world *world, unsigned number)
     context->cluster_id = FIXTURE_CLUSTER;
     context->member_id = number;
     context->store = world->fixture.store;
-    context->env = (struct sr_backup_env){.wall_ms = world_wall_ms,
-                                          .monotonic_ns = world_monotonic_ns,
-                                          .rank = world_rank,
-                                          .is_member = world_is_member,
-                                          .change = world_change,
-                                          .arg = member};
+    context->env = (struct sr_backup_env){
+        .rank = world_rank, .is_member = world_is_member, .change = world_change, .arg = member};
     context->recovery[0] = world->recovery->public_half;
     context->recovery_count = 1;
     fixture_ok(sr_recovery_keys_id(context->recovery, 1, context->recovery_keys_id, &err), &err);
@@ -219,6 +206,9 @@ static inline struct world *world_open(uint64_t every_ms)
 {
     struct world *world = sr_zalloc(sizeof(*world));
     struct sr_err err = {0};
+    if (worlds_open++ == 0) {
+        test_clock_reset();
+    }
     fixture_init(&world->fixture);
     fixture_open(&world->fixture);
     test_directory_create(world->dir);
@@ -233,7 +223,6 @@ static inline struct world *world_open(uint64_t every_ms)
     world->config.retention.last = 100;
     world->config.retention.incremental_days = 35;
     world->leader = 1;
-    world->now_ms = MIDNIGHT;
     fixture_ok(sr_recovery_generate(&world->recovery, &err), &err);
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupInit init = STRONGROOM__BACKUP_INIT__INIT;
@@ -287,19 +276,21 @@ static inline void world_close(struct world *world)
     sr_arena_close(&commands_arena);
     test_directory_remove(world->dir);
     sr_free(world);
+    worlds_open--;
 }
 
 /* Advances time by @span_ms, with a scheduler check every @step_ms. */
 static inline void world_run(struct world *world, uint64_t span_ms, uint64_t step_ms)
 {
-    uint64_t end_ms = world->now_ms + span_ms;
-    while (world->now_ms < end_ms) {
-        world->now_ms += step_ms;
+    uint64_t end_ms = test_clock_ms() + span_ms;
+    while (test_clock_ms() < end_ms) {
+        test_clock_advance(step_ms);
         for (unsigned i = 0; i < 3; i++) {
             struct member *member = &world->members[i];
+            test_clock_skew((int64_t)member->clock_ahead_ms);
             if (!member->dead) {
                 sr_time_samples_add(member->context.samples,
-                                    sr_store_revision(world->fixture.store), world_wall_ms(member));
+                                    sr_store_revision(world->fixture.store), sr_clock_wall_ms());
                 sr_backup_job_renew(&member->full);
                 sr_backup_job_renew(&member->changes);
                 sr_backup_job_step(&member->full);
@@ -308,6 +299,7 @@ static inline void world_run(struct world *world, uint64_t span_ms, uint64_t ste
                 sr_backup_job_step(&member->changes);
             }
         }
+        test_clock_skew(0);
     }
 }
 

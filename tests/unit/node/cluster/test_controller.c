@@ -7,6 +7,7 @@
 
 #include "node/cluster/controller.h"
 #include "storage/state/backup/backups.h"
+#include "tests/unit/clock.h"
 
 enum { CORRUPT = 2 };
 
@@ -15,7 +16,6 @@ static struct world {
     struct sr_controller *controller;
     Strongroom__Membership initial_members;
     Strongroom__MemberInfo *members[3];
-    uint64_t now_ms;
     bool leads;
     unsigned levels[2]; /* of 5 and 6 */
     struct sr_member_progress progress[3];
@@ -32,12 +32,6 @@ static struct world {
     uint64_t moved_to;
     bool lacks_space;
 } world;
-
-static uint64_t now_ms(void *arg)
-{
-    (void)arg;
-    return world.now_ms;
-}
 
 static bool leads(void *arg)
 {
@@ -148,8 +142,7 @@ static void new_controller(unsigned feature_level)
         .check_interval_ms = 60000,
         .preferred_zones = preferred,
         .preferred_zone_count = 1,
-        .env = {.now_ms = now_ms,
-                .is_leader = leads,
+        .env = {.is_leader = leads,
                 .feature_level_of = level_of,
                 .incarnation_of = incarnation_of,
                 .progress = progress,
@@ -176,7 +169,7 @@ static int setup(void **state)
     world.members[2] = member(FIXTURE_MEMBER, "a", true, 0);
     world.initial_members.members = world.members;
     world.initial_members.n_members = 3;
-    world.now_ms = 1000;
+    test_clock_reset();
     world.levels[0] = world.levels[1] = 2;
     uint64_t ids[] = {5, 6, FIXTURE_MEMBER};
     for (size_t i = 0; i < 3; i++) {
@@ -197,7 +190,7 @@ static int teardown(void **state)
 static void rounds(unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
-        world.now_ms += 1000;
+        test_clock_advance(1000);
         sr_controller_tick(world.controller);
     }
 }
@@ -426,7 +419,7 @@ static void begin_check(void)
     world.report_count = 0;
     while (world.reported.index == 0) {
         rounds(1);
-        assert_true(world.now_ms < 100000);
+        assert_true(test_clock_ms() < TEST_CLOCK_START_MS + 100000);
     }
     deliver_report(FIXTURE_MEMBER, &world.reported, 0);
 }

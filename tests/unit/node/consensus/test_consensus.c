@@ -21,8 +21,8 @@
 #include "tests/unit/cmocka.h"
 #include "tests/unit/environment.h"
 
-#define CLUSTER    UINT64_C(0xc1)
-#define NODES      3
+#define CLUSTER UINT64_C(0xc1)
+#define NODES   3
 
 #ifdef __SANITIZE_THREAD__
 /* libuv closes files with a system call that ThreadSanitizer does not intercept, so it reports a
@@ -347,7 +347,7 @@ static void forget(struct node *node)
     uint64_t index = sr_store_applied_index(node->store);
     must(sr_raftlog_read(node->log, index, &scratch, &entry, &err), &err);
     WAIT_UNTIL((sr_consensus_flush(node->consensus, sr_store_applied_index(node->store)),
- sr_consensus_truncate_log(node->consensus, index)));
+                sr_consensus_truncate_log(node->consensus, index)));
     assert_int_equal(sr_raftlog_read(node->log, index, &scratch, &entry, &err), SR_NOT_FOUND);
     sr_buf_close(&scratch);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Runs many short random simulations, which check their own invariants. STRONGROOM_TEST_SEED is
- * the first seed, STRONGROOM_TEST_SEEDS their number, STRONGROOM_TEST_FILTER a pattern for the tests
- * to run, and STRONGROOM_TEST_VERBOSE shows the seeds and the logs.
+ * the first seed, STRONGROOM_TEST_SEEDS their number, STRONGROOM_TEST_FILTER a pattern for the
+ * tests to run, and STRONGROOM_TEST_VERBOSE shows the seeds and the logs.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -262,7 +262,8 @@ int main(void)
         cmocka_unit_test(test_one_of_three_is_byzantine),
         cmocka_unit_test(test_one_of_five_is_byzantine),
     };
-    sr_log_init(getenv("STRONGROOM_TEST_VERBOSE") != NULL ? SR_LOG_INFO : SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
+    sr_log_init(getenv("STRONGROOM_TEST_VERBOSE") != NULL ? SR_LOG_INFO : SR_LOG_FATAL,
+                SR_LOG_LOGFMT, NULL);
     cmocka_set_test_filter(getenv("STRONGROOM_TEST_FILTER"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -344,8 +344,8 @@ void puppet_connect(struct cluster *cluster, struct puppet *puppet, size_t to, c
     assert_int_equal(sr_address_numeric(cluster->addresses[to], &address, NULL), SR_OK);
     struct sr_tls *tls = cluster_tls(stem, false);
     struct sr_stream_target target = {(struct sockaddr *)&address, cluster->members[to].name};
-    puppet->stream =
-        sr_stream_connect(&cluster->loop, &target, tls, WAIT_TIMEOUT_MS, &puppet_events, puppet, NULL);
+    puppet->stream = sr_stream_connect(&cluster->loop, &target, tls, WAIT_TIMEOUT_MS,
+                                       &puppet_events, puppet, NULL);
     sr_tls_free(tls);
     assert_non_null(puppet->stream);
     cluster_run(cluster, puppet_is_open, puppet);
@@ -357,8 +357,8 @@ static void puppet_on_accept(void *arg, uv_os_sock_t fd)
     struct puppet *puppet = arg;
     struct sr_tls *tls = cluster_tls("node-2", true);
     assert_null(puppet->stream);
-    puppet->stream =
-        sr_stream_accept(&puppet->cluster->loop, fd, tls, WAIT_TIMEOUT_MS, &puppet_events, puppet, NULL);
+    puppet->stream = sr_stream_accept(&puppet->cluster->loop, fd, tls, WAIT_TIMEOUT_MS,
+                                      &puppet_events, puppet, NULL);
     assert_non_null(puppet->stream);
     sr_tls_free(tls);
 }

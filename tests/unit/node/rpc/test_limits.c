@@ -208,9 +208,9 @@ static void waiting_responses(void **state)
         ids[i] = request_big(&fixture->client, SIZE);
     }
     WAIT_UNTIL((test_client_pump(&fixture->client, 1),
-                     sr_gauge_read(&sr_rpc_metrics(fixture->server.rpc)->open_calls) == COUNT));
+                sr_gauge_read(&sr_rpc_metrics(fixture->server.rpc)->open_calls) == COUNT));
     WAIT_UNTIL((test_client_pump(&fixture->client, 1),
-                     test_client_response(&fixture->client, ids[TAKEN - 1])->body.size == 10));
+                test_client_response(&fixture->client, ids[TAKEN - 1])->body.size == 10));
     assert_int_equal(atomic_load(&fixture->server.calls), TAKEN);
     /* One waiting call is canceled; the others are served once there is space. */
     nghttp2_submit_rst_stream(fixture->client.session, 0, ids[COUNT - 1], NGHTTP2_CANCEL);
@@ -249,8 +249,8 @@ static void window_does_not_leak(void **state)
     }
     check_alive(&fixture->client);
     WAIT_UNTIL((test_client_pump(&fixture->client, 1),
-                     nghttp2_session_get_remote_window_size(fixture->client.session) >
-                         SR_CONNECTION_BODY_BYTES_MAX / 2));
+                nghttp2_session_get_remote_window_size(fixture->client.session) >
+                    SR_CONNECTION_BODY_BYTES_MAX / 2));
     test_client_close(&fixture->client);
     sr_free(body);
 }

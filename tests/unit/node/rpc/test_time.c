@@ -14,7 +14,6 @@
 #include "node/rpc/internal.h"
 #include "tests/unit/clock.h"
 
-
 static const uint8_t preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0";
 
 static struct sr_rpc rpc;

@@ -26,7 +26,7 @@
 #define SOURCE_ID   ((uint64_t)101)
 #define TARGET_ID   FIXTURE_MEMBER /* of both stores */
 #define VALUE_BYTES 60000
-#define POLL_MS 10 /* how soon the proxy notices a change of its settings */
+#define POLL_MS     10 /* how soon the proxy notices a change of its settings */
 
 static char pki[64];
 
@@ -376,7 +376,8 @@ static void close_world(struct world *world)
 /* Keeps requesting a snapshot meanwhile, as a leader does. */
 static void wait_until(struct world *world, bool (*condition)(struct world *world))
 {
-    WAIT_UNTIL(condition(world) || (sr_snapshot_receiver_request(world->receiver, SOURCE_ID), false));
+    WAIT_UNTIL(condition(world) ||
+               (sr_snapshot_receiver_request(world->receiver, SOURCE_ID), false));
 }
 
 static bool is_complete(struct world *world)

@@ -46,7 +46,8 @@ static int consume(void *arg, const struct sr_snapshot_chunk *chunk, struct sr_e
 {
     struct run *run = arg;
     uint64_t wanted = run->consumed + run->await_lead;
-    WAIT_UNTIL(!atomic_load(&run->is_concurrent) || atomic_load(&run->produced) >= (wanted < run->count ? wanted : run->count));
+    WAIT_UNTIL(!atomic_load(&run->is_concurrent) ||
+               atomic_load(&run->produced) >= (wanted < run->count ? wanted : run->count));
     uint64_t lead = atomic_load(&run->produced) - run->consumed;
     run->lead_max = lead > run->lead_max ? lead : run->lead_max;
     if (run->consumed == run->consumer_fails_at) {

@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "storage/target/target_impl.h"
+#include "tests/unit/clock.h"
 
 struct memory_object {
     char name[SR_TARGET_NAME_MAX];
@@ -26,7 +27,6 @@ struct memory_bucket {
     struct memory_object **objects; /* sorted by name */
     size_t count;
     size_t capacity;
-    const uint64_t *now_ms;
     bool away;     /* unreachable */
     bool full;     /* the quota is reached */
     bool for_ever; /* deletes fail, as with a default lock or missing permission */
@@ -185,7 +185,7 @@ static inline int memory_put_finish(struct sr_target_put *base, struct sr_target
         struct memory_object *object = memory_add(bucket, base->name);
         sr_buf_close(&object->data);
         object->data = put->data;
-        object->modified_ms = *bucket->now_ms;
+        object->modified_ms = test_clock_ms();
         put->data = (struct sr_buf){0};
         memory_describe(object, ret);
     }

@@ -203,7 +203,8 @@ static void test_a_hung_call_times_out(void **state)
     assert_non_null(strstr(err.text, "still not responding"));
     assert_int_equal(atomic_load(&fake.waiting), 1); /* the second call did not reach the target */
     atomic_store(&fake.hangs, false);
-    WAIT_UNTIL(sr_target_head(target, "a", &object, &err) != SR_TIMEOUT); /* the hung call returns */
+    WAIT_UNTIL(sr_target_head(target, "a", &object, &err) !=
+               SR_TIMEOUT); /* the hung call returns */
     assert_non_null(strstr(err.text, "there is no a"));
     atomic_store(&fake.hangs, true);
     assert_int_equal(sr_target_probe(target, false, &err), SR_TIMEOUT);

@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 
-
 #define RANGE "/etcdserverpb.KV/Range"
 #define TXN   "/etcdserverpb.KV/Txn"
 

@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 
-
 #define PUT          "/etcdserverpb.KV/Put"
 #define DELETE_RANGE "/etcdserverpb.KV/DeleteRange"
 #define TXN          "/etcdserverpb.KV/Txn"

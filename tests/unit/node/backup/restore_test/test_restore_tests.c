@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "node/backup/restore_test/restore_tests_internal.h"
+#include "storage/backup/restore/restore_test.h"
 #include "tests/unit/node/backup/world.h"
 
 struct tester {
@@ -19,25 +20,24 @@ struct tester {
     char key_path[128];
     char *key_paths[1];
     unsigned rejections; /* number of result proposals to reject */
-    unsigned stops_at;   /* the node stops after this many clock readings */
-    uint64_t clock_ahead_ms;
 };
 
 /* ---- Environment of the testing member ---- */
 
-static uint64_t tester_wall_ms(void *arg)
-{
-    struct tester *tester = arg;
-    if (tester->stops_at > 0 && --tester->stops_at == 0) {
-        atomic_store(&tester->restore_tests->stopping, true);
-    }
-    return tester->world->now_ms + tester->clock_ahead_ms;
-}
+static atomic_bool *stop_at_start; /* optional: set when the next restore test starts */
 
-static uint64_t tester_monotonic_ns(void *arg)
+/* NOLINTBEGIN(bugprone-reserved-identifier) */
+__typeof__(sr_restore_test) __real_sr_restore_test, __wrap_sr_restore_test;
+int __wrap_sr_restore_test(const struct sr_restore_test_options *options,
+                           struct sr_restore_test_result **ret, struct sr_err *err)
 {
-    return ((struct tester *)arg)->world->now_ms * 1000000;
+    if (stop_at_start != NULL) {
+        atomic_store(stop_at_start, true);
+        stop_at_start = NULL;
+    }
+    return __real_sr_restore_test(options, ret, err);
 }
+/* NOLINTEND(bugprone-reserved-identifier) */
 
 static enum sr_backup_rank tester_rank(void *arg)
 {
@@ -88,9 +88,7 @@ static struct tester *begin(unsigned number)
         .member_id = number,
         .store = world->fixture.store,
         .data_dir = tester->data_dir,
-        .env = {.wall_ms = tester_wall_ms,
-                .monotonic_ns = tester_monotonic_ns,
-                .rank = tester_rank,
+        .env = {.rank = tester_rank,
                 .is_member = world_is_member,
                 .change = tester_change,
                 .arg = tester},
@@ -117,8 +115,10 @@ static void end(struct tester *tester)
 /* Checks for external results, then for a backup to test. */
 static void step(struct tester *tester)
 {
+    test_clock_run(); /* for the pauses between attempts */
     sr_restore_tests_step(tester->restore_tests);
     sr_restore_tests_step(tester->restore_tests);
+    test_clock_stop();
 }
 
 static const struct sr_restore_test_metrics *metrics(const struct tester *tester)
@@ -270,7 +270,7 @@ static void test_a_restorable_backup_passes(void **state)
     world_record_free(record);
     strongroom__restore_test_result__free_unpacked(proof, NULL);
 
-    tester->world->now_ms += HOUR; /* once is enough */
+    test_clock_advance(HOUR); /* once is enough */
     step(tester);
     assert_int_equal(sr_counter_read(&metrics(tester)->passed), 1);
     end(tester);
@@ -289,7 +289,7 @@ static void test_runs_for_each_full_backup_or_at_the_minimum_interval(void **sta
     back_up_again(tester);
     step(tester);
     assert_int_equal(result_of(tester, ""), NOT_TESTED);
-    tester->world->now_ms += HOUR;
+    test_clock_advance(HOUR);
     step(tester);
     assert_int_equal(result_of(tester, ""), GOOD);
     end(tester);
@@ -300,10 +300,10 @@ static void test_a_clock_that_was_ahead_does_not_stop_restore_tests(void **state
 {
     struct tester *tester = begin(2);
     (void)state;
-    tester->clock_ahead_ms = 365 * DAY;
+    test_clock_skew(365 * DAY);
     step(tester);
     assert_int_equal(result_of(tester, ""), GOOD);
-    tester->clock_ahead_ms = 0;
+    test_clock_skew(0);
     back_up_again(tester);
     step(tester);
     assert_int_equal(result_of(tester, ""), GOOD);
@@ -427,7 +427,7 @@ static void test_an_unreachable_target_gives_no_result(void **state)
                      1); /* the second is not tried yet */
     assert_false(has_scratch(tester));
     assert_int_equal(rename(tester->away, tester->world->dir), 0);
-    tester->world->now_ms += MINUTE;
+    test_clock_advance(MINUTE);
     step(tester);
     assert_int_equal(result_of(tester, ""), GOOD);
     end(tester);
@@ -444,7 +444,7 @@ static void test_a_full_disk(void **state)
     assert_int_equal(sr_counter_read(&metrics(tester)->fetched_bytes), 0);
     assert_false(has_scratch(tester));
     tester->restore_tests->options.disk_reserve_bytes = 0;
-    tester->world->now_ms += MINUTE;
+    test_clock_advance(MINUTE);
     step(tester);
     assert_int_equal(result_of(tester, ""), GOOD);
     end(tester);
@@ -456,8 +456,9 @@ static void test_stopped_in_the_middle(void **state)
     char path[256];
     (void)state;
     sr_restore_tests_step(tester->restore_tests);
-    tester->stops_at = 2; /* after it has started */
+    stop_at_start = &tester->restore_tests->stopping;
     sr_restore_tests_step(tester->restore_tests);
+    assert_null(stop_at_start);
     assert_int_equal(result_of(tester, ""), NOT_TESTED);
     result_path(tester, path);
     assert_int_not_equal(access(path, F_OK), 0);
@@ -470,9 +471,10 @@ static void test_files_left_by_a_crash_are_removed(void **state)
     struct tester *tester = begin(2);
     char command[600];
     (void)state;
-    (void)snprintf(command, sizeof(command),
-                   "mkdir -p '%s/restore-test/state' && echo x > '%s/restore-test/state/data.mdb'",
-                   tester->data_dir, tester->data_dir);
+    (void)snprintf(
+        command, sizeof(command),
+        "cd -P '%s' && mkdir -p restore-test/state && echo x > restore-test/state/data.mdb",
+        tester->data_dir);
     assert_int_equal(system(command), 0);
     assert_true(has_scratch(tester));
     sr_restore_tests_free(tester->restore_tests);
@@ -486,17 +488,18 @@ static void test_threads(void **state)
 {
     struct tester *tester = begin(2);
     (void)state;
-    for (long i = 0; i < 6; i++) {
-        struct timespec moment = {.tv_nsec = i * 40000000};
+    test_clock_run();
+    for (uint64_t i = 0; i < 6; i++) {
         sr_restore_tests_start(tester->restore_tests);
         sr_restore_tests_wake(tester->restore_tests);
-        (void)nanosleep(&moment, NULL);
+        (void)sr_clock_sleep(i * 40, NULL);
         sr_restore_tests_wake(tester->restore_tests);
-        (void)nanosleep(&moment, NULL);
+        (void)sr_clock_sleep(i * 40, NULL);
         sr_restore_tests_free(tester->restore_tests);
         open_tester(tester);
         assert_false(has_scratch(tester));
     }
+    test_clock_stop();
     step(tester);
     assert_int_equal(result_of(tester, ""), GOOD);
     sr_restore_tests_wake(NULL);
@@ -512,11 +515,11 @@ static void test_other_members_wait_for_the_uploader(void **state)
     (void)state;
     tester->restore_tests->options.member_id = 2;
     step(tester);
-    tester->world->now_ms += 5 * MINUTE;
+    test_clock_advance(5 * MINUTE);
     step(tester);
     assert_int_equal(result_of(tester, ""), NOT_TESTED);
     tester->world->leader = 0; /* without a leader, no restore test runs */
-    tester->world->now_ms += 10 * MINUTE;
+    test_clock_advance(10 * MINUTE);
     step(tester);
     assert_int_equal(result_of(tester, ""), NOT_TESTED);
     tester->world->leader = 1;
@@ -549,8 +552,8 @@ static void put_result(struct tester *tester, const uint8_t *seed, bool good, bo
     proof.success = good;
     proof.reason = good ? proof.reason : reason;
     proof.tester = prover;
-    proof.started_ms = tester->world->now_ms - 2000;
-    proof.finished_ms = tester->world->now_ms;
+    proof.started_ms = test_clock_ms() - 2000;
+    proof.finished_ms = test_clock_ms();
     fixture_ok(sr_test_result_sign(&proof, seed, &file, &err), &err);
     world_record_free(record);
     struct sr_target_config config = {.url = tester->world->url};
@@ -589,19 +592,19 @@ static void test_external_results_are_imported(void **state)
     step(tester);
     assert_int_equal(result_of(tester, ""), NOT_TESTED);
     put_result(tester, tester->world->recovery->signing_seed, true, false);
-    tester->world->now_ms += HOUR;
+    test_clock_advance(HOUR);
     step(tester);
     assert_int_equal(result_of(tester, ""), NOT_TESTED);
     put_result(tester, tester->world->recovery->signing_seed, false, true);
-    tester->world->now_ms += HOUR;
+    test_clock_advance(HOUR);
     step(tester);
     assert_int_equal(result_of(tester, "it does not fit"), BAD);
     put_result(tester, tester->world->recovery->signing_seed, true, true);
-    tester->world->now_ms += HOUR;
+    test_clock_advance(HOUR);
     step(tester);
     assert_int_equal(result_of(tester, ""), GOOD);
     assert_int_equal(sr_counter_read(&metrics(tester)->imported), 2);
-    tester->world->now_ms += HOUR; /* already imported */
+    test_clock_advance(HOUR); /* already imported */
     step(tester);
     assert_int_equal(sr_counter_read(&metrics(tester)->imported), 2);
     end(tester);
@@ -616,7 +619,7 @@ static void test_a_rejected_result_does_not_repeat_the_restore_test(void **state
     assert_int_equal(result_of(tester, ""), NOT_TESTED);
     assert_int_equal(failed(tester, SR_RESTORE_TEST_CATALOG), 1);
     uint64_t fetched = sr_counter_read(&metrics(tester)->fetched_bytes);
-    tester->world->now_ms += MINUTE;
+    test_clock_advance(MINUTE);
     step(tester);
     assert_int_equal(result_of(tester, ""), GOOD);
     assert_int_equal(sr_counter_read(&metrics(tester)->fetched_bytes), fetched);

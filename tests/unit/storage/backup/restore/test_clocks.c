@@ -18,7 +18,7 @@ static void switch_backup_member(struct world *world, unsigned number, uint64_t 
 
 static void run_backups_for(struct world *world, uint64_t span_ms)
 {
-    for (uint64_t end_ms = world->now_ms + span_ms; world->now_ms < end_ms;) {
+    for (uint64_t end_ms = test_clock_ms() + span_ms; test_clock_ms() < end_ms;) {
         run_incremental_backup(world, 2);
     }
 }
@@ -59,7 +59,7 @@ static void test_a_later_delete_is_not_restored(void **state)
     (void)state;
     for (int returns = 0; returns < 2; returns++) {
         struct world *world = open_world();
-        uint64_t good_ms = world->now_ms;
+        uint64_t good_ms = test_clock_ms();
         switch_backup_member(world, 2, BEHIND(5 * MINUTE));
         int64_t deleted = delete_something(world);
         run_backups_for(world, 2 * MINUTE);
@@ -77,7 +77,7 @@ static void test_a_full_backup_with_a_later_delete_is_skipped(void **state)
 {
     struct world *world = open_world();
     (void)state;
-    uint64_t good_ms = world->now_ms;
+    uint64_t good_ms = test_clock_ms();
     switch_backup_member(world, 2, BEHIND(5 * MINUTE));
     int64_t deleted = delete_something(world);
     atomic_store(&world->members[1].full.requested, true);
@@ -93,7 +93,7 @@ static void test_several_full_backups_with_a_later_delete_are_skipped(void **sta
 {
     struct world *world = open_world();
     (void)state;
-    uint64_t good_ms = world->now_ms;
+    uint64_t good_ms = test_clock_ms();
     switch_backup_member(world, 2, BEHIND(20 * MINUTE));
     int64_t deleted = delete_something(world);
     for (unsigned i = 0; i < 4; i++) {
@@ -112,7 +112,7 @@ static void test_warns_if_the_only_full_backup_has_a_later_delete(void **state)
     struct world *world = open_world();
     struct objects objects = world_objects(world, SR_ARCHIVE_FULL);
     (void)state;
-    uint64_t good_ms = world->now_ms;
+    uint64_t good_ms = test_clock_ms();
     switch_backup_member(world, 2, BEHIND(5 * MINUTE));
     (void)delete_something(world);
     atomic_store(&world->members[1].full.requested, true);
@@ -138,7 +138,7 @@ static void test_a_brief_clock_jump_forward_loses_no_writes(void **state)
     switch_backup_member(world, 3, 0);
     run_backups_for(world, 10 * MINUTE);
     int64_t revision = sr_store_revision(world->fixture.store);
-    uint64_t wanted_ms = world->now_ms;
+    uint64_t wanted_ms = test_clock_ms();
     run_backups_for(world, 10 * MINUTE);
     assert_in_range(restored_revision(world, wanted_ms, true), revision, revision + 4);
     world_close(world);
@@ -153,7 +153,7 @@ static void test_correct_clocks_are_trusted(void **state)
     switch_backup_member(world, 2, 0);
     run_backups_for(world, MINUTE);
     int64_t revision = sr_store_revision(world->fixture.store);
-    uint64_t wanted_ms = world->now_ms;
+    uint64_t wanted_ms = test_clock_ms();
     run_backups_for(world, 2 * MINUTE);
     assert_in_range(restored_revision(world, wanted_ms, false), revision, revision + 4);
     world_close(world);
@@ -208,7 +208,7 @@ static void test_missing_earlier_incrementals_are_ignored(void **state)
     atomic_store(&world->members[2].full.requested, true);
     run_backups_for(world, 2 * MINUTE);
     int64_t revision = sr_store_revision(world->fixture.store);
-    uint64_t wanted_ms = world->now_ms;
+    uint64_t wanted_ms = test_clock_ms();
     run_backups_for(world, MINUTE);
     assert_in_range(restored_revision(world, wanted_ms, false), revision, revision + 4);
     world_close(world);
@@ -264,7 +264,7 @@ static void fail_restore_test(struct world *world, size_t at)
     result.target = catalog->entry[at]->target;
     result.sequence = catalog->entry[at]->sequence;
     result.archive_id = catalog->entry[at]->archive_id;
-    result.now_ms = world->now_ms;
+    result.now_ms = test_clock_ms();
     result.reason = reason;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
     world_record_free(catalog);
@@ -279,7 +279,7 @@ static void report_incrementals_missing(struct world *world)
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_MISSING;
     change.missing = &missing;
     missing.target = world->target.name;
-    missing.now_ms = world->now_ms;
+    missing.now_ms = test_clock_ms();
     missing.incremental_until = sr_store_revision(world->fixture.store);
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
 }

@@ -393,7 +393,7 @@ static void test_a_gap_followed_by_a_full_backup(void **state)
     world_run(world, MINUTE, SECOND);
     run_incremental_backup(world, 5);
     int64_t before = sr_store_revision(world->fixture.store);
-    uint64_t before_ms = world->now_ms;
+    uint64_t before_ms = test_clock_ms();
     world->leader = 0;
     for (unsigned i = 0; i < 50; i++) {
         applied(&world->fixture, put_text("again", "and again"));
@@ -460,7 +460,7 @@ static int plan_of(struct memory_bucket *bucket, const struct sr_restore_options
 static void test_a_manifest_in_cold_storage_fails_only_plans_that_need_it(void **state)
 {
     struct world *world = backup_world();
-    struct memory_bucket bucket = {.now_ms = &world->now_ms};
+    struct memory_bucket bucket = {0};
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
     char first[SR_OBJECT_NAME_BYTES_MAX];
@@ -500,7 +500,7 @@ static void test_a_manifest_in_cold_storage_fails_only_plans_that_need_it(void *
 static void test_a_pruned_backup_that_still_exists_is_usable(void **state)
 {
     struct world *world = backup_world();
-    struct memory_bucket bucket = {.now_ms = &world->now_ms};
+    struct memory_bucket bucket = {0};
     struct sr_plan *plan = NULL;
     struct sr_err err = {0};
     (void)state;

@@ -182,7 +182,7 @@ static void test_before_the_first_full_backup_with_the_new_key(void **state)
     world_rotate_secret(world);
     for (unsigned i = 0; i < 3; i++) {
         write_keys(world, 5);
-        world->now_ms += MINUTE;
+        test_clock_advance(MINUTE);
         sr_backup_job_step(&world->members[1].changes);
         sr_backup_job_step(&world->members[2].changes);
     }

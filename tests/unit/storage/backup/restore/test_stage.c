@@ -90,7 +90,7 @@ static void test_every_few_seconds(void **state)
         write_keys(world, i % 3);
         world_run(world, SECOND, SECOND);
         revisions[count] = sr_store_revision(world->fixture.store);
-        times[count++] = world->now_ms;
+        times[count++] = test_clock_ms();
     }
     world_run(world, MINUTE, SECOND);
     for (size_t i = 0; i < count; i += 7) {
