@@ -22,6 +22,5 @@ add_executable(simulate simulate.c)
 target_link_libraries(simulate PRIVATE simulation)
 
 if(cmocka_FOUND)
-    strongroom_test(simulation test_simulation.c simulation)
-    set_tests_properties(unit.simulation PROPERTIES COST 100)
+    strongroom_test(simulation test_simulation.c simulation LABELS single-threaded)
 endif()

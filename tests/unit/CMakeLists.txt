@@ -1,28 +1,44 @@
-# The longest tests start first, so that they do not run alone at the end. snapshot_transfer and
-# the *_rejected tests spend most of their time waiting.
-set(longest snapshot_transfer peers_members archive_memory restore_signer store_pages raftlog_corruption
-    raftlog_crash restore_clocks restore_plan peers_rejected stream_rejected backup_job store_model snapshot
-    request_ids restore_fetch backup_verify restore_fetch_parallel restore_staging consensus_seeds command)
-
 add_library(unit_environment OBJECT environment.c)
 target_link_libraries(unit_environment PUBLIC sr_base)
 add_library(unit_clock OBJECT clock.c)
 target_link_libraries(unit_clock PUBLIC sr_base PkgConfig::cmocka ${CMAKE_DL_LIBS})
 target_link_options(unit_clock INTERFACE LINKER:--wrap=sr_clock_wait,--wrap=sr_clock_sleep)
+add_library(unit_single_threaded OBJECT single_threaded.c)
+target_link_libraries(unit_single_threaded PUBLIC strongroom_options)
 
-# strongroom_test(NAME SOURCE LINK ... [REAL_CLOCK])
+add_custom_target(unit-threaded)    # the programs without the label single-threaded
+add_custom_target(unit-unsanitized) # the programs with the label unsanitized
+
+# strongroom_test(NAME SOURCE LINK ... [REAL_CLOCK] [LABELS LABEL ...])
 #
 # Builds the cmocka program test_NAME and registers it as unit.NAME. It has the clock of clock.h,
-# unless the real clock is its subject.
+# unless it tests the real clock or another program. tests/run selects tests by these labels:
+#
+#   single-threaded  It never starts a thread, so ThreadSanitizer cannot find anything in it.
+#   bulky            It has threads, but so much data that ThreadSanitizer runs it only on request.
+#   unsanitized      It checks something that the sanitizers hide, so it also needs the release build.
 function(strongroom_test name source)
-    cmake_parse_arguments(ARG "REAL_CLOCK" "" "" ${ARGN})
+    cmake_parse_arguments(ARG "REAL_CLOCK" "" "LABELS" ${ARGN})
     add_executable(test_${name} ${source})
     target_link_libraries(test_${name} PRIVATE ${ARG_UNPARSED_ARGUMENTS} unit_environment PkgConfig::cmocka)
     if(NOT ARG_REAL_CLOCK)
         target_link_libraries(test_${name} PRIVATE unit_clock)
     endif()
+    if("single-threaded" IN_LIST ARG_LABELS)
+        target_link_libraries(test_${name} PRIVATE unit_single_threaded)
+    else()
+        add_dependencies(unit-threaded test_${name})
+    endif()
+    if("unsanitized" IN_LIST ARG_LABELS)
+        add_dependencies(unit-unsanitized test_${name})
+    endif()
+    list(PREPEND ARG_LABELS unit)
     add_test(NAME unit.${name} COMMAND test_${name})
-    set_tests_properties(unit.${name} PROPERTIES LABELS unit TIMEOUT 900)
+    set_tests_properties(unit.${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 900 ENVIRONMENT "${malloc}")
+    # The longest tests start first, so that they do not run alone at the end.
+    set(longest simulation store_pages restore_signer restore_clocks peers_members archive_memory
+        raftlog_corruption restore_plan raftlog_crash scrub store_model snapshot command consensus_seeds
+        restore_fetch base_clock)
     list(FIND longest ${name} position)
     if(NOT position EQUAL -1)
         math(EXPR cost "90 - ${position}")

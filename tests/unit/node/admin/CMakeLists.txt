@@ -8,8 +8,8 @@ endforeach()
 target_link_libraries(admin_on_fakes PUBLIC
     strongroom_options sr_backup_metrics sr_cluster sr_proto sr_rpc sr_home_page)
 target_link_options(admin_on_fakes INTERFACE -Wl,--wrap=sr_rpc_metrics)
-strongroom_test(metrics_page test_metrics_page.c admin_on_fakes m)
-strongroom_test(admin_history test_admin_history.c admin_on_fakes m)
+strongroom_test(metrics_page test_metrics_page.c admin_on_fakes m LABELS single-threaded)
+strongroom_test(admin_history test_admin_history.c admin_on_fakes m LABELS single-threaded)
 strongroom_test(admin_port test_admin_port.c admin_on_fakes PkgConfig::openssl)
 target_sources(test_admin_port PRIVATE
     ${CMAKE_SOURCE_DIR}/client/cli/encryption/certificate.c ${CMAKE_SOURCE_DIR}/client/cli/util/newfile.c)

@@ -1,4 +1,4 @@
-strongroom_test(frame test_frame.c sr_peer)
+strongroom_test(frame test_frame.c sr_peer LABELS single-threaded)
 add_library(test_peer_cluster STATIC peer_cluster.c)
 target_link_libraries(test_peer_cluster PUBLIC test_stream_pair sr_peer)
 strongroom_test(peers test_peers.c test_peer_cluster)

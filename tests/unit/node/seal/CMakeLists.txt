@@ -1,3 +1,3 @@
 if(NOT STRONGROOM_SANITIZE)
-    strongroom_test(wipe test_wipe.c sr_wipe)
+    strongroom_test(wipe test_wipe.c sr_wipe LABELS unsanitized)
 endif()
