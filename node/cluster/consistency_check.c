@@ -130,7 +130,7 @@ void sr_consistency_check_tick(struct sr_consistency_check *check,
 {
     sr_check(membership->epoch > 0);
     struct sr_store_check ours;
-    if (!is_leader) {
+    if (!is_leader || check->checked_at_ms == 0) {
         check->checking_index = 0;
         check->checked_at_ms = now_ms; /* a new leader waits one interval before checking */
     } else if (check->checking_index == 0 &&
