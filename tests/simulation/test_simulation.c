@@ -131,12 +131,15 @@ static void runs_include_membership_changes_and_snapshots(void **state)
 }
 
 /* Asserts that one of @seeds runs has a violation containing @what. Users are enabled only for the
- * permission bugs, because their check would catch some other bugs first. */
-static void is_found(uint32_t guards_off, uint32_t bugs, uint64_t seeds, const char *what)
+ * permission bugs, because their check would catch some other bugs first. The search begins at the
+ * seed @hint, which only saves time: update it from the output when the simulation changes. */
+static void is_found(uint32_t guards_off, uint32_t bugs, uint64_t hint, uint64_t seeds,
+                     const char *what)
 {
     const uint32_t of_users = WORLD_BUG_NO_APPLY_CHECK | WORLD_BUG_OLD_PASSWORD |
                               WORLD_BUG_STALE_READ_PERMISSION | WORLD_BUG_STALE_DENIAL;
-    for (uint64_t seed = 1; seed <= seeds; seed++) {
+    for (uint64_t i = 0; i < seeds; i++) {
+        uint64_t seed = (hint - 1 + i) % seeds + 1;
         struct world_summary summary = run_with((bugs & of_users) != 0, seed, 3, guards_off, bugs);
         if (summary.violation[0] != 0 && strstr(summary.violation, what) != NULL) {
             printf("found with seed %llu: %s\n", (unsigned long long)seed, summary.violation);
@@ -179,9 +182,10 @@ static void regions_are_promoted_and_switched(void **state)
     assert_true(switched.switchovers > 0);
 }
 
-static void is_found_in_a_failover(uint32_t bug, const char *what)
+static void is_found_in_a_failover(uint32_t bug, uint64_t hint, const char *what)
 {
-    for (uint64_t seed = 1; seed <= 400; seed++) {
+    for (uint64_t i = 0; i < 400; i++) {
+        uint64_t seed = (hint - 1 + i) % 400 + 1;
         if (strstr(run_regions(WORLD_FAILOVER, seed, bug).violation, what) != NULL) {
             printf("found with seed %llu\n", (unsigned long long)seed);
             return;
@@ -193,127 +197,127 @@ static void is_found_in_a_failover(uint32_t bug, const char *what)
 static void a_lagging_source_is_found(void **state)
 {
     (void)state;
-    is_found_in_a_failover(WORLD_BUG_ANY_SOURCE, "the source lacks");
+    is_found_in_a_failover(WORLD_BUG_ANY_SOURCE, 1, "the source lacks");
 }
 
 static void a_second_successor_is_found(void **state)
 {
     (void)state;
-    is_found_in_a_failover(WORLD_BUG_ANY_MINORITY, "two promoted clusters");
+    is_found_in_a_failover(WORLD_BUG_ANY_MINORITY, 15, "two promoted clusters");
 }
 
 static void an_early_response_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_EARLY_RESPONSE, 100, "operation");
+    is_found(0, WORLD_BUG_EARLY_RESPONSE, 2, 100, "operation");
 }
 
 static void dropped_request_ids_are_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_NO_REQUEST_IDS, 100, "P3");
+    is_found(0, WORLD_BUG_NO_REQUEST_IDS, 1, 100, "P3");
 }
 
 static void a_disk_that_ignores_sync_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_IGNORED_SYNC, 100, "member");
+    is_found(0, WORLD_BUG_IGNORED_SYNC, 1, 100, "member");
 }
 
 static void a_read_without_a_quorum_round_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_READ_ROUND, 0, 200, "P2");
+    is_found(SR_GUARD_READ_ROUND, 0, 14, 200, "P2");
 }
 
 static void a_read_below_the_floor_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_READ_FLOOR, 0, 100, "P2");
+    is_found(SR_GUARD_READ_FLOOR, 0, 31, 100, "P2");
 }
 
 static void an_early_lease_expiry_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_LEASES, 0, 400, "too early");
+    is_found(SR_GUARD_LEASES, 0, 2, 400, "too early");
 }
 
 static void a_state_ahead_of_its_log_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_APPLY_PERSISTED, 0, 100, "durably");
+    is_found(SR_GUARD_APPLY_PERSISTED, 0, 2, 100, "durably");
 }
 
 static void a_log_released_too_early_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_METADATA_DURABLE, 0, 100, "does not start");
+    is_found(SR_GUARD_METADATA_DURABLE, 0, 1, 100, "does not start");
 }
 
 static void a_vote_after_a_rollback_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_ROLLBACK, 0, 400, ""); /* the invariant that fails first varies */
+    is_found(SR_GUARD_ROLLBACK, 0, 6, 400, ""); /* the invariant that fails first varies */
 }
 
 static void a_lost_event_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_WATCH_SKIPS, 100, "an event is lost");
+    is_found(0, WORLD_BUG_WATCH_SKIPS, 2, 100, "an event is lost");
 }
 
 static void a_duplicate_event_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_WATCH_REPEATS, 100, "an event is duplicated");
+    is_found(0, WORLD_BUG_WATCH_REPEATS, 1, 100, "an event is duplicated");
 }
 
 static void an_unreported_compaction_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_WATCH_GAPS, 100, "an event is lost");
+    is_found(0, WORLD_BUG_WATCH_GAPS, 1, 100, "an event is lost");
 }
 
 static void a_write_that_outlives_its_permission_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_NO_APPLY_CHECK, 100, "without permission");
+    is_found(0, WORLD_BUG_NO_APPLY_CHECK, 14, 100, "without permission");
 }
 
 static void a_write_that_outlives_its_password_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_OLD_PASSWORD, 100, "without permission");
+    is_found(0, WORLD_BUG_OLD_PASSWORD, 21, 100, "without permission");
 }
 
 static void a_read_that_outlives_its_permission_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_STALE_READ_PERMISSION, 100, "P9: read");
+    is_found(0, WORLD_BUG_STALE_READ_PERMISSION, 1, 100, "P9: read");
 }
 
 static void a_denial_by_a_lagging_member_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_STALE_DENIAL, 100, "wrongly denied");
+    is_found(0, WORLD_BUG_STALE_DENIAL, 2, 100, "wrongly denied");
 }
 
 static void a_second_lock_holder_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_EARLY_UNLOCK, 100, "two clients hold the lock");
+    is_found(0, WORLD_BUG_EARLY_UNLOCK, 2, 100, "two clients hold the lock");
 }
 
 static void a_renewal_without_the_leader_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_LOCAL_RENEWAL, 100, "too early");
+    is_found(0, WORLD_BUG_LOCAL_RENEWAL, 2, 100, "too early");
 }
 
 static void a_missing_audit_entry_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_AUDIT_GAP, 100, "the audit log");
+    is_found(0, WORLD_BUG_AUDIT_GAP, 2, 100, "the audit log");
 }
 
 static int set_up(void **state)

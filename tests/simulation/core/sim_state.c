@@ -13,7 +13,13 @@
 static uint64_t hash_of(const uint8_t *data, size_t size)
 {
     uint64_t hash = 0xcbf29ce484222325u;
-    for (size_t i = 0; i < size; i++) {
+    size_t i = 0;
+    for (uint64_t word = 0; i + sizeof(word) <= size; i += sizeof(word)) {
+        memcpy(&word, data + i, sizeof(word));
+        hash = (hash ^ word) * 0x100000001b3u;
+        hash ^= hash >> 32; /* the product alone never carries a change to lower bits */
+    }
+    for (; i < size; i++) {
         hash = (hash ^ data[i]) * 0x100000001b3u;
     }
     return hash;

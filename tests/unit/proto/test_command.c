@@ -70,15 +70,19 @@ static struct sr_buf large_txn(size_t size)
     return txn;
 }
 
-static bool can_be_unpacked(const struct sr_buf *request)
+/* Returns the memory that a node needs to unpack large_txn(@size), or 0 if it cannot. */
+static size_t unpacked_bytes(size_t size)
 {
     struct sr_arena arena;
     struct sr_err err = {0};
+    struct sr_buf request = large_txn(size);
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
-    bool can = sr_message_unpack(&etcdserverpb__txn_request__descriptor, &arena, request->data,
-                                 request->size, &err) != NULL;
+    bool can = sr_message_unpack(&etcdserverpb__txn_request__descriptor, &arena, request.data,
+                                 request.size, &err) != NULL;
+    size_t used = arena.used_bytes;
     sr_arena_close(&arena);
-    return can;
+    sr_buf_close(&request);
+    return can ? used : 0;
 }
 
 static enum sr_api_error pack(const struct sr_buf *request, struct sr_buf *ret)
@@ -102,14 +106,9 @@ static enum sr_api_error pack(const struct sr_buf *request, struct sr_buf *ret)
 static void a_request_too_large_for_apply_is_rejected(void **state)
 {
     (void)state;
-    size_t fits = 1;
-    size_t does_not = SR_UNPACK_BYTES_MAX;
-    while (does_not - fits > 1) {
-        size_t middle = (fits + does_not) / 2;
-        struct sr_buf request = large_txn(middle);
-        *(can_be_unpacked(&request) ? &fits : &does_not) = middle;
-        sr_buf_close(&request);
-    }
+    size_t fits = 16 + SR_UNPACK_BYTES_MAX - unpacked_bytes(16); /* the arena aligns to 16 bytes */
+    assert_int_equal(unpacked_bytes(fits), SR_UNPACK_BYTES_MAX);
+    assert_int_equal(unpacked_bytes(fits + 1), 0);
     struct sr_buf largest = large_txn(fits);
     struct sr_buf packed = {0};
     sr_buf_append(&packed, "before", 6);
