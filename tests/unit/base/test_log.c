@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "tests/unit/clock.h"
 
 /* Captures the line that sr_log writes to standard error. */
 static size_t capture(char *out, size_t size, enum sr_log_level level, const char *value)
@@ -125,6 +126,26 @@ static void a_line_that_is_too_long_is_still_json(void **state)
     }
 }
 
+static size_t count_of(const char *text, const char *words)
+{
+    size_t count = 0;
+    size_t size = strlen(words);
+    for (; *text != 0; text++) {
+        count += *text == *words && strncmp(text, words, size) == 0;
+    }
+    return count;
+}
+
+/* Appends what @fd delivers to the string @text, until @words occur in it @count times. */
+static void read_until(int fd, char *text, size_t capacity, const char *words, size_t count)
+{
+    while (count_of(text, words) < count) {
+        size_t used = strlen(text);
+        assert_int_equal(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, WAIT_TIMEOUT_MS), 1);
+        assert_true(read(fd, text + used, capacity - 1 - used) > 0);
+    }
+}
+
 /* Starts the writer thread, so this must be the last test. */
 static void logging_does_not_block_on_a_slow_reader(void **state)
 {
@@ -143,17 +164,10 @@ static void logging_does_not_block_on_a_slow_reader(void **state)
     sr_log(SR_LOG_FATAL, "test", "last words", ""); /* times out waiting for the writer */
     uint64_t dropped = sr_log_dropped();
     assert_true(dropped > 0 && dropped < LINES);
-    size_t used = 0;
-    struct pollfd more = {.fd = ends[0], .events = POLLIN};
-    while (strstr(text, "log lines dropped") == NULL || poll(&more, 1, 500) == 1) {
-        ssize_t got = read(ends[0], text + used, sizeof(text) - 1 - used);
-        assert_true(got > 0);
-        used += (size_t)got;
-    }
+    read_until(ends[0], text, sizeof(text), "log lines dropped", 1);
+    read_until(ends[0], text, sizeof(text), "number=", LINES - dropped);
     sr_log(SR_LOG_FATAL, "test", "more words", "");
-    memset(text, 0, sizeof(text));
-    assert_true(read(ends[0], text, sizeof(text) - 1) > 0);
-    assert_non_null(strstr(text, "more words"));
+    read_until(ends[0], text, sizeof(text), "more words", 1);
     dup2(saved, STDERR_FILENO);
     close(saved);
     close(ends[0]);
