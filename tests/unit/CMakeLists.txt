@@ -37,6 +37,10 @@ function(strongroom_test name source)
     list(PREPEND ARG_LABELS unit)
     add_test(NAME unit.${name} COMMAND test_${name})
     set_tests_properties(unit.${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 900 ENVIRONMENT "${malloc}")
+    # The longest tests start first, so that they do not run alone at the end.
+    set(longest simulation store_pages restore_signer restore_clocks peers_members archive_memory
+        raftlog_corruption restore_plan raftlog_crash scrub store_model snapshot command consensus_seeds
+        restore_fetch base_clock)
     list(FIND longest ${name} position)
     if(NOT position EQUAL -1)
         math(EXPR cost "90 - ${position}")

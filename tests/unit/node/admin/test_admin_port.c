@@ -430,8 +430,10 @@ static void test_tls_takes_new_files(void **state)
     sr_tls_port_set(tls_port, bundle);
     assert_int_equal(request_tls("theirs/alice", TLS1_3_VERSION), 200);
     assert_int_equal(request_tls("ours/alice", TLS1_3_VERSION), 0);
+    test_clock_run();
     assert_int_equal(
         poll(&(struct pollfd){.fd = SSL_get_fd(old), .events = POLLRDHUP}, 1, WAIT_TIMEOUT_MS), 1);
+    test_clock_stop();
     SSL_free(old);
 }
 
