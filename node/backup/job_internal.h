@@ -48,7 +48,6 @@ void job_run(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog
 
 /* ---- job_due.c ---- */
 
-/* The monotonic time of the job's env. */
 /* Whether a backup of this job is due according to @catalog. */
 bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 
