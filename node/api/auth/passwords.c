@@ -61,7 +61,6 @@ struct sr_passwords {
     size_t waiting_count;
     bool stopping;
     struct wrong_passwords *wrong;
-    char dummy_hash[ENCODED_MAX]; /* matches no password; immutable */
 };
 
 /* ---- Hashes ---- */
@@ -104,15 +103,19 @@ static bool check_bcrypt(const char *password, const char *hash)
     return matches;
 }
 
-static bool check_password(const struct sr_passwords *passwords, const struct task *task)
+static bool check_password(const struct task *task)
 {
     if (sr_password_is_bcrypt(task->hash)) {
         return check_bcrypt(task->password, task->hash);
     }
-    bool is_known = is_argon2(task->hash);
-    bool matches = argon2id_verify(is_known ? task->hash : passwords->dummy_hash, task->password,
-                                   task->password_size) == ARGON2_OK;
-    return is_known && matches;
+    if (is_argon2(task->hash)) {
+        return argon2id_verify(task->hash, task->password, task->password_size) == ARGON2_OK;
+    }
+    /* Take as long as a check, so that the response time does not reveal which users exist. */
+    char discarded[ENCODED_MAX];
+    hash_password(task->password, task->password_size, (const uint8_t[SALT_BYTES]){0}, discarded);
+    sr_secret_wipe(discarded, sizeof(discarded));
+    return false;
 }
 
 /* ---- Threads ---- */
@@ -131,8 +134,7 @@ static void run_task(const struct sr_passwords *passwords, const struct task *ta
     result->sequence = task->call.sequence;
     result->is_local = true;
     if (task->is_check) {
-        result->error =
-            check_password(passwords, task) ? SR_API_NONE : SR_API_AUTHENTICATION_FAILED;
+        result->error = check_password(task) ? SR_API_NONE : SR_API_AUTHENTICATION_FAILED;
     } else {
         char hash[ENCODED_MAX];
         hash_password(task->password, task->password_size, task->call.salt, hash);
@@ -171,10 +173,7 @@ static void *run(void *arg)
 struct sr_passwords *sr_passwords_new(const struct sr_origins *origins)
 {
     struct sr_passwords *passwords = sr_zalloc(sizeof(*passwords));
-    uint8_t random[HASH_BYTES + SALT_BYTES];
     passwords->origins = origins;
-    sr_random_bytes(random, sizeof(random));
-    hash_password((const char *)random, HASH_BYTES, random + HASH_BYTES, passwords->dummy_hash);
     passwords->wrong = sr_secret_alloc(sizeof(*passwords->wrong));
     sr_random_bytes(passwords->wrong->key, sizeof(passwords->wrong->key));
     sr_list_init(&passwords->waiting);
