@@ -4,6 +4,7 @@
  */
 #include "tests/unit/node/api/harness.h"
 
+#include <argon2.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -206,6 +207,31 @@ static void open_store(struct world *world, uint64_t disk_reserve_bytes)
     assert_int_equal(status, SR_OK);
 }
 
+/* Passwords are hashed only while the test waits. Otherwise a result could arrive at any step. */
+static atomic_bool may_hash;
+
+/* Checks that the cost is at least OWASP's minimum, but hashes at the lowest cost. Verification
+ * takes the cost from the hash, so it is fast too. */
+/* NOLINTBEGIN(bugprone-reserved-identifier) */
+__typeof__(argon2id_hash_encoded) __real_argon2id_hash_encoded, __wrap_argon2id_hash_encoded;
+int __wrap_argon2id_hash_encoded(uint32_t passes, uint32_t kib, uint32_t lanes,
+                                 const void *password, size_t size, const void *salt,
+                                 size_t salt_size, size_t hash_size, char *out, size_t out_size)
+{
+    assert_true(passes >= 2 && kib >= 19 * 1024);
+    WAIT_UNTIL(may_hash);
+    return __real_argon2id_hash_encoded(1, ARGON2_MIN_MEMORY * lanes, lanes, password, size, salt,
+                                        salt_size, hash_size, out, out_size);
+}
+
+__typeof__(argon2id_verify) __real_argon2id_verify, __wrap_argon2id_verify;
+int __wrap_argon2id_verify(const char *hash, const void *password, size_t size)
+{
+    WAIT_UNTIL(may_hash);
+    return __real_argon2id_verify(hash, password, size);
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
+
 static int open_world(void **state, uint64_t disk_reserve_bytes, bool prefetches)
 {
     struct world *world = sr_zalloc(sizeof(*world));
@@ -289,7 +315,9 @@ static void free_requests(void)
 int world_close(void **state)
 {
     struct world *world = *state;
+    may_hash = true;
     sr_passwords_free(world->env.passwords);
+    may_hash = false;
     sr_api_stop(world->api);
     iterate_until_idle(world); /* as in node/rpc, the remaining messages are delivered */
     sr_api_free(world->api);
@@ -448,7 +476,9 @@ void advance(struct world *world, uint64_t ms)
 
 void await_message(struct world *world)
 {
+    may_hash = true;
     WAIT_UNTIL(iterate(world)); /* a counted message may not be in the mailbox yet */
+    may_hash = false;
     iterate_until_idle(world);
 }
 
@@ -461,7 +491,9 @@ static bool has_responded(struct world *world, const struct test_call *test)
 
 void await_response(struct world *world, const struct test_call *test)
 {
+    may_hash = true;
     WAIT_UNTIL(has_responded(world, test));
+    may_hash = false;
 }
 
 bool iterate(struct world *world)

@@ -127,7 +127,8 @@ static inline ProtobufCBinaryData bytes(const char *text)
 
 /* Advances the clock by @ms, and then ticks the loop. */
 void advance(struct world *world, uint64_t ms);
-/* Waits for a message from the password hashing thread, and delivers it. */
+/* Waits for a message from the password hashing thread, and delivers it. That thread works only
+ * during this function and the next. */
 void await_message(struct world *world);
 /* Runs the loop until @test has its response, which depends on another thread. */
 void await_response(struct world *world, const struct test_call *test);
