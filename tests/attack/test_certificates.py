@@ -5,12 +5,9 @@ import ssl
 
 import pytest
 
-from attack.tools import Issuer, listen, tls_connect
+from attack.tools import Issuer, tls_connect
 from harness.cluster import Pki
-from harness.peer.wire import hello, ids, exchange
-
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\0\0\0\4\0\0\0\0\0"
-HALF_A_FRAME = b"\0\0"  # an incomplete hello; silence would also close the connection, but later
+from harness.peer.wire import GREETINGS, exchange, hello, ids
 
 
 @pytest.fixture(autouse=True)
@@ -41,17 +38,18 @@ def wrong(shared, tmp_path_factory):
 def test_invalid_certificates_are_rejected(shared, wrong, port, what):
     try:
         with tls_connect(shared, port, wrong[what]) as stream:
-            stream.sendall(PREFACE if port == "client" else HALF_A_FRAME)
-            assert listen(stream) == b""
+            stream.sendall(GREETINGS[port])
+            assert stream.recv(65536) == b""
     except (ssl.SSLError, ConnectionError):
         pass
 
 
-def test_a_valid_certificate_is_accepted(shared):
+@pytest.mark.parametrize("port", ["client", "peer"])
+def test_a_valid_certificate_is_accepted(shared, port):
     """Positive control for the test above."""
-    files = shared.pki.path("app.crt"), shared.pki.path("app.key")
-    with tls_connect(shared, "client", files) as stream:
-        stream.sendall(PREFACE)
+    files = shared.pki.path("n2.crt"), shared.pki.path("n2.key")
+    with tls_connect(shared, port, files) as stream:
+        stream.sendall(GREETINGS[port])
         assert stream.recv(65536)
 
 

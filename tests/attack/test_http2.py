@@ -2,16 +2,18 @@
 """Tests HTTP/2 abuse just beyond each limit: the connection is closed or throttled, other clients are unaffected,
 and memory stays bounded."""
 
+import itertools
 import os
 import socket
 import ssl
 
 import pytest
 
-from attack import http2
-from attack.http2 import (CONTINUATION, END_HEADERS, END_STREAM, HEADERS, INITIAL_WINDOW_SIZE, PING, PREFACE,
-                          RST_STREAM, frame, settings)
 from attack.tools import listen, tls_connect
+from harness import http2
+from harness.cluster import WAIT_TIMEOUT_S
+from harness.http2 import (CONTINUATION, END_HEADERS, END_STREAM, HEADERS, INITIAL_WINDOW_SIZE, PING, PREFACE,
+                           RST_STREAM, frame, settings)
 
 RANGE = b"/etcdserverpb.KV/Range"
 MIB = 1 << 20
@@ -50,8 +52,8 @@ def send(stream, data):
 
 
 def expect_end(stream):
-    """Expects the node to close the connection well before the idle timeout."""
-    stream.settimeout(30)
+    """Expects the node to close the connection before its keepalive would, after two minutes."""
+    stream.settimeout(WAIT_TIMEOUT_S)
     listen(stream)
 
 
@@ -83,16 +85,28 @@ def test_too_many_settings(stream):
 @pytest.mark.parametrize("what", [frame(PING, payload=b"12345678"), settings()],
                          ids=["ping", "settings"])
 def test_unread_acknowledgments(stream, what):
-    """Each frame requires an acknowledgment; the queue of unread ones must be bounded."""
-    stream.settimeout(2)
-    for _ in range(200):
-        if not send(stream, what * 1000):
-            break
+    """Each frame requires an acknowledgment. More than 1,000 unsent ones close the connection."""
+    send(stream, what * 100000)
+    expect_end(stream)
 
 
 def test_responses_read_byte_by_byte(shared, stream):
-    """100 responses of 1 MB each, into windows of one byte."""
+    """Responses of 1 MB go into windows of one byte. Once five are queued, which is more than a connection may have, its
+    further calls must wait."""
+    def get(calls):
+        stream.sendall(b"".join(http2.call(call, RANGE, b"\x0a\x05large") for call in calls))
+
+    def responses_until_ping():
+        stream.sendall(frame(PING, payload=b"12345678"))
+        return [call for kind, _, call, _ in itertools.takewhile(lambda found: found[0] != PING, received) if kind == HEADERS]
+
     shared.etcdctl("put", "large", stdin="v" * 1000000)
-    send(stream, settings((INITIAL_WINDOW_SIZE, 1)))
-    for call in range(1, 200, 2):
-        send(stream, http2.call(call, RANGE, b"\x0a\x05large"))
+    stream.sendall(settings((INITIAL_WINDOW_SIZE, 1)))
+    received = http2.receive(stream)
+    for first in range(1, 10, 2):
+        get([first])
+        next(call for kind, _, call, _ in received if kind == HEADERS and call == first)
+    get(range(11, 200, 2))
+    assert responses_until_ping() == []
+    shared.still_serves()  # later reads have completed, so any that the node had started would have too
+    assert responses_until_ping() == []

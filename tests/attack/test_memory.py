@@ -10,7 +10,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from attack.stalling_client import StallingClient
 from attack.tools import tls_connect
-from harness.cluster import Cluster
+from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster
 
 MIB = 1 << 20
 
@@ -49,12 +49,12 @@ def check_others(node):
     with node.channel() as channel:
         kv = rpc_pb2_grpc.KVStub(channel)
         value = b"v" * MIB
-        kv.Put(rpc_pb2.PutRequest(key=b"other", value=value), timeout=60)
-        assert kv.Range(rpc_pb2.RangeRequest(key=b"other"), timeout=60).kvs[0].value == value
+        kv.Put(rpc_pb2.PutRequest(key=b"other", value=value), timeout=WAIT_TIMEOUT_S)
+        assert kv.Range(rpc_pb2.RangeRequest(key=b"other"), timeout=WAIT_TIMEOUT_S).kvs[0].value == value
 
 
 def test_bodies_that_never_end(node, record_property):
-    """12 MiB on each of 24 connections, as far as the node takes it."""
+    """24 MiB on each of 24 connections, as far as the node takes it."""
     before = most_mib(node)
     connections = []
     for _ in range(24):
@@ -62,12 +62,12 @@ def test_bodies_that_never_end(node, record_property):
         connection.stream.settimeout(1)
         connections.append(connection)
         try:
-            for _ in range(8):
+            for _ in range(16):
                 connection.request("/etcdserverpb.KV/Put", 2 * MIB, 3 * MIB // 2)
         except (TimeoutError, ConnectionError):
             pass  # it has to wait for its windows, or was cut off
     held = most_mib(node) - before
-    record_property("figures", f"{held} MiB for 288 MiB that never end")
+    record_property("figures", f"{held} MiB for 576 MiB that never end")
     check_others(node)
     assert held < 280
 
@@ -77,7 +77,7 @@ def test_unread_responses(node, record_property):
     with node.channel() as channel:
         kv = rpc_pb2_grpc.KVStub(channel)
         for i in range(20):
-            kv.Put(rpc_pb2.PutRequest(key=b"k%02d" % i, value=b"v" * (3 * MIB // 2 - 1000)), timeout=60)
+            kv.Put(rpc_pb2.PutRequest(key=b"k%02d" % i, value=b"v" * (3 * MIB // 2 - 1000)), timeout=WAIT_TIMEOUT_S)
     before = most_mib(node)
     everything = rpc_pb2.RangeRequest(key=b"k", range_end=b"l", serializable=True).SerializeToString()
     connections = [connect(node) for _ in range(60)]
@@ -87,7 +87,7 @@ def test_unread_responses(node, record_property):
     check_others(node)
     with node.channel() as channel:  # a client that reads its responses is served once memory is available
         response = rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=120)
+            rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=LONG_TIMEOUT_S)
         assert response.count == 20
     held = most_mib(node) - before
     record_property("figures", f"{held} MiB for 1800 MiB of responses")

@@ -5,7 +5,7 @@ import contextlib
 
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import Cluster, to_yaml
+from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster
 
 KEYS = 100000
 EVERYTHING = {"key": b"k", "range_end": b"l"}
@@ -30,7 +30,7 @@ def load(kv):
     calls = []
     for first in range(0, KEYS, 128):
         ops = [put_op(b"k%06d" % i) for i in range(first, min(first + 128, KEYS))]
-        calls.append(kv.Txn.future(rpc_pb2.TxnRequest(success=ops), timeout=120))
+        calls.append(kv.Txn.future(rpc_pb2.TxnRequest(success=ops), timeout=LONG_TIMEOUT_S))
         if len(calls) == 16:
             for call in calls:
                 call.result()
@@ -41,16 +41,10 @@ def load(kv):
 
 @contextlib.contextmanager
 def full_node(directory):
-    """Yields a single node with KEYS keys, one client thread, and a short request timeout."""
-    cluster = Cluster(directory, 1)
-    node = cluster.nodes[0]
-    config = node.config()
-    config["client"].update(request_timeout="2s", threads=1)
-    node.config_path.write_text(to_yaml(config) + "\n")
-    try:
+    """Yields a single node with KEYS keys and one client thread. Its writes may take as long as they need."""
+    client = {"request_timeout": f"{WAIT_TIMEOUT_S}s", "threads": 1}
+    with contextlib.closing(Cluster(directory, 1, client=client)) as cluster:
         cluster.start()
-        with node.channel() as channel:
+        with cluster.nodes[0].channel() as channel:
             load(rpc_pb2_grpc.KVStub(channel))
-        yield node
-    finally:
-        cluster.close()
+        yield cluster.nodes[0]

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Inspects a node process, and starts one as systemd would."""
 
+import functools
+import os
 import pathlib
 import re
 import time
@@ -8,18 +10,25 @@ import time
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOMD
 
 
+@functools.cache
 def is_sanitized():
-    return re.search(b"__[at]san_init", pathlib.Path(STRONGROOMD).read_bytes())
+    return re.search(b"__[at]san_init", STRONGROOMD.read_bytes()) is not None
 
 
 def peak_mib(node):
     """Returns peak memory use without mapped files, which the kernel can reclaim. Returns 0 under a sanitizer, which
     needs more."""
     process = pathlib.Path(f"/proc/{node.process.pid}")
-    if re.search(rb"__[at]san_init", (process / "exe").read_bytes()):
+    if is_sanitized():
         return 0
     sizes = dict(re.findall(r"(\w+):\s+(\d+) kB", (process / "status").read_text()))
     return (int(sizes["VmHWM"]) - int(sizes["RssFile"]) - int(sizes["RssShmem"])) // 1024
+
+
+def cpu_seconds(node):
+    """Returns the processor time that the node has used."""
+    fields = pathlib.Path(f"/proc/{node.process.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")  # utime and stime in proc(5)
 
 
 def wait_notification(manager, word):

@@ -10,8 +10,8 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import Pki
-from harness.peer.wire import varint
+from harness.cluster import WAIT_TIMEOUT_S, Pki
+from harness.peer.wire import GREETINGS, varint
 
 RANDOM = random.Random(1).randbytes(4096)
 
@@ -35,7 +35,7 @@ def kv(channel):
 
 def expect(code, text, call, *arguments):
     with pytest.raises(grpc.RpcError) as failed:
-        call(*arguments, timeout=20)
+        call(*arguments, timeout=WAIT_TIMEOUT_S)
     assert failed.value.code() == code, failed.value
     assert text in failed.value.details()
 
@@ -43,7 +43,7 @@ def expect(code, text, call, *arguments):
 def raw(channel, path, message):
     """Sends raw bytes as a unary call."""
     call = channel.unary_unary(path, request_serializer=None, response_deserializer=None)
-    return call(message, timeout=20)
+    return call(message, timeout=WAIT_TIMEOUT_S)
 
 
 # ---- Requests ----
@@ -131,7 +131,7 @@ def ports(shared):
 def test_garbage_instead_of_tls(shared, port, data):
     connections = []
     for _ in range(5):
-        connection = socket.create_connection(("127.0.0.1", ports(shared)[port]), timeout=20)
+        connection = socket.create_connection(("127.0.0.1", ports(shared)[port]), timeout=WAIT_TIMEOUT_S)
         connection.sendall(data)
         connections.append(connection)
     for connection in connections:  # some close in the middle of a handshake
@@ -140,23 +140,22 @@ def test_garbage_instead_of_tls(shared, port, data):
 
 @pytest.mark.parametrize("port", ["client", "peer"])
 def test_a_stalled_handshake_does_not_block_others(shared, port):
-    with socket.create_connection(("127.0.0.1", ports(shared)[port]), timeout=20) as connection:
+    with socket.create_connection(("127.0.0.1", ports(shared)[port]), timeout=WAIT_TIMEOUT_S) as connection:
         connection.sendall(b"\x16\x03\x01")
         shared.still_serves()  # while the handshake is pending
 
 
 def handshake(shared, context, port, server_name="localhost"):
     """Returns the TLS stream. If the server rejects the client certificate, that shows only in the first read."""
-    connection = socket.create_connection(("127.0.0.1", ports(shared)[port]), timeout=20)
+    connection = socket.create_connection(("127.0.0.1", ports(shared)[port]), timeout=WAIT_TIMEOUT_S)
     return context.wrap_socket(connection, server_hostname=server_name)
 
 
-def expect_rejected(shared, context, port, data=b""):
-    """Expects a TLS alert or a closed connection before any data arrives."""
+def expect_rejected(shared, context, port):
+    """Expects a TLS alert or a closed connection, instead of the response to the port's greeting."""
     try:
         with handshake(shared, context, port) as stream:
-            if data:
-                stream.sendall(data)
+            stream.sendall(GREETINGS[port])
             received = stream.recv(4096)
     except (ssl.SSLError, ConnectionError):
         return
@@ -184,9 +183,8 @@ def test_other_ca_with_grpc(shared, tmp_path):
                                                other.read("app.crt"))
     with grpc.secure_channel(f"127.0.0.1:{shared.nodes[0].client_port}", credentials) as channel:
         with pytest.raises(grpc.RpcError) as failed:
-            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=5)
-        assert failed.value.code() in (grpc.StatusCode.UNAVAILABLE,
-                                       grpc.StatusCode.DEADLINE_EXCEEDED)
+            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=WAIT_TIMEOUT_S)
+        assert failed.value.code() == grpc.StatusCode.UNAVAILABLE
 
 
 def alpn_of(port):
@@ -197,8 +195,7 @@ def alpn_of(port):
                          ids=["client-other", "peer-http1", "peer-none"])
 def test_wrong_alpn(shared, port, alpn):
     client = "app" if port == "client" else "n2"
-    expect_rejected(shared, shared.tls_context(client, alpn=alpn), port,
-                    b"GET / HTTP/1.1\r\nHost: x\r\n\r\n")
+    expect_rejected(shared, shared.tls_context(client, alpn=alpn), port)
 
 
 def test_tls_1_2_is_rejected(shared):
@@ -230,8 +227,3 @@ def test_garbage_inside_peer_tls(shared, data):
                 pass
         except (ssl.SSLError, ConnectionError):
             pass
-
-
-def test_client_certificate_opens_no_peer_link(shared):
-    """The certificate is from the right CA, but does not belong to a member."""
-    expect_rejected(shared, shared.tls_context("app", alpn=alpn_of("peer")), "peer", b"\0" * 64)

@@ -5,6 +5,9 @@ import socket
 import ssl
 import struct
 
+from harness import http2
+from harness.cluster import WAIT_TIMEOUT_S
+
 
 def varint(value):
     out = bytearray()
@@ -35,10 +38,14 @@ def hello(cluster, member, target, form=FORMAT, session=1):
     return struct.pack(">II", 4 + len(envelope), len(envelope)) + envelope
 
 
+# What each port responds to on a connection that it has accepted. Silence would end any connection, only later.
+GREETINGS = {"client": http2.PREFACE + http2.settings(), "peer": hello(1, 2, 3, form=99)}
+
+
 def exchange(shared, certificate, data):
     """Sends data to n1 with a certificate, and returns what it receives until n1 disconnects."""
     context = shared.tls_context(certificate, alpn=ALPN)
-    connection = socket.create_connection(("127.0.0.1", shared.nodes[0].peer_port), timeout=20)
+    connection = socket.create_connection(("127.0.0.1", shared.nodes[0].peer_port), timeout=WAIT_TIMEOUT_S)
     received = b""
     with context.wrap_socket(connection, server_hostname="localhost") as stream:
         try:

@@ -46,3 +46,14 @@ def frames(data):
             return
         yield kind, flags, stream, data[9:9 + size]
         data = data[9 + size:]
+
+
+def receive(stream):
+    """Yields each frame that arrives on a socket, like frames(). Raises ConnectionError when the socket closes."""
+    data = b""
+    while more := stream.recv(65536):
+        data += more
+        for found in frames(data):
+            data = data[9 + len(found[3]):]
+            yield found
+    raise ConnectionError("the node closed the connection")
