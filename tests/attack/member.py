@@ -8,6 +8,7 @@ import threading
 import urllib.request
 
 from attack.tools import listen, tls_connect
+from harness.cluster import WAIT_TIMEOUT_S
 
 # Of strongroom.Envelope, in proto/peer.proto.
 HELLO, FORWARD, MEMBERS = 1, 7, 15
@@ -106,7 +107,7 @@ class Impostor:
         self.thread = threading.Thread(target=self._run)
 
     def _greet(self, stream):
-        stream.settimeout(20)
+        stream.settimeout(WAIT_TIMEOUT_S)
         size, = struct.unpack(">I", read(stream, 4))
         envelope = fields_of(read(stream, size)[4:])
         hello = fields_of(envelope[HELLO])
@@ -151,6 +152,6 @@ def read(stream, size):
 def rejected_count(node):
     """How many messages of other members a node has rejected."""
     url = f"http://127.0.0.1:{node.admin_port}/metrics"
-    with urllib.request.urlopen(url, timeout=20) as page:
+    with urllib.request.urlopen(url, timeout=WAIT_TIMEOUT_S) as page:
         return next(int(line.split()[1]) for line in page.read().decode().splitlines()
                     if line.startswith("strongroom_peer_rejected_messages_total"))

@@ -10,7 +10,6 @@ NOWHERE = "127.0.0.1:1"
 
 def test_member_update_rejects_unreachable_addresses(cluster):
     """Two such updates would cost a three-node cluster its quorum permanently."""
-    cluster.wait_caught_up()
     ids = {member["name"]: f"{member['ID']:x}"
            for member in cluster.etcdctl_json("member", "list")["members"]}
     for name in ("n1", "n2"):

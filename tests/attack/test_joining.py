@@ -3,17 +3,8 @@
 
 import threading
 
-import pytest
-
 from harness.cluster import wait_for
-from harness.members import wait_settled
 from harness.peer.join import REJECTION, JoinClient, request_join, has_joined, add_member_slot
-
-
-@pytest.fixture
-def settled(cluster):
-    wait_settled(cluster)
-    return cluster
 
 
 def trickle(joiners, ended):
@@ -28,16 +19,16 @@ def trickle(joiners, ended):
                 pass
 
 
-def test_slow_requests_do_not_block_joining(settled):
-    node, _ = add_member_slot(settled, "token")
-    joiners = [JoinClient(member, "app", settled.pki)
-              for member in settled.nodes if member is not node for _ in range(4)]
+def test_slow_requests_do_not_block_joining(cluster):
+    node, _ = add_member_slot(cluster, "token")
+    joiners = [JoinClient(member, "app", cluster.pki)
+              for member in cluster.nodes if member is not node for _ in range(4)]
     ended = threading.Event()
     thread = threading.Thread(target=trickle, args=(joiners, ended))
     thread.start()
     try:
         node.start()
-        wait_for(lambda: has_joined(settled, node), "the new member", timeout=30)
+        wait_for(lambda: has_joined(cluster, node), "the new member")
     finally:
         ended.set()
         thread.join()
@@ -45,18 +36,18 @@ def test_slow_requests_do_not_block_joining(settled):
             joiner.close()
 
 
-def test_tokens_cannot_be_guessed(settled):
-    node, token = add_member_slot(settled, "token")
-    member = settled.nodes[0]
+def test_tokens_cannot_be_guessed(cluster):
+    node, token = add_member_slot(cluster, "token")
+    member = cluster.nodes[0]
     guesses = [b"", token[:-1], token + b"0", token[::-1], token.swapcase(), b"\0" * 32,
                b"0" * 4000, *(b"%032x" % guess for guess in range(20))]
     for guess in guesses:
         assert request_join(member, node, guess)[REJECTION]
-    intruder = JoinClient(member, "app", settled.pki)  # the right token, and another's certificate
+    intruder = JoinClient(member, "app", cluster.pki)  # the right token, and another's certificate
     intruder.send(node, token)
     assert intruder.reply()[REJECTION]
     intruder.close()
-    assert not has_joined(settled, node)
+    assert not has_joined(cluster, node)
     assert member.log().count('component=join msg="join request rejected"') < len(guesses) / 2  # rate-limited
     node.start()
-    wait_for(lambda: has_joined(settled, node), "the one with the token")
+    wait_for(lambda: has_joined(cluster, node), "the one with the token")

@@ -9,7 +9,7 @@ import tempfile
 
 import pytest
 
-from harness.cluster import Cluster
+from harness.cluster import WAIT_TIMEOUT_S, Cluster
 
 OTHER_UID = 65534
 
@@ -35,7 +35,7 @@ def open_to_all():
 def as_other_user(*command):
     # Avoid user=: Python would fork, and gRPC's fork handlers can crash this process.
     return subprocess.run(["setpriv", f"--reuid={OTHER_UID}", f"--regid={OTHER_UID}", "--clear-groups", *command],
-                          check=False, capture_output=True, timeout=20)
+                          check=False, capture_output=True, timeout=WAIT_TIMEOUT_S)
 
 
 def test_files_of_a_node_are_its_own(open_to_all):

@@ -5,7 +5,7 @@ import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from attack.tools import Issuer
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 NAME = 'billing"\nts=now level=info component=audit actor="admin'
 
@@ -18,9 +18,9 @@ def test_a_name_stays_in_its_quotes(shared, tmp_path):
     node = shared.nodes[0]
     with grpc.secure_channel(f"127.0.0.1:{node.client_port}", credentials) as channel:
         maintenance = rpc_pb2_grpc.MaintenanceStub(channel)
-        member = maintenance.Status(rpc_pb2.StatusRequest(), timeout=20).header.member_id
+        member = maintenance.Status(rpc_pb2.StatusRequest(), timeout=WAIT_TIMEOUT_S).header.member_id
         maintenance.Alarm(rpc_pb2.AlarmRequest(action=rpc_pb2.AlarmRequest.ACTIVATE,
-                                               memberID=member, alarm=rpc_pb2.NOSPACE), timeout=20)
+                                               memberID=member, alarm=rpc_pb2.NOSPACE), timeout=WAIT_TIMEOUT_S)
     named = r'actor="billing\" ts=now level=info component=audit actor=\"admin"'
     wait_for(lambda: named in node.log(), "the line")
     shared.etcdctl("alarm", "disarm")

@@ -34,7 +34,7 @@ def test_a_removed_member_cannot_open_later_backups(backup_cluster):
     cluster = backup_cluster.cluster
     cluster.wait_ready()
     cluster.put("before", "1")
-    wait_for(lambda: (found := backup_cluster.list()) and found[0]["test_passed"], "a snapshot", timeout=120)
+    wait_for(lambda: (found := backup_cluster.list()) and found[0]["test_passed"], "a snapshot")
     cluster.wait_caught_up()
     gone = cluster.followers()[0]
     cluster.strongroom("member", "remove", gone.name, "--force")
@@ -45,7 +45,7 @@ def test_a_removed_member_cannot_open_later_backups(backup_cluster):
     cluster.put("after", "2", nodes=left)
     cluster.strongroom("backup", "create", nodes=left)
     listed = wait_for(lambda: len(found := backup_cluster.list()) >= 2 and found[-1]["test_passed"] and found,
-                      "another snapshot, and its restore test", timeout=120)
+                      "another snapshot, and its restore test")
     keys = encrypted_for(backup_cluster)
     assert len(keys) >= 2 and keys[0] != keys[-1], listed
 
@@ -88,7 +88,7 @@ def test_a_removed_member_cannot_sign_later_backups(backed_up, tmp_path):
 
     def manifests():
         return sorted(backed_up.target.glob("*/full/*.srm"))
-    wait_for(lambda: len(manifests()) >= 2, "a snapshot by the new key", timeout=120)
+    wait_for(lambda: len(manifests()) >= 2, "a snapshot by the new key")
     sign_again(gone, manifests()[0], 99, after + 1000)
 
     for options in ((), ("--signed-by", present)):

@@ -7,6 +7,8 @@ import subprocess
 import threading
 import time
 
+from harness.cluster import WAIT_TIMEOUT_S
+
 CONFIG = """
 [ca]
 default_ca = strongroom
@@ -63,7 +65,7 @@ def port_of(node, port):
 
 def dial(node, port, source="127.0.0.1"):
     """Opens a TCP connection. A node treats each source address in 127.0.0.0/8 as a separate machine."""
-    return socket.create_connection((node.address, port_of(node, port)), timeout=20,
+    return socket.create_connection((node.address, port_of(node, port)), timeout=WAIT_TIMEOUT_S,
                                     source_address=(source, 0))
 
 

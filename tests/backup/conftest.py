@@ -60,11 +60,3 @@ def role(ceph):
         response = client.call("POST", "/", query)
         assert response.status == 200, response.body
     return "uploader"
-
-
-def pytest_terminal_summary(terminalreporter):
-    """Prints the measurements that passing tests recorded."""
-    for report in terminalreporter.stats.get("passed", []):
-        for name, value in report.user_properties:
-            if name == "figures":
-                terminalreporter.write_line(f"{report.nodeid.rpartition('::')[2]}: {value}")

@@ -1,16 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests restoring the audit log from a bucket after fault injection. tests/cluster/audit/test_audit_retention.py
 covers a directory target."""
-import os
 
-import pytest
-
-from harness.audit.cluster import Chaos, configure, status, verify, wait_on
+from harness.audit.cluster import Chaos, configure, status, verify
 from harness.backup.ceph import REGION
 from harness.backup.fleet import Fleet
+from harness.soak import soak_only
 
 
-@pytest.mark.skipif(not os.environ.get("STRONGROOM_SOAK"), reason="long: set STRONGROOM_SOAK")
+@soak_only
 def test_the_audit_log_is_restored_from_a_bucket(new_s3, tmp_path):
     s3 = new_s3(tmp_path)
     fleet = Fleet(s3, tmp_path)
@@ -18,7 +16,6 @@ def test_the_audit_log_is_restored_from_a_bucket(new_s3, tmp_path):
     configure(cluster.nodes)
     try:
         fleet.start()
-        wait_on(cluster)
         chaos = Chaos(cluster, 8)
         head = status(cluster)["log"]["head"]
         cluster.put("the", "end")

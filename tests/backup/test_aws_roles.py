@@ -7,10 +7,10 @@ import subprocess
 import pytest
 
 from harness.backup import servers
-from harness.backup.ceph import exit_with_parent, free_port
+from harness.backup.ceph import exit_with_parent
 from harness.backup.fake_bucket import Bucket, serving
 from harness.backup.target import outcome_of, start_tool
-from harness.cluster import wait_for
+from harness.cluster import free_port, wait_for
 
 ROLES = "/latest/meta-data/iam/security-credentials/"
 

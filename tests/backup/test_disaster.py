@@ -71,7 +71,7 @@ def read_as_of(node, revision):
     """Returns the error for a read at this revision."""
     with node.channel() as channel, pytest.raises(grpc.RpcError) as rejected:
         rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k/0/1", revision=revision),
-                                           timeout=20)
+                                           timeout=WAIT_TIMEOUT_S)
     return rejected.value.details()
 
 

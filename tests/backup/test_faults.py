@@ -10,6 +10,7 @@ import pytest
 from harness.backup.ceph import SECRET_KEY
 from harness.backup.proxy import Fault, Faults, error
 from harness.backup.target import outcome_of
+from harness.cluster import wait_for
 
 MIB = 1 << 20
 
@@ -208,13 +209,6 @@ def test_a_server_that_is_gone(s3, faults):
     assert outcome.status == "NETWORK" and "no-such-host.invalid" in outcome.message
 
 
-def wait_for(condition, seconds=60):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
-
-
 # ---- Cancellation ----
 
 @pytest.mark.parametrize("fault", [
@@ -223,9 +217,9 @@ def test_cancel(s3, faults, fault):
     """Cancellation interrupts every kind of wait and leaves no partial upload."""
     faults.plan = lambda request: fault if is_put(request) else None
     process = s3.start("put", "a", s3.file("put", noise(12 * MIB)), part_bytes=5 * MIB)
-    wait_for(lambda: any(map(is_put, list(faults.seen))))
+    wait_for(lambda: any(map(is_put, list(faults.seen))), "the upload to start")
     process.send_signal(signal.SIGTERM)
-    outcome = outcome_of(process, timeout=20)
+    outcome = outcome_of(process, timeout=20)  # well before the stall timeout or Retry-After would end the wait
     assert outcome.status == "CLOSED"
     assert s3.client.keys(s3.bucket) == [] and s3.client.uploads(s3.bucket) == []
 
@@ -255,7 +249,7 @@ def test_a_server_that_goes_and_comes_back(s3):
     with Faults(s3.ceph, lambda request: Fault(bytes_per_second=8 * MIB)) as slow:
         process = s3.start("put", "a", s3.file("put", noise(12 * MIB)), part_bytes=5 * MIB,
                            endpoint=slow.endpoint, max_attempts=20)
-        wait_for(lambda: any(is_part(2)(request) for request in list(slow.seen)))
+        wait_for(lambda: any(is_part(2)(request) for request in list(slow.seen)), "the second part")
         s3.ceph.kill_gateway()
         s3.ceph.start_gateway()
         outcome = outcome_of(process)

@@ -14,6 +14,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.backup.ceph import SECRET_KEY
 from harness.backup.fleet import Fleet
+from harness.cluster import WAIT_TIMEOUT_S
 
 NAME = b"patient-MUSTERMANN-4711"
 VALUE = b"DIAGNOSIS-GONORRHOEA-"
@@ -33,10 +34,10 @@ def fill(node):
     values += [hexadecimal(chance, 300_000) for _ in range(4)]  # spans many archive chunks
     with node.channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
-        calls = [stub.Put.future(rpc_pb2.PutRequest(key=NAME + b"-%d" % i, value=value), timeout=60)
+        calls = [stub.Put.future(rpc_pb2.PutRequest(key=NAME + b"-%d" % i, value=value), timeout=WAIT_TIMEOUT_S)
                  for i, value in enumerate(values)]
         revision = max(call.result().header.revision for call in calls)
-        stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=NAME + b"-1"), timeout=20)
+        stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=NAME + b"-1"), timeout=WAIT_TIMEOUT_S)
     return revision + 1, sum(map(len, values))
 
 
@@ -105,7 +106,7 @@ class Planted:
         for node in cluster.nodes:
             for page in ("metrics", "status"):
                 url = f"http://127.0.0.1:{node.admin_port}/{page}"
-                with urllib.request.urlopen(url, timeout=20) as response:
+                with urllib.request.urlopen(url, timeout=WAIT_TIMEOUT_S) as response:
                     self.output += response.read().decode()
         self.objects = fleet.objects()
         for node in cluster.nodes:

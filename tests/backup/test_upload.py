@@ -12,7 +12,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.backup.ceph import REGION, SECRET_KEY
 from harness.backup.proxy import Fault, Faults, error
-from harness.cluster import STRONGROOM, Cluster, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, wait_for
 
 ACCESS_KEY = "NODETESTACCESSKEY001"
 DAY_MS = 24 * 3600 * 1000
@@ -97,7 +97,7 @@ class BackupNode:
 
     def failures(self, reason, kind="incremental"):
         url = f"http://127.0.0.1:{self.node.admin_port}/metrics"
-        with urllib.request.urlopen(url, timeout=20) as response:
+        with urllib.request.urlopen(url, timeout=WAIT_TIMEOUT_S) as response:
             page = response.read().decode()
         labels = f'{{target="far",type="{kind}",reason="{reason}"}} '
         line = next(line for line in page.splitlines()
@@ -203,7 +203,7 @@ def test_an_interrupted_full_backup(backups):
     with backups.node.channel() as channel:
         for i in range(7):
             rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(
-                key=f"large-{i}".encode(), value=chance.randbytes(1_000_000)), timeout=20)
+                key=f"large-{i}".encode(), value=chance.randbytes(1_000_000)), timeout=WAIT_TIMEOUT_S)
     left = [chance.randrange(1, 5 * MIB) for _ in range(4)]
 
     def plan(request):
@@ -213,7 +213,7 @@ def test_an_interrupted_full_backup(backups):
     before = backups.failures("network", "full")
     backups.faults.plan = plan
     made = backups.catalog()
-    backups.cluster.strongroom("backup", "create", "--wait-timeout", "50")
+    backups.cluster.strongroom("backup", "create")
     assert not left and backups.catalog()[-1] > made[-1]
     assert backups.failures("network", "full") > before
     assert backups.client.uploads("far") == []
@@ -233,7 +233,7 @@ def wait_pruned(backups):
     """Creates a full backup, and waits until only it and the last tested one remain."""
     wait_for(lambda: newest_is_tested(backups), "a restore test of the one before")
     before = backups.catalog()[-1]
-    backups.cluster.strongroom("backup", "create", "--wait-timeout", "50")
+    backups.cluster.strongroom("backup", "create")
 
     def two_are_left():
         kept = backups.catalog()
@@ -265,7 +265,7 @@ def test_a_manifest_is_deleted_before_its_archive(backups):
             if request.method == "DELETE" and request.path.endswith(".srm") else None
     backups.faults.plan = plan
     backups.faults.seen.clear()
-    backups.cluster.strongroom("backup", "create", "--wait-timeout", "50")
+    backups.cluster.strongroom("backup", "create")
     wait_for(lambda: any(map(plan, list(backups.faults.seen))), "a manifest to be removed")
     backups.faults.plan = lambda request: None
     assert old not in backups.catalog()

@@ -4,9 +4,6 @@ import contextlib
 import pytest
 
 from harness.cluster import Cluster
-from harness.fixtures import pytest_runtest_makereport  # noqa: F401
-from harness.fixtures import pytest_sessionstart  # noqa: F401
-from harness.fixtures import pytest_terminal_summary  # noqa: F401
 
 
 @pytest.fixture(scope="module")
@@ -15,7 +12,6 @@ def guarded(tmp_path_factory):
     (authenticated by certificate) may access /service/ and /locks/. "app" is not a user."""
     with contextlib.closing(Cluster(tmp_path_factory.mktemp("guarded"), 3)) as cluster:
         cluster.start()
-        cluster.wait_caught_up()
         cluster.pki.client("named")
         cluster.pki.client("root")
         for command in ("user add root:only-for-tests", "user grant-role root root", "role add service",

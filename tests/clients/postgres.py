@@ -10,7 +10,7 @@ import signal
 import subprocess
 import urllib.request
 
-from harness.cluster import free_port, to_yaml, wait_for
+from harness.cluster import ATTEMPT_TIMEOUT_S, WAIT_TIMEOUT_S, free_port, to_yaml, wait_for
 
 BINARIES = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin/initdb"))
 # Patroni's minimum values. It requires ttl >= loop_wait + 2 * retry_timeout.
@@ -109,7 +109,7 @@ class Postgres:
         """Returns Patroni's status for this server, or {} if it does not respond."""
         try:
             with urllib.request.urlopen(f"http://127.0.0.1:{self.rest_port}/patroni",
-                                        timeout=2) as response:
+                                        timeout=ATTEMPT_TIMEOUT_S) as response:
                 return json.load(response)
         except OSError:
             return {}
@@ -129,7 +129,7 @@ class Postgres:
         return subprocess.run(
             ["psql", "-h", "127.0.0.1", "-p", str(self.port), "-U", "postgres", "-At", "-c", text,
              "postgres"], env={**os.environ, "PGPASSWORD": PASSWORD}, capture_output=True, text=True,
-            check=True, timeout=60).stdout.strip()
+            check=True, timeout=WAIT_TIMEOUT_S).stdout.strip()
 
     def wait_follows(self, leader):
         def follows():

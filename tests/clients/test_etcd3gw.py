@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 etcd3gw = pytest.importorskip("etcd3gw.client")
 
@@ -17,7 +17,7 @@ def client(guarded):
     client = etcd3gw.Etcd3Client(
         host="127.0.0.1", port=guarded.nodes[0].client_port, protocol="https",
         ca_cert=pki.path("ca.crt"), cert_cert=pki.path("named.crt"), cert_key=pki.path("named.key"),
-        timeout=30, api_path="/v3/")
+        timeout=WAIT_TIMEOUT_S, api_path="/v3/")
     client.session.trust_env = False  # otherwise REQUESTS_CA_BUNDLE overrides the test CA
     return client
 

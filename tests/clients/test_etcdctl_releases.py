@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from harness.cluster import WAIT_TIMEOUT_S
+from harness.environment import USER
 
 SUITES = {"3.4": "bookworm", "3.5": "trixie"}
 
@@ -24,7 +25,7 @@ def fetch(suite, directory):
         f"Dir::State::Lists={directory}/lists", "Dir::State::Status=/dev/null", f"Dir::Cache={directory}",
         "Acquire::Languages=none"))]
     for command in (["update"], ["download", "etcd-client"]):
-        done = subprocess.run(apt + command, cwd=directory, capture_output=True, text=True)
+        done = subprocess.run(apt + command, cwd=directory, capture_output=True, text=True, env=USER)
         if done.returncode != 0:
             pytest.skip(f"no packages of {suite}: {done.stderr.strip()[-200:]}")
     subprocess.run(["dpkg-deb", "-x", *directory.glob("*.deb"), directory], check=True)
@@ -39,8 +40,8 @@ class Etcdctl:
     def __init__(self, program, cluster):
         pki = cluster.pki
         self.command = ["timeout", "--foreground", str(WAIT_TIMEOUT_S), program, "--endpoints", cluster.endpoints(),
-                        "--dial-timeout=30s", "--command-timeout=30s", "--cacert", pki.path("ca.crt"),
-                        "--cert", pki.path("app.crt"), "--key", pki.path("app.key")]
+                        f"--dial-timeout={WAIT_TIMEOUT_S}s", f"--command-timeout={WAIT_TIMEOUT_S}s",
+                        "--cacert", pki.path("ca.crt"), "--cert", pki.path("app.crt"), "--key", pki.path("app.key")]
 
     def line(self, words, user="service"):
         return [*self.command, f"--user={user}:only-for-tests", *words.split()]

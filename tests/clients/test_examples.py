@@ -11,7 +11,7 @@ import urllib.request
 
 import pytest
 
-from harness.cluster import BUILD, STRONGROOM, WAIT_TIMEOUT_S, wait_for
+from harness.cluster import BUILD, LONG_TIMEOUT_S, STRONGROOM, wait_for
 from harness.dev_node import dev_node, run, running
 
 EXAMPLES = BUILD / "client" / "examples"
@@ -21,7 +21,7 @@ NOTE = {"carer": "Bo", "text": "Ate well.\nÇa va."}
 @pytest.fixture(scope="module")
 def env(tmp_path_factory):
     with dev_node(tmp_path_factory.mktemp("dev"), 0, "--subjects=care/*/", "--audit",
-                  limit_s=10 * WAIT_TIMEOUT_S) as (_, info):
+                  limit_s=LONG_TIMEOUT_S) as (_, info):
         yield info["environment"]
 
 

@@ -7,18 +7,19 @@ import subprocess
 import pytest
 
 from harness.audit import cluster as audited
-from harness.cluster import ROOT, Cluster
+from harness.cluster import LONG_TIMEOUT_S, ROOT, Cluster
 from harness.dev_node import run
+from harness.environment import USER, user_program
 
 
 @pytest.fixture
 def project(tmp_path):
     """The compiled example, with its class path in the file `classpath`."""
-    if shutil.which("mvn") is None:
+    if user_program("mvn") is None:
         pytest.skip("needs Maven")
     path = shutil.copytree(ROOT / "client" / "examples" / "java", tmp_path / "java")
     built = subprocess.run(["mvn", "-B", "-q", "compile", "dependency:build-classpath", "-Dmdep.outputFile=classpath"],
-                           cwd=path, capture_output=True, text=True, timeout=600, check=False)
+                           cwd=path, capture_output=True, text=True, timeout=LONG_TIMEOUT_S, check=False, env=USER)
     if "could not be resolved" in built.stdout or "Could not transfer" in built.stdout:
         pytest.skip("Maven Central is unavailable")
     assert built.returncode == 0, built.stdout
@@ -30,8 +31,7 @@ def test_a_retried_write_is_applied_once_and_names_its_end_user(project, tmp_pat
     try:
         audited.configure(cluster.nodes)
         cluster.start()
-        audited.wait_on(cluster)
-        output = run("java", "-cp", f"target/classes:{(project / 'classpath').read_text()}", "Example", "plan", "rest",
+        output = run(user_program("java"), "-cp", f"target/classes:{(project / 'classpath').read_text()}", "Example", "plan", "rest",
                      "dr-7", cwd=project, env=cluster.environment()).stdout
         assert output == f"written at revision {cluster.revision()}\n" * 2 and cluster.revision() == 2
         [entry] = audited.search(cluster, "--operation", "put")

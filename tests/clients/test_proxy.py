@@ -11,14 +11,14 @@ import urllib.parse
 import etcd3
 import pytest
 
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, free_port, wait_for
+from harness.cluster import LONG_TIMEOUT_S, STRONGROOM, WAIT_TIMEOUT_S, free_port, wait_for
 from harness.dev_node import run, running
 
 
 @pytest.fixture(scope="module")
 def dev(tmp_path_factory):
     """The environment of a node whose user nurse may use care/."""
-    with running(STRONGROOM, "dev", "--plaintext", "--port=0", "--user=nurse=care/", "--json", limit_s=10 * WAIT_TIMEOUT_S,
+    with running(STRONGROOM, "dev", "--plaintext", "--port=0", "--user=nurse=care/", "--json", limit_s=LONG_TIMEOUT_S,
                  env={"TMPDIR": tmp_path_factory.mktemp("dev")}) as process:
         yield json.loads(process.stdout.readline())["environment"]
 

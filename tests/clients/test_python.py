@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import sys
 
-from harness.cluster import ROOT, STRONGROOM, WAIT_TIMEOUT_S
+from harness.cluster import LONG_TIMEOUT_S, ROOT, STRONGROOM
 from harness.dev_node import run
 from harness.etcd import Etcd
 from harness.library import python
@@ -17,7 +17,7 @@ def run_tests(directory, tests, **env):
     env = {**os.environ, **env, "PYTHONPATH": python.package(), "STRONGROOM_COMMAND": STRONGROOM, "TMPDIR": directory}
     subprocess.run([sys.executable, "-B", "-X", "dev", "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short",
                     "-W", "error::pytest.PytestUnraisableExceptionWarning", python.SOURCE / "tests" / tests],
-                   env=env, check=True, timeout=5 * WAIT_TIMEOUT_S)
+                   env=env, check=True, timeout=LONG_TIMEOUT_S)
 
 
 def test_against_strongroom(tmp_path):

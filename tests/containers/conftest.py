@@ -3,13 +3,13 @@
 
 import contextlib
 import os
-import shutil
 import subprocess
 
 import pytest
 
 from containers.sandbox import TOOLS, Sandbox
 from harness.cluster import ROOT
+from harness.environment import USER, user_program
 
 PACKAGES = ["kubernetes-server=1.34", "kubernetes-node=1.34", "kubernetes-client=1.34", "kubernetes-helm=4",
             "coredns", "docker-compose"]
@@ -20,9 +20,9 @@ def tools():
     """Tools that Debian does not package."""
     if (TOOLS / "bin" / "kubelet").exists():
         return
-    if shutil.which("micromamba") is None:
+    if user_program("micromamba") is None:
         pytest.skip("Kubernetes, Helm and Compose come from conda-forge, which needs micromamba")
-    subprocess.run(["micromamba", "create", "-qy", "-p", TOOLS, "-c", "conda-forge", *PACKAGES], check=True)
+    subprocess.run(["micromamba", "create", "-qy", "-p", TOOLS, "-c", "conda-forge", *PACKAGES], check=True, env=USER)
 
 
 @pytest.fixture(scope="session")
@@ -31,7 +31,7 @@ def image(tmp_path_factory):
     archive = os.environ.get("STRONGROOM_IMAGE_ARCHIVE")
     if archive is None:
         archive = tmp_path_factory.mktemp("image") / "image.tar"
-        subprocess.run([ROOT / "deploy/container/build", archive], check=True)
+        subprocess.run([ROOT / "deploy/container/build", archive], check=True, env=USER)
     return archive
 
 

@@ -2,12 +2,12 @@
 """docs/operations/kubernetes.md on a real Kubernetes. The tests share one cluster, and run in order."""
 
 import json
-import shutil
 import subprocess
 
 import pytest
 
 from containers.sandbox import HERE
+from harness.environment import USER, user_program
 from harness.runbook import blocks
 
 KEYS, CERTIFICATES, INSTALL, ROLL, ADD, REMOVE, ISSUER = blocks("kubernetes")
@@ -150,10 +150,10 @@ def test_a_backup_is_enough(kube):
 
 
 def test_the_objects_for_cert_manager_fit_its_definitions(kube):
-    if shutil.which("go") is None:
+    if user_program("go") is None:
         pytest.skip("the definitions come as a Go module, and Go is not installed")
     module = json.loads(subprocess.run(["go", "mod", "download", "-json", "github.com/cert-manager/cert-manager@v1.21.3"],
-                                       capture_output=True).stdout)
+                                       capture_output=True, env=USER).stdout)
     if "Dir" not in module:
         pytest.skip(f"no Go modules: {module['Error']}")
     kube.run(f"kubectl create -f {module['Dir']}/deploy/crds")

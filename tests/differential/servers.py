@@ -11,7 +11,7 @@ import grpc
 
 from differential.gateway import PATHS, Gateway
 from harness import messages as m
-from harness.cluster import Cluster, free_port, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, free_port, wait_for
 
 # Maps each method to its service and response type.
 METHODS = {
@@ -61,7 +61,7 @@ class Server:
         """Returns the response message, or an error's code and text."""
         try:
             metadata = (("token", token),) if token else None
-            response = self.calls[method](request, timeout=30, metadata=metadata)
+            response = self.calls[method](request, timeout=WAIT_TIMEOUT_S, metadata=metadata)
             return merged(response) if method == "RangeStream" else response
         except grpc.RpcError as error:
             return error.code().name, error.details()
@@ -85,7 +85,7 @@ class Watch:
     def __init__(self, server, request, token=None):
         self.requests = queue.SimpleQueue()
         self.requests.put(m.WatchRequest(create_request=request))
-        self.call = server.watch(iter(self.requests.get, None), timeout=60,
+        self.call = server.watch(iter(self.requests.get, None), timeout=WAIT_TIMEOUT_S,
                                  metadata=(("token", token),) if token else None)
         created = next(self.call)
         self.found = [(created.created, created.canceled, created.cancel_reason)]
@@ -143,7 +143,6 @@ class Strongroom(Server):
     def __init__(self, directory, size=1):
         self.cluster = Cluster(directory, size, election_timeout_ms=2000, storage={"compression_min_bytes": 64})
         self.cluster.start()
-        self.cluster.wait_caught_up()
         node = (self.cluster.followers() or self.cluster.nodes)[0]
         super().__init__(node.channel())
         pki = self.cluster.pki

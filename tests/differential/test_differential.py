@@ -16,9 +16,10 @@ from differential.servers import Etcd, Pair, Strongroom
 from differential.shrink import shrink
 from harness import messages as m
 from harness.go import program
+from harness.soak import SOAK
 
 # (etcd, nodes of ours, sequences). Each row has seeds of its own, and rows may run side by side.
-if os.environ.get("STRONGROOM_SOAK"):
+if SOAK:
     RUNS = [("newest", 1, 5000)] * 16 + [("newest", 3, 5000)] * 4
 else:
     RUNS = [("installed", 1, 300), ("installed", 3, 200), ("newest", 1, 100), ("newest", 3, 100)]

@@ -13,8 +13,9 @@ from differential.shrink import shrink
 from differential.users import PASSWORDS, UserCalls
 from harness import messages as m
 from harness.go import program
+from harness.soak import SOAK
 
-SEQUENCES = 500 if os.environ.get("STRONGROOM_SOAK") else 10
+SEQUENCES = 500 if SOAK else 10
 CALLS = 40
 
 

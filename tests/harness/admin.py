@@ -1,17 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads pages and metrics from a node's admin port."""
 
-import subprocess
 import urllib.error
 import urllib.request
 
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 
 def metric(node, name):
-    page = subprocess.run(["curl", "-sf", f"http://127.0.0.1:{node.admin_port}/metrics"],
-                          capture_output=True, text=True, check=True).stdout
-    return sum(float(line.rpartition(" ")[2]) for line in page.splitlines()
+    return sum(float(line.rpartition(" ")[2]) for line in page(node, "metrics").splitlines()
                if line.startswith(f"strongroom_{name} "))
 
 
@@ -37,13 +34,12 @@ def wait_blocked(node, existing):
 
 def admin(node, path):
     try:
-        with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}{path}",
-                                    timeout=5) as response:
+        with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}{path}", timeout=WAIT_TIMEOUT_S) as response:
             return response.status, response.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
 
 
 def page(node, path):
-    with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/{path}", timeout=20) as response:
+    with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/{path}", timeout=WAIT_TIMEOUT_S) as response:
         return response.read().decode()

@@ -16,28 +16,38 @@ import time
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
+from harness import readiness
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("STRONGROOM_BUILD", ROOT / "build" / "release")).resolve()
 STRONGROOMD = BUILD / "node" / "strongroomd"
 STRONGROOM = BUILD / "client" / "strongroom"
 
-# A sanitized or busy machine is slow; these only bound how long a failing test takes.
+# These only bound how long a failing test takes. A test has a deadline of its own only if that is its subject.
 WAIT_TIMEOUT_S = 60
+LONG_TIMEOUT_S = 600  # for work that takes many seconds on an idle machine: bulk requests, downloads, and builds
+ATTEMPT_TIMEOUT_S = 2  # for one attempt of a loop that repeats it, because the node may be paused or partitioned
+# The default of the product. A shorter one causes elections when other tests and builds occupy the processors.
+ELECTION_TIMEOUT_MS = 1000
 STANDBY_ZONES = "xyz"
 
 
 def wait_for(condition, what, timeout=WAIT_TIMEOUT_S):
-    """Call condition() until it returns something true, and return that."""
+    """Calls condition() until it returns something true, and returns that. what describes the condition in the error,
+    and may be a function that returns the description."""
     deadline = time.monotonic() + timeout
     while True:
+        started = time.monotonic()
         result = condition()
         if result:
             return result
-        if time.monotonic() > deadline:
-            raise AssertionError(f"timed out waiting for {what}")
-        time.sleep(0.05)
+        if started > deadline:
+            raise AssertionError(f"timed out waiting for {what() if callable(what) else what}")
+        # Many conditions start a process or a TLS connection. Polling them must not take the nodes' processors.
+        time.sleep(min(max(0.05, 5 * (time.monotonic() - started)), 1))
 
 
+QUICKSTART_PORTS = range(23790, 23990)  # the user may start a quickstart cluster or its tour at any time
 _reservations = []  # abstract sockets that reserve ports until this process exits
 
 
@@ -45,7 +55,9 @@ def free_port():
     """Returns a free port that no other test process on this machine has reserved. It is below the ephemeral range,
     so that it is still free when its node restarts."""
     while True:
-        port = random.randrange(12000, 32000)
+        port = random.SystemRandom().randrange(12000, 32000)
+        if port in QUICKSTART_PORTS:
+            continue
         reservation = socket.socket(socket.AF_UNIX)
         with socket.socket() as probe:
             try:
@@ -147,8 +159,8 @@ class Node:
         self.administrators = None  # cluster.administrators
         self.bootstrap_delay_ms = 0
         cluster.pki.node(name, self.address)
-        subprocess.run([STRONGROOM, "key", "generate", "master", "--out", self.master_key_path], check=True,
-                       capture_output=True)
+        self.master_key_path.write_text(os.urandom(32).hex() + "\n")
+        self.master_key_path.chmod(0o400)
 
     @property
     def endpoint(self):
@@ -173,7 +185,7 @@ class Node:
                        **self.cluster.client},
             "peer": {"listen": f"{self.address}:{self.peer_port}", "tls": tls,
                      **({"address_overrides": self.address_overrides} if self.address_overrides else {})},
-            "raft": {"election_timeout": f"{self.cluster.election_timeout_ms}ms", "tick_interval": "25ms",
+            "raft": {"election_timeout": f"{self.cluster.election_timeout_ms}ms",
                      **{key: value for key, value in storage.items() if key.startswith("log_")}, **self.cluster.raft},
             "admin": {"listen": f"127.0.0.1:{self.admin_port}"},
             "storage": {key: value for key, value in storage.items() if not key.startswith("log_")},
@@ -254,7 +266,7 @@ class Node:
     def channel(self, **options):
         return self.cluster.channel(self.client_port, host=self.address, **options)
 
-    def status(self, timeout=2):
+    def status(self, timeout=WAIT_TIMEOUT_S):
         """The Status of this node, or None."""
         with self.channel() as channel:
             try:
@@ -271,8 +283,9 @@ class Cluster:
     With standbys, those nodes (self.primary) are in the region "primary". The standbys s1, s2, ... (self.secondary) are
     in the region "secondary" and the zones x, y, and z, which a network must then have too."""
 
-    def __init__(self, directory, size=0, name="test", election_timeout_ms=300, storage=None,
+    def __init__(self, directory, size=0, name="test", election_timeout_ms=ELECTION_TIMEOUT_MS, storage=None,
                  zones=None, network=None, auth=None, client=None, standbys=0):
+        assert STRONGROOM.exists(), f"{STRONGROOM} is missing: build first, or set STRONGROOM_BUILD"
         self.top_level = {}  # settings outside the sections
         self.raft = {}
         self.client = client or {}
@@ -298,9 +311,12 @@ class Cluster:
             node.write_config()
 
     def start(self):
+        """Returns when the cluster is completely set up, and all members have caught up. A test of startup itself
+        starts the nodes instead."""
         for node in self.nodes:
             node.start()
         self.wait_ready()
+        self.wait_caught_up()
 
     def bootstrap(self):
         """Initializes all data directories, but elects no leader. The nodes are stopped afterward."""
@@ -334,7 +350,7 @@ class Cluster:
             if node.process is not None and os.environ.get("STRONGROOM_COVERAGE"):
                 node.process.terminate()  # a node writes its line counters only when it exits by itself
                 with contextlib.suppress(subprocess.TimeoutExpired):
-                    node.process.wait(timeout=10)
+                    node.process.wait(timeout=WAIT_TIMEOUT_S)
             if node.process is not None:
                 node.kill()
 
@@ -358,8 +374,8 @@ class Cluster:
         for node in self.nodes:
             if not node.is_running():
                 continue
-            status = node.status()
-            if status is None:
+            status = node.status(ATTEMPT_TIMEOUT_S)
+            if status is None or status.leader == 0:
                 return None
             leaders.add(status.leader)
             by_id[status.header.member_id] = node
@@ -371,7 +387,7 @@ class Cluster:
     def can_read(self, node):
         with node.channel() as channel:
             try:
-                rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"health"), timeout=2)
+                rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"health"), timeout=ATTEMPT_TIMEOUT_S)
                 return True
             except grpc.RpcError:
                 return False
@@ -384,11 +400,13 @@ class Cluster:
         return any(member["name"] == node.name and member.get("role") == "standby" for member in members)
 
     def wait_ready(self):
-        """Waits until every running node knows the leader and, unless it is a standby, serves linearizable reads."""
+        """Waits until every running node knows the leader, has the membership and all else that its configuration
+        asks for, and, unless it is a standby, serves linearizable reads. Returns the leader."""
         leader = self.wait_leader()
         for node in self.nodes:
             if node.is_running():
-                wait_for(lambda node=node: self.can_read(node) or self.is_standby(node), f"{node.name} to serve")
+                wait_for(lambda node=node: readiness.missing(node, ATTEMPT_TIMEOUT_S) is None,
+                         lambda node=node: f"{node.name} to have {readiness.missing(node, ATTEMPT_TIMEOUT_S)}")
         return leader
 
     def followers(self):
@@ -400,15 +418,15 @@ class Cluster:
     def endpoints(self, nodes=None):
         return ",".join(node.endpoint for node in nodes or self.nodes)
 
-    def etcdctl_command(self, *arguments, nodes=None):
-        return ["etcdctl", "--endpoints", self.endpoints(nodes),
+    def etcdctl_command(self, *arguments, nodes=None, timeout=WAIT_TIMEOUT_S):
+        """timeout, in seconds, replaces etcdctl's default deadlines of 2 s to log in and 5 s for the request."""
+        return ["etcdctl", "--endpoints", self.endpoints(nodes), f"--dial-timeout={timeout}s", f"--command-timeout={timeout}s",
                 "--cacert", self.pki.path("ca.crt"), "--cert", self.pki.path(f"{self.caller}.crt"),
                 "--key", self.pki.path(f"{self.caller}.key"), *arguments]
 
     def etcdctl(self, *arguments, nodes=None, check=True, stdin="", timeout=WAIT_TIMEOUT_S):
-        result = subprocess.run(self.etcdctl_command(*arguments, nodes=nodes), input=stdin,
-                                capture_output=True, text=True, timeout=timeout,
-                                env={**os.environ, "ETCDCTL_API": "3"}, check=False)
+        result = subprocess.run(self.etcdctl_command(*arguments, nodes=nodes, timeout=timeout), input=stdin,
+                                capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S, check=False)
         if check:
             assert result.returncode == 0, f"etcdctl {arguments}: {result.stderr}"
         return result
@@ -430,7 +448,7 @@ class Cluster:
 
     def environment(self, nodes=None, client="app"):
         """Returns the environment for strongroom's network commands and the runbooks."""
-        return {**os.environ, "ETCDCTL_API": "3",
+        return {**os.environ,
                 "PATH": f"{STRONGROOM.parent}:{STRONGROOMD.parent}:{os.environ['PATH']}",
                 "STRONGROOM_PROFILES": self.pki.path("no-profiles"),
                 "STRONGROOM_ENDPOINTS": self.endpoints(nodes),
@@ -448,7 +466,7 @@ class Cluster:
 
     def members(self, nodes=None):
         """Returns the output of `strongroom status`, with the members keyed by name."""
-        status = json.loads(self.strongroom("status", "--json", nodes=nodes).stdout)
+        status = json.loads(self.strongroom("status", "--json", nodes=nodes, client=self.caller).stdout)
         status["members"] = {member["name"]: member for member in status["members"]}
         return status
 
@@ -480,9 +498,9 @@ class Cluster:
         stubs = [rpc_pb2_grpc.KVStub(channel) for channel in channels]
         for stub in stubs:
             value = str(random.random()).encode()
-            stub.Put(rpc_pb2.PutRequest(key=b"still-serves", value=value), timeout=20)
+            stub.Put(rpc_pb2.PutRequest(key=b"still-serves", value=value), timeout=WAIT_TIMEOUT_S)
             for other in stubs:
-                response = other.Range(rpc_pb2.RangeRequest(key=b"still-serves"), timeout=20)
+                response = other.Range(rpc_pb2.RangeRequest(key=b"still-serves"), timeout=WAIT_TIMEOUT_S)
                 assert response.kvs[0].value == value
         for channel in channels:
             channel.close()

@@ -7,7 +7,8 @@ import subprocess
 
 import pytest
 
-from harness.cluster import BUILD
+from harness.cluster import BUILD, LONG_TIMEOUT_S
+from harness.environment import USER, user_program
 
 
 def install(package, program):
@@ -17,11 +18,11 @@ def install(package, program):
     with open(prefix.parent / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (prefix / "installed").exists():
-            if shutil.which("micromamba") is None:
+            if user_program("micromamba") is None:
                 pytest.skip(f"micromamba is not installed, and {package} comes from conda-forge")
             shutil.rmtree(prefix, ignore_errors=True)
             done = subprocess.run(["micromamba", "create", "-qy", "-p", prefix, "-c", "conda-forge", package],
-                                  capture_output=True, text=True, timeout=600, check=False)
+                                  capture_output=True, text=True, timeout=LONG_TIMEOUT_S, check=False, env=USER)
             if done.returncode != 0:
                 pytest.skip(f"conda-forge has no {package} here: {done.stderr.strip()[-200:]}")
             (prefix / "installed").touch()

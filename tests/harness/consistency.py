@@ -7,7 +7,7 @@ import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import metric
-from harness.cluster import BUILD, wait_for
+from harness.cluster import BUILD, WAIT_TIMEOUT_S, wait_for
 from harness.workload import Workload
 
 
@@ -35,7 +35,7 @@ def everything(node):
     """Returns the node's revision and all its records, from a serializable read."""
     with node.channel() as channel:
         response = rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=b"\0", range_end=b"\0", serializable=True), timeout=30)
+            rpc_pb2.RangeRequest(key=b"\0", range_end=b"\0", serializable=True), timeout=WAIT_TIMEOUT_S)
     return response.header.revision, [
         (kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version) for kv in response.kvs]
 

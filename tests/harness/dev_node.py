@@ -7,12 +7,12 @@ import os
 import subprocess
 import threading
 
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM
+from harness.cluster import LONG_TIMEOUT_S, STRONGROOM, WAIT_TIMEOUT_S
 
 
 def run(*command, code=0, env=None, **options):
     """Runs a command and expects this exit code. env is added to os.environ."""
-    done = subprocess.run(command, capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S, check=False,
+    done = subprocess.run(command, capture_output=True, text=True, timeout=LONG_TIMEOUT_S, check=False,
                           env={**os.environ, **(env or {})}, **options)
     assert done.returncode == code, f"{command}\n{done.stdout}{done.stderr}"
     return done

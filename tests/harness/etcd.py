@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs a real single-member etcd."""
 
-import os
 import subprocess
 
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
+from harness.cluster import ATTEMPT_TIMEOUT_S, WAIT_TIMEOUT_S, free_port, wait_for
 
 
 class Etcd:
@@ -38,7 +37,7 @@ class Etcd:
 
     def serves(self):
         try:
-            rpc_pb2_grpc.KVStub(self.channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=2)
+            rpc_pb2_grpc.KVStub(self.channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=ATTEMPT_TIMEOUT_S)
             return True
         except grpc.RpcError as error:
             return "user name is empty" in error.details()
@@ -49,7 +48,7 @@ class Etcd:
 
 def etcdctl(*arguments):
     """Runs etcdctl without TLS options, for a plaintext server or an offline command."""
-    result = subprocess.run(["etcdctl", *arguments], capture_output=True, text=True, check=False,
-                            timeout=WAIT_TIMEOUT_S, env={**os.environ, "ETCDCTL_API": "3"})
+    result = subprocess.run(["etcdctl", f"--dial-timeout={WAIT_TIMEOUT_S}s", f"--command-timeout={WAIT_TIMEOUT_S}s", *arguments],
+                            capture_output=True, text=True, check=False, timeout=2 * WAIT_TIMEOUT_S)
     assert result.returncode == 0, f"etcdctl {arguments}: {result.stderr}"
     return result.stdout

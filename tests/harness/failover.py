@@ -12,8 +12,8 @@ REVISION_BUMP = 1_000_000_000
 
 def promote(cluster, *options, nodes=None):
     """Runs `strongroom cluster promote` at the standbys, or at nodes, and returns its result."""
-    done = cluster.strongroom("cluster", "promote", "--json", "--wait-timeout", "40", *options, nodes=nodes or cluster.secondary,
-                              client="failover")
+    done = cluster.strongroom("cluster", "promote", "--json", "--wait-timeout", str(WAIT_TIMEOUT_S - 5), *options,
+                              nodes=nodes or cluster.secondary, client="failover")
     return json.loads(done.stdout)
 
 

@@ -1,25 +1,42 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cluster fixtures and pytest hooks that all test directories share."""
+"""The pytest plugin of all test directories: isolation from the user's settings, reports, and cluster fixtures."""
 
-import os
+import shutil
 
 import pytest
 
-# gRPC for Python polls its sockets during a call, and otherwise at this interval. By default, a channel whose calls all
-# fail immediately needs 5 s for each step of reconnecting. The variable is read at import.
-os.environ.setdefault("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "20")
-os.environ["AWS_EC2_METADATA_DISABLED"] = "true"  # no test may use the role of the machine that runs it
+from harness import environment
 
-from harness.cluster import STRONGROOM
-from harness.cluster import STRONGROOMD
-from harness.cluster import Cluster
-from harness.cluster import wait_for
+environment.isolate()
+
+from harness.cluster import Cluster  # noqa: E402
+
+# Files run in parallel, so those that take minutes start first.
+LONGEST = ("go_client", "snapshot", "membership", "backup", "failures", "runbooks", "differential", "library_chaos",
+           "command_help", "alerts", "disk_full", "python", "watch", "zones", "promote", "restore", "linearizability", "aging",
+           "disk_errors", "go", "etcd_files", "corruption", "readme", "leases", "etcdctl_releases", "authorization",
+           "real_programs", "space", "quickstart", "small_memory", "subjects", "library_api", "rotation", "npm", "rollback",
+           "patroni", "restore_test", "tampering", "recover", "limits", "chaos_all_features", "pauses", "memory")
 
 
-def pytest_sessionstart():
-    for binary in (STRONGROOMD, STRONGROOM):
-        if not binary.exists():
-            pytest.exit(f"{binary} is missing: build first, or set STRONGROOM_BUILD", 2)
+@pytest.hookimpl(optionalhook=True)
+def pytest_configure_node(node):
+    """A worker of pytest-xdist inherits the isolated environment, so it gets the user's this way."""
+    node.workerinput["user_environment"] = environment.USER
+
+
+def pytest_configure(config):
+    if hasattr(config, "workerinput"):
+        environment.USER.clear()
+        environment.USER.update(config.workerinput["user_environment"])
+
+
+def pytest_collection_modifyitems(items):
+    def rank(item):
+        name = item.path.stem.removeprefix("test_")
+        return LONGEST.index(name) if name in LONGEST else len(LONGEST)
+
+    items.sort(key=rank)
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -41,13 +58,21 @@ def pytest_terminal_summary(terminalreporter):
                 terminalreporter.write_line(f"{report.nodeid.rpartition('::')[2]}: {value}")
 
 
+@pytest.fixture
+def tmp_path(tmp_path, request):
+    """Like pytest's, but it is removed when the test passes. The clusters of all tests would need tens of gigabytes."""
+    failed = request.session.testsfailed
+    yield tmp_path
+    if request.session.testsfailed == failed:
+        shutil.rmtree(tmp_path, ignore_errors=True)
+
+
 @pytest.fixture(scope="module")
 def shared(tmp_path_factory):
     """Three nodes that all tests of a module share. Tests must leave them as they found them."""
     cluster = Cluster(tmp_path_factory.mktemp("shared"), 3)
     try:
         cluster.start()
-        wait_for(lambda: cluster.members()["epoch"] > 0, "the membership")
         yield cluster
     finally:
         cluster.close()

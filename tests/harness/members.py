@@ -4,10 +4,6 @@
 import json
 import re
 
-import pytest
-
-from harness.cluster import wait_for
-
 
 def set_level(node, level):
     """Makes the node support feature level 1, or the test-only level 2, from its next start."""
@@ -43,21 +39,6 @@ def add(cluster, node, *options):
                               node.peer_address, "--client-url", node.endpoint,
                               *(["--region", node.region] if node.region else []),
                               *(["--standby"] if node.standby else []), *options)
-
-
-def wait_settled(cluster):
-    """Waits until the membership is stored and all members have caught up."""
-    def settled():
-        status = cluster.members()
-        return (status["epoch"] > 0 and status["has_progress"] and
-                all(member["caught_up"] for member in status["members"].values()))
-    wait_for(settled, "the membership, and all members to catch up")
-
-
-@pytest.fixture
-def settled(cluster):
-    wait_settled(cluster)
-    return cluster
 
 
 def restart(cluster, node):

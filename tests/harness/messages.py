@@ -7,7 +7,8 @@ import subprocess
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-FILES = ["rpc", "lease", "watch", "auth", "lock", "election", "authpb", "node", "erasure", "promotion", "backup_service"]
+FILES = ["rpc", "lease", "watch", "auth", "lock", "election", "authpb", "node", "erasure", "promotion", "backup_service",
+         "strongroom", "audit"]
 
 
 def _load():

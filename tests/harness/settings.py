@@ -2,15 +2,9 @@
 """Changes the configuration of running nodes."""
 
 import json
-import os
-
-import pytest
 
 from harness.cluster import nested, to_yaml
 from harness.command import cli_json
-
-SOAK = bool(os.environ.get("STRONGROOM_SOAK"))
-soak_only = pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK runs it")
 
 
 def configure(node, settings):

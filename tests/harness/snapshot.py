@@ -6,7 +6,7 @@ import random
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import Cluster
+from harness.cluster import WAIT_TIMEOUT_S, Cluster
 
 VALUE_BYTES = 300_000
 # Enough to exceed the roughly 16 MiB that the leader keeps in memory for lagging followers.
@@ -40,4 +40,4 @@ def fill(cluster, first=0):
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(first, first + VALUES):
             stub.Put(rpc_pb2.PutRequest(key=f"large/{i:04}".encode(), value=value_of(i)),
-                     timeout=20)
+                     timeout=WAIT_TIMEOUT_S)

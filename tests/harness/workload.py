@@ -15,7 +15,7 @@ import time
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 
 class Register:
@@ -120,7 +120,7 @@ class Workload:
         """Starts a read, and returns a function that waits for it and checks the result."""
         register = random.choice([r for r in self.registers if r.acknowledged > 0])
         acknowledged = register.acknowledged
-        future = stub.Range.future(rpc_pb2.RangeRequest(key=register.key), timeout=20)
+        future = stub.Range.future(rpc_pb2.RangeRequest(key=register.key), timeout=WAIT_TIMEOUT_S)
 
         def check():
             try:
@@ -142,7 +142,7 @@ class Workload:
         """Checks the final state through one node: no acknowledged write is lost, and no unexpected key exists."""
         with node.channel() as channel:
             response = rpc_pb2_grpc.KVStub(channel).Range(
-                rpc_pb2.RangeRequest(key=b"w", range_end=b"x"), timeout=30)
+                rpc_pb2.RangeRequest(key=b"w", range_end=b"x"), timeout=WAIT_TIMEOUT_S)
         values = {kv.key: int(kv.value) for kv in response.kvs}
         for register in self.registers:
             value = values.pop(register.key, 0)

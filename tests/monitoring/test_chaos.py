@@ -5,7 +5,6 @@ Each fault must raise its alerts. No alert may fire before its fault, long after
 """
 
 import contextlib
-import os
 import time
 
 import pytest
@@ -18,9 +17,10 @@ from harness.consistency import lose_entries
 from harness.encryption.authority import in_days
 from harness.faults import disk
 from harness.faults import inject as faults
+from harness.soak import soak_only
 from monitoring.watching import Prometheus, light_load, repeating
 
-pytestmark = [pytest.mark.skipif(not os.environ.get("STRONGROOM_SOAK"), reason="only in a soak"),
+pytestmark = [soak_only,
               pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))]
 
 # Each fault is a generator that injects it, yields, and removes it.
@@ -54,7 +54,7 @@ def guessed(there, node):
         there.cluster.etcdctl(*words.split(), nodes=[node])
     for _ in range(25):
         there.cluster.etcdctl("--user", "unknown:guess", "get", "k", nodes=[node], check=False)
-    there.cluster.etcdctl("--user", "root:sesame-opens", "--dial-timeout=30s", "auth", "disable", nodes=[node])
+    there.cluster.etcdctl("--user", "root:sesame-opens", "auth", "disable", nodes=[node])
     yield
 
 
@@ -129,7 +129,6 @@ WINDOWS_S = {"FailedLogins": 300, "SlowSyncs/n3": 120}
 @pytest.fixture
 def there(tmp_path):
     made = BackupCluster(tmp_path, full_interval="1d", incremental_interval="5s", claim_timeout="10s")
-    made.cluster.election_timeout_ms = 1000
     made.cluster.storage = {"log_segment_bytes": disk.MIB, "disk_reserve_bytes": 20 * disk.MIB}
     with contextlib.ExitStack() as stack:
         for node in made.nodes:
@@ -142,7 +141,7 @@ def there(tmp_path):
         for node in made.nodes:
             stack.callback(node.disk.thaw)
         made.cluster.start()
-        wait_for(lambda: any(each["test_passed"] for each in made.list()), "a tested full backup", timeout=120)
+        wait_for(lambda: any(each["test_passed"] for each in made.list()), "a tested full backup")
         yield made
 
 

@@ -4,7 +4,6 @@
 import json
 import os
 import pathlib
-import shutil
 import subprocess
 import time
 
@@ -13,6 +12,7 @@ import pytest
 from harness.alerts import ALERTS, promtool
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import ROOT, Pki
+from harness.environment import USER, user_program
 from monitoring.sketch import sketch
 from monitoring.watching import Prometheus, light_load
 
@@ -50,8 +50,8 @@ def test_the_mixin_has_rules_and_dashboard(tmp_path):
 def test_the_dashboard_fits_the_schemas_of_grafana():
     def go(*words, text=""):
         return subprocess.run(["go", *words], cwd=ROOT / "tests/monitoring/grafana", input=text, text=True,
-                              capture_output=True)
-    if shutil.which("go") is None or go("mod", "download").returncode != 0:
+                              capture_output=True, env=USER)
+    if user_program("go") is None or go("mod", "download").returncode != 0:
         pytest.skip("Grafana's SDK needs Go and its modules")
     text = json.dumps(DASHBOARD)
     checked = go("run", ".", text=text)

@@ -12,7 +12,7 @@ import urllib.request
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import ROOT, free_port, wait_for
+from harness.cluster import ATTEMPT_TIMEOUT_S, ROOT, WAIT_TIMEOUT_S, free_port, wait_for
 
 
 class Prometheus(contextlib.AbstractContextManager):
@@ -36,7 +36,7 @@ class Prometheus(contextlib.AbstractContextManager):
 
     def get(self, path, **arguments):
         url = f"http://{self.address}/api/v1/{path}?{urllib.parse.urlencode(arguments)}"
-        with urllib.request.urlopen(url, timeout=60) as response:
+        with urllib.request.urlopen(url, timeout=WAIT_TIMEOUT_S) as response:
             return json.load(response)["data"]
 
     def query(self, expression):
@@ -75,6 +75,6 @@ def light_load(node):
 
         def put():
             with contextlib.suppress(grpc.RpcError):
-                stub.Put(rpc_pb2.PutRequest(key=b"load/%d" % (next(numbers) % 100), value=b"x"), timeout=2)
+                stub.Put(rpc_pb2.PutRequest(key=b"load/%d" % (next(numbers) % 100), value=b"x"), timeout=ATTEMPT_TIMEOUT_S)
         with repeating(put, 0.05):
             yield

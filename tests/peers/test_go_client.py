@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 
+from harness.cluster import LONG_TIMEOUT_S
 from harness.go import program
 
 
@@ -14,5 +15,5 @@ def test_go_client(shared, check):
     result = subprocess.run(
         [program("client"), "-endpoints", shared.nodes[0].endpoint, "-ca", pki.path("ca.crt"),
          "-cert", pki.path("app.crt"), "-key", pki.path("app.key"), check],
-        capture_output=True, text=True, timeout=300, check=False)
+        capture_output=True, text=True, timeout=LONG_TIMEOUT_S, check=False)
     assert (result.stdout, result.returncode) == ("ok\n", 0), result.stderr

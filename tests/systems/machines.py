@@ -5,7 +5,8 @@ import signal
 import subprocess
 from pathlib import Path
 
-from harness.cluster import ROOT, wait_for
+from harness.cluster import LONG_TIMEOUT_S, ROOT, wait_for
+from harness.environment import USER
 
 NAMES = ["operator", "n1", "n2", "n3", "n4", "n5"]
 
@@ -27,11 +28,11 @@ trap 'find "$own" -depth -type d -delete' EXIT
 """
 
 
-def sh(script, prefix=(), cwd=ROOT):
-    """Its output and errors. It must succeed."""
+def sh(script, prefix=(), cwd=ROOT, env=None):
+    """Its output and errors. It must succeed. A script that downloads packages needs env=USER."""
     result = subprocess.run([*prefix, "bash", "-euo", "pipefail", "-c", script], cwd=cwd, text=True,
                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                            timeout=1200, check=False)
+                            timeout=2 * LONG_TIMEOUT_S, check=False, env=env)
     assert result.returncode == 0, f"{script}\n{result.stdout[-4000:]}"
     return result.stdout
 
@@ -81,7 +82,7 @@ class Site:
     def __init__(self, directory, suite, cleanup):
         number = {"bookworm": 12, "trixie": 13}[suite]
         self.dir, self.suite, self.bridge, self.net = directory, suite, f"sr{number}", f"198.18.{number}"
-        self.fresh = sh(f"deploy/packages/root {suite}").split()[-1]
+        self.fresh = sh(f"deploy/packages/root {suite}", env=USER).split()[-1]
         self.image = Path(self.fresh + ".ssh")
         if not self.image.exists():
             self.make_image()

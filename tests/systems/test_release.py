@@ -10,6 +10,7 @@ import time
 import pytest
 
 from harness.cluster import ROOT
+from harness.environment import USER
 from harness.runbook import blocks_of
 from systems.machines import sh
 
@@ -37,7 +38,7 @@ class System:
 
 
 def debian(suite, directory, cpu="x86_64"):
-    sh(f'cp -a "$(deploy/packages/root {suite} | tail -n 1)/." {directory}')
+    sh(f'cp -a "$(deploy/packages/root {suite} | tail -n 1)/." {directory}', env=USER)
     return System(directory, cpu)
 
 
@@ -143,4 +144,4 @@ def test_a_second_build_gives_the_same_tarball():
     roots = os.environ.get("STRONGROOM_ROOTS", "/var/cache/strongroom-roots")
     sh(f"""export CCACHE_DISABLE=1; deploy/packages/build bookworm
            deploy/packages/enter bookworm 'deploy/packages/tarball x86_64-linux-gnu {name}'
-           cmp dist/{name}.tar.gz {roots}/bookworm.build/build/{name}.tar.gz""")
+           cmp dist/{name}.tar.gz {roots}/bookworm.build/build/{name}.tar.gz""", env=USER)

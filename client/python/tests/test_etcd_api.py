@@ -121,6 +121,7 @@ def descriptors():
     return len(os.listdir("/proc/self/fd"))
 
 async def forget():
+    asyncio.get_running_loop().slow_callback_duration = float("inf")  # or -X dev logs each delay of 100 ms
     await strongroom.AsyncClient().get("k")
     while descriptors() > before + 3:  # those of the event loop
         await asyncio.sleep(0.01)

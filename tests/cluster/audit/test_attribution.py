@@ -24,16 +24,11 @@ def cluster(tmp_path_factory):
     """One node. The client root is an administrator; app has the role care, and siem the role audit."""
     made = Cluster(tmp_path_factory.mktemp("attribution"), 1)
     try:
-        made.nodes[0].administrators, made.nodes[0].grace_period_ms = ["root", "app"], None
-        audited.configure(made.nodes)
-        start_with_subjects(made)
-        audited.wait_on(made)
-        made.nodes[0].stop()
-        made.nodes[0].administrators = ["root"]
-        made.nodes[0].write_config()
-        made.start()
+        made.nodes[0].administrators, made.nodes[0].grace_period_ms = ["root"], None
         for name in ("root", "siem"):
             made.pki.client(name)
+        audited.configure(made.nodes)
+        start_with_subjects(made)
         for line in ("role add root", "role add care", "role add audit", "user add root --no-password",
                      "user add app --no-password", "user add siem --no-password", "user grant-role root root",
                      "user grant-role app care", "user grant-role siem audit",

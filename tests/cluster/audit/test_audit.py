@@ -13,7 +13,7 @@ import grpc
 import pytest
 
 from harness import messages as m
-from harness.audit.cluster import configure, search, status, verify, wait_on
+from harness.audit.cluster import configure, search, status, verify
 from harness.audit.report import Report
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import Command, cli_json
@@ -26,7 +26,6 @@ def audited(tmp_path_factory):
     configure(cluster.nodes)
     try:
         cluster.start()
-        wait_on(cluster)
         yield cluster
     finally:
         cluster.close()
@@ -262,7 +261,6 @@ def test_a_node_reports_the_entry_that_was_edited_on_its_disk(one_node):
     node, = one_node.nodes
     configure([node])
     one_node.start()
-    wait_on(one_node)
     one_node.put("person/1", "x")
     number = search(one_node, "--key", "person/1")[0]["entry"]
     row = b"\x08\0" + number.to_bytes(8, "big")  # the LMDB key's size, and the key
@@ -287,7 +285,6 @@ def test_the_report_lists_denied_key_and_policy_changes(tmp_path):
         cluster.nodes[0].administrators = ["app"]
         configure(cluster.nodes)
         cluster.start()
-        wait_on(cluster)
         cluster.pki.client("outsider")
         for method in "Encryption/Rewrap", "Encryption/Rotate", "Audit/ApplyPolicy":
             with cluster.channel(cluster.nodes[0].client_port, "outsider") as channel, \

@@ -7,7 +7,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import metric
-from harness.audit.cluster import configure, search, status, verify, wait_on
+from harness.audit.cluster import configure, search, status, verify
 from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import Command
@@ -28,7 +28,6 @@ def deployment(tmp_path):
     configure(site.nodes, budget_bytes=BUDGET)
     try:
         site.cluster.start()
-        wait_on(site.cluster)
         site.cluster.put(FIRST, "x")
         yield site
     finally:

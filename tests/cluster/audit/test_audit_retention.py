@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the audit log survives crashes, membership changes, recovery, and restore."""
 
-import os
 import re
 import time
 
@@ -9,12 +8,13 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.audit.cluster import Chaos, configure, search, status, verify, wait_on
+from harness.audit.cluster import Chaos, configure, search, status, verify
 from harness.backup.recover import RecoverySource, add, move, recover
 from harness.backup.restore import BackedUpCluster
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import Command
 from harness.runbook import Runbook
+from harness.soak import SOAK
 
 
 @pytest.fixture
@@ -23,7 +23,6 @@ def deployment(tmp_path):
     configure(backed_up.nodes)
     try:
         backed_up.cluster.start()
-        wait_on(backed_up.cluster)
         yield backed_up
     finally:
         backed_up.cluster.close()
@@ -45,7 +44,7 @@ def export_and_wait_anchored(deployment, name):
 
 def test_the_audit_log_survives_faults_and_a_restore(deployment, record_property):
     cluster, sr = deployment.cluster, Command(deployment.cluster)
-    chaos = Chaos(cluster, 40 if os.environ.get("STRONGROOM_SOAK") else 2)
+    chaos = Chaos(cluster, 40 if SOAK else 2)
     for node in cluster.nodes:
         figures = chaos.check(cluster, node)
     record_property("figures", figures)
@@ -94,7 +93,7 @@ def test_the_audit_log_survives_quorum_loss_and_new_members(deployment):
     second.kill()
     with survivor.channel() as channel:
         read = rpc_pb2_grpc.KVStub(channel).Range
-        read(rpc_pb2.RangeRequest(key=b"other", serializable=True), timeout=20)
+        read(rpc_pb2.RangeRequest(key=b"other", serializable=True), timeout=WAIT_TIMEOUT_S)
         with pytest.raises(grpc.RpcError):
             read(rpc_pb2.RangeRequest(key=b"person/1", serializable=True), timeout=1)
     survivor.kill()

@@ -3,7 +3,7 @@
 
 import pytest
 
-from harness.audit.cluster import configure, search, wait_on
+from harness.audit.cluster import configure, search
 from harness.audit.expected import faults_of
 from harness.cluster import WAIT_TIMEOUT_S, Cluster
 from harness.linearizability.history import FAILED, PUT, UNKNOWN, Op
@@ -17,7 +17,6 @@ def run(tmp_path_factory):
     configure(cluster.nodes)
     try:
         cluster.start()
-        wait_on(cluster)
         with RecordedLoad(cluster, "person", clients=4, call_timeout_s=WAIT_TIMEOUT_S) as load:
             load.wait_writes(300)
         return load.history.ops, search(cluster, "--prefix", "person/")

@@ -250,7 +250,6 @@ def test_unconfigured_features_need_attention(one_node):
 def test_a_long_table_is_reported_as_truncated(one_node):
     audited.configure(one_node.nodes)
     one_node.start()
-    audited.wait_on(one_node)
     request = messages.PutRequest(key=b"person/1")
     with one_node.nodes[0].channel() as channel:
         put = erasing.method(channel, "/etcdserverpb.KV/Put", request)

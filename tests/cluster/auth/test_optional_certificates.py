@@ -32,8 +32,8 @@ def node(tmp_path_factory):
     cluster.caller = "root"
     try:
         configure(cluster.nodes[0], SETTINGS)
-        cluster.nodes[0].start()
-        wait_for(lambda: cluster.etcdctl("role", "add", "care", check=False).returncode == 0, "authentication")
+        cluster.start()
+        cluster.etcdctl("role", "add", "care")
         cluster.etcdctl("role", "grant-permission", "care", "--prefix", "readwrite", "care/")
         cluster.etcdctl("user", "add", "nurse:secret")
         cluster.etcdctl("user", "grant-role", "nurse", "care")
@@ -96,7 +96,7 @@ def test_the_only_page_is_the_version(node):
 def test_a_password_gives_the_permissions_of_its_user(node):
     def etcdctl(*words, user="nurse:secret"):
         done = subprocess.run(["etcdctl", "--endpoints", node.endpoint, "--cacert", node.cluster.pki.path("ca.crt"),
-                               "--command-timeout=60s", "--dial-timeout=60s", "--user", user, *words],
+                               f"--command-timeout={WAIT_TIMEOUT_S}s", f"--dial-timeout={WAIT_TIMEOUT_S}s", "--user", user, *words],
                               capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
         return done.stdout + done.stderr
 
@@ -120,7 +120,6 @@ def test_an_administrator_cannot_confirm_the_erasure_request_of_a_password_user(
         return node.cluster.strongroom(*line.split(), client="root", check=False)
 
     assert as_root("role grant-permission care erase person/ --prefix").returncode == 0
-    wait_for(lambda: "person/*/" in as_root("erase --status").stdout, "the pattern")
     with channel(node) as client:
         client.unary_unary("/strongroom.v1.Erasure/Erase")(field(1, "person/1/") + field(2, "article 17"),
                                                            timeout=WAIT_TIMEOUT_S, metadata=[("token", login(web(node)))])

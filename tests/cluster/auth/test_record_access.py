@@ -16,7 +16,7 @@ import grpc
 import pytest
 
 from harness import messages as m
-from harness.audit.cluster import configure, search, status, verify, wait_on
+from harness.audit.cluster import configure, search, status, verify
 from harness.auth.methods import METHODS
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import Command
@@ -110,7 +110,6 @@ def with_auth(tmp_path_factory):
         cluster.nodes[0].administrators = ["app", "ops"]
         configure(cluster.nodes)
         cluster.start()
-        wait_on(cluster)
         for words in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
                       "user grant-role app root", "role add export", "user grant-role app export",
                       "user add ops --no-password", "role add ops", "user grant-role ops ops",
@@ -190,7 +189,6 @@ def test_a_new_cluster_records_the_account_and_what_was_deleted(deployment, name
     [node] = cluster.nodes
     configure([node])
     start_with_subjects(cluster)
-    wait_on(cluster)
     cluster.put("person/1/a", "x")
     revision = deployment.wait_backed_up()
     if name == "import":
@@ -205,7 +203,6 @@ def test_a_new_cluster_records_the_account_and_what_was_deleted(deployment, name
     cluster.strongroom(*(word.format(path=deployment.path, revision=revision) for word in words), *source,
                        "--config", node.config_path)
     deployment.start()
-    wait_for(lambda: status(cluster)["policy"]["enabled"] and status(cluster)["log"], "auditing to start")
 
     entries = [entry for entry in search(cluster, "--key", "person/1/a") if entry["operation"] in expected]
     assert [entry["operation"] for entry in entries] == expected

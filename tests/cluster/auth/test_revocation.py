@@ -18,8 +18,9 @@ from harness.cluster import WAIT_TIMEOUT_S, Pki, wait_for
 from harness.command import cli_json
 from harness.faults import inject as faults
 from harness.runbook import Runbook
-from harness.settings import configure, reload, soak_only
+from harness.settings import configure, reload
 from harness.snapshot import lagging  # noqa: F401
+from harness.soak import soak_only
 
 
 def with_lists(node, expired="reject"):
@@ -144,7 +145,6 @@ def test_rejected_files_never_take_effect(node):
     settings = {**with_lists(node), "audit.enabled": True}
     configure(node, settings)
     cluster.start()
-    audited.wait_on(cluster)
     older = pki.read("ca.crl")
     revoke(node, "lost")
     fingerprint = x509.load_pem_x509_crl(pki.read("ca.crl")).fingerprint(SHA256()).hex()

@@ -26,7 +26,6 @@ def cluster(tmp_path_factory):
         cluster.nodes[0].administrators = ["app", OPERATOR]
         audited.configure(cluster.nodes)
         cluster.start()
-        audited.wait_on(cluster)
         yield cluster
 
 

@@ -4,7 +4,7 @@
 import concurrent.futures
 import contextlib
 import subprocess
-import time
+import threading
 
 import etcd3
 import grpc
@@ -17,11 +17,13 @@ from harness.search import found_in
 
 READER = ("--user", "reader:rrr")
 WRITER = ("--user", "writer:www")
+FAILED_LOGIN = "etcdserver: authentication failed, invalid user ID or password"
 
 
 @pytest.fixture(scope="module")
 def with_auth(tmp_path_factory):
-    cluster = Cluster(tmp_path_factory.mktemp("auth"), 3)
+    # A login that times out stays in the queue of password checks, and would delay the logins of the next test.
+    cluster = Cluster(tmp_path_factory.mktemp("auth"), 3, client={"request_timeout": f"{WAIT_TIMEOUT_S}s"})
     try:
         cluster.start()
         setup_users(cluster)
@@ -189,22 +191,24 @@ def test_a_flood_of_logins_does_not_stop_others(with_auth):
     node = with_auth.nodes[0]
     token = token_of(with_auth, node, "writer", "www")
     stub = etcdrpc.AuthStub(with_auth.channel(node.client_port))
-    until = time.monotonic() + 3
+    stopping, errors = threading.Event(), []
 
     def guess(number):
-        errors = set()
-        while time.monotonic() < until:
-            request = etcdrpc.AuthenticateRequest(name=f"unknown{number}", password="guess")
-            errors.add(stub.Authenticate.future(request, timeout=WAIT_TIMEOUT_S).exception().details())
-        return errors
+        request = etcdrpc.AuthenticateRequest(name=f"unknown{number}", password="guess")
+        while not stopping.is_set():
+            errors.append(stub.Authenticate.future(request, timeout=WAIT_TIMEOUT_S).exception().details())
 
     with concurrent.futures.ThreadPoolExecutor(64) as pool:
         guesses = [pool.submit(guess, number) for number in range(64)]
-        reads = 0
-        while time.monotonic() < until:
-            get(with_auth, node, token, b"care/a")
-            reads += 1
-        errors = set().union(*(guess.result() for guess in guesses))
-    assert errors <= {"etcdserver: authentication failed, invalid user ID or password",
-                      "strongroom: too many pending password checks: try again", "etcdserver: request timed out"}
-    assert reads > 10
+        try:
+            wait_for(lambda: errors, "the first login to fail")
+            before = errors.count(FAILED_LOGIN)
+            for _ in range(10):
+                get(with_auth, node, token, b"care/a")
+            checked = errors.count(FAILED_LOGIN) - before
+        finally:
+            stopping.set()
+        for each in guesses:
+            each.result()
+    assert set(errors) <= {FAILED_LOGIN, "strongroom: too many pending password checks: try again"}
+    assert checked < 10 * 32  # a read that waited for the queued logins would follow about 64 checks

@@ -29,7 +29,7 @@ def kill_the_uploader(backups, made):
     None if it completed before the kill."""
     ids = {backups.member(node): node for node in backups.cluster.nodes}
     claim = wait_for(lambda: ((status := backups.status()["full"]).get("claimed_by") or len(backups.list()) > made) and status,
-                     "a node to claim the backup", timeout=120)
+                     "a node to claim the backup")
     if not claim.get("claimed_by"):
         return None
     node, sequence = ids[claim["claimed_by"]], claim["claimed_sequence"]
@@ -134,7 +134,7 @@ def test_backup_create_works_through_any_node(backup_cluster):
     backups.wait_full_backups(1)
     for node in cluster.nodes:  # any node accepts the request, including the leader
         made = len(backups.list())
-        output = cluster.strongroom("backup", "create", "--wait-timeout", "120", nodes=[node]).stdout
+        output = cluster.strongroom("backup", "create", nodes=[node]).stdout
         found = backups.list()
         assert len(found) == made + 1
         assert output == f"far: full backup {found[-1]['sequence']}, " \

@@ -13,7 +13,7 @@ from harness.audit import cluster as audited
 from harness.backup.recover import RecoverySource, move, recover
 from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
-from harness.erasure.cluster import PATTERN, erase, method, put, records, status, wait_complete
+from harness.erasure.cluster import PATTERN, erase, method, put, records, wait_complete
 from harness.erasure.investigator import Investigator
 from harness.failover import EXIT_SUPERSEDED, REVISION_BUMP, lose, promote, step
 
@@ -49,8 +49,6 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
         node.subjects = [PATTERN]
     audited.configure(cluster.nodes, budget_bytes=512 * 1024)
     cluster.start()
-    wait_for(lambda: status(n1).state.patterns, "the pattern")
-    audited.wait_on(cluster)
     for number in (1, 2):
         put(n1, b"person/%d/notes" % number, b"notes of %d" % number)
     move_audit_entries(deployment)

@@ -12,4 +12,4 @@ def test_the_only_configured_follower_makes_the_backup(cluster, tmp_path):
     node.write_config()
     node.start()
     cluster.wait_ready()
-    assert "far: full backup" in cluster.strongroom("backup", "create", "--timeout=40").stdout
+    assert "far: full backup" in cluster.strongroom("backup", "create").stdout

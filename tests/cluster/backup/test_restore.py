@@ -34,7 +34,7 @@ def read_at(node, revision):
     """Returns the error of a read at this revision."""
     with node.channel() as channel, pytest.raises(grpc.RpcError) as rejected:
         rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=20)
+            rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=WAIT_TIMEOUT_S)
     return rejected.value.details()
 
 
@@ -78,7 +78,7 @@ def test_a_cluster_is_restored_from_its_backups(backed_up):
     after = everything(node)
     assert after == (revision + BUMP, before[1])
     with node.channel() as channel:
-        assert rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=20).kvs
+        assert rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=WAIT_TIMEOUT_S).kvs
     assert "has been compacted" in read_at(node, revision + 1)
     cluster.put("after", "1")
     assert everything(node)[0] == revision + BUMP + 1
@@ -183,11 +183,10 @@ def test_an_interrupted_restore_resumes(backed_up):
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(40):
             stub.Put(rpc_pb2.PutRequest(key=f"large/{i}".encode(), value=os.urandom(1000000)),
-                     timeout=60)
+                     timeout=WAIT_TIMEOUT_S)
     revision = backed_up.wait_backed_up()
     cluster.strongroom("backup", "create")
-    wait_for(lambda: len(list(backed_up.target.glob("*/full/*.srm"))) >= 2, "a large full backup",
-             timeout=120)
+    wait_for(lambda: len(list(backed_up.target.glob("*/full/*.srm"))) >= 2, "a large full backup")
     wait_equal(cluster.nodes)
     before = everything(node)
     backed_up.end()

@@ -8,8 +8,8 @@ import subprocess
 import pytest
 
 from harness.audit.report import Report, wait_report
-from harness.backup.local import DAY_MS, BackupCluster
-from harness.cluster import ROOT, STRONGROOM, wait_for
+from harness.backup.local import BackupCluster
+from harness.cluster import LONG_TIMEOUT_S, ROOT, STRONGROOM, wait_for
 from harness.command import findings
 
 
@@ -33,7 +33,7 @@ class RestoreTestCluster(BackupCluster):
     def run_test(self, *words, code=0):
         done = subprocess.run([STRONGROOM, "backup", "test", "--from", f"file://{self.target}",
                                "--recovery-key", self.private, "--work", self.work, *words],
-                              capture_output=True, text=True, timeout=120, check=False)
+                              capture_output=True, text=True, timeout=LONG_TIMEOUT_S, check=False)
         assert done.returncode == code, done.stdout + done.stderr
         assert not list(self.work.iterdir())  # nothing is left behind
         return done
@@ -41,7 +41,7 @@ class RestoreTestCluster(BackupCluster):
     def wait_tested(self):
         """Waits until the newest full backup has been tested, and returns it."""
         return wait_for(lambda: (found := self.list()) and found[-1]["tested_ms"] and found[-1],
-                        "a restore test of the newest full backup", timeout=120)
+                        "a restore test of the newest full backup")
 
     def target_status(self, node):
         return json.loads(self.page(node, "status"))["backup"]["targets"][0]
@@ -140,8 +140,7 @@ def test_a_flipped_bit_is_detected_and_reported(make_cluster):
     report.expect("restores", "attention", f"The last restore test at far failed: {bad['test_failure']}")
     report.expect("restores", "attention", "No restore test at far has passed")
     cluster.strongroom("backup", "create")
-    good = wait_for(lambda: (found := backups.list()[-1])["test_passed"] and found, "a successful restore test",
-                    timeout=120)
+    good = wait_for(lambda: (found := backups.list()[-1])["test_passed"] and found, "a successful restore test")
     assert good["sequence"] > bad["sequence"]
     wait_for(lambda: Report(cluster).sections["restores"]["result"] == "ok", "the report to clear the failure")
 
@@ -201,7 +200,7 @@ def test_backup_test_needs_only_the_recovery_key(make_cluster):
     failed = backups.run_test(code=1)
     assert "BACKUP CANNOT BE RESTORED: edited" in failed.stderr
     bad = wait_for(lambda: not (found := backups.list()[-1])["test_passed"] and found,
-                   "the cluster to import the failure", timeout=120)
+                   "the cluster to import the failure")
     assert "edited" in bad["test_failure"]
 
 

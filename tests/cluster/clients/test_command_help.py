@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the installed man pages and shell completion with the real man, bash, zsh, and fish."""
 
+import functools
 import os
 import re
 import subprocess
@@ -17,10 +18,14 @@ def output(*argv, **options):
     return result.stdout
 
 
+@functools.cache
+def help_of(*words):
+    return output(STRONGROOM, *words, "--help")
+
+
 def children(*words):
     """Returns the commands that the help of a group lists."""
-    sections = re.findall(r"^(?:Records|Security|Operations|Tools|Commands):\n((?:  .*\n)+)",
-                          output(STRONGROOM, *words, "--help"), re.M)
+    sections = re.findall(r"^(?:Records|Security|Operations|Tools|Commands):\n((?:  .*\n)+)", help_of(*words), re.M)
     return re.findall(r"^  ([a-z-]+)", "".join(sections), re.M)
 
 
@@ -54,9 +59,8 @@ def test_a_man_page_has_all_of_the_help(prefix):
     for words in commands():
         name = "-".join(["strongroom", *words])
         assert (prefix / f"share/man/man1/{name}.1").exists()
-        if "STRONGROOM_SOAK" in os.environ or words in ([], ["txn"], ["lock"], ["backup", "restore"], ["profile"]):
-            page = output("man", "--warnings", "-M", prefix / "share/man", name, env=env)
-            assert letters(output(STRONGROOM, *words, "--help")) in letters(page), page
+        page = output("man", "--warnings", "-M", prefix / "share/man", name, env=env)
+        assert letters(help_of(*words)) in letters(page), page
 
 
 def test_each_option_is_completed():

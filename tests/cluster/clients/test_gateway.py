@@ -13,7 +13,7 @@ import time
 import pytest
 
 from harness.auth.methods import SERVED
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 
 def b64(data):
@@ -28,7 +28,7 @@ def connection(shared):
 
 
 def connect(cluster, alpn=("http/1.1",), node=0):
-    return http.client.HTTPSConnection("127.0.0.1", cluster.nodes[node].client_port, timeout=30,
+    return http.client.HTTPSConnection("127.0.0.1", cluster.nodes[node].client_port, timeout=WAIT_TIMEOUT_S,
                                        context=cluster.tls_context(alpn=alpn))
 
 
@@ -148,7 +148,6 @@ def test_pages(connection):
 
 def test_a_learner_is_not_ready(one_node):
     one_node.start()
-    one_node.wait_caught_up()
     learner = one_node.new_node("n2", "b")
     one_node.etcdctl("member", "add", "n2", "--learner", f"--peer-urls=https://{learner.peer_address}",
                      nodes=one_node.nodes[:1])
@@ -190,7 +189,7 @@ def curl(cluster, *arguments, **options):
     pki = cluster.pki
     return subprocess.run(
         ["curl", "-sS", "--cacert", pki.path("ca.crt"), "--cert", pki.path("app.crt"), "--key",
-         pki.path("app.key"), *arguments], capture_output=True, text=True, timeout=60, **options)
+         pki.path("app.key"), *arguments], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, **options)
 
 
 @pytest.mark.parametrize("version, negotiated", [("1.0", "1.1"), ("1.1", "1.1"), ("2", "2")])
@@ -220,7 +219,7 @@ def test_pipelined_requests(shared):
                body)
     with context.wrap_socket(socket.create_connection(
             ("127.0.0.1", shared.nodes[0].client_port)), server_hostname="127.0.0.1") as client:
-        client.settimeout(30)
+        client.settimeout(WAIT_TIMEOUT_S)
         client.sendall(request * 3 + request[:60])
         time.sleep(0.05)
         client.sendall(request[60:-5])
@@ -240,7 +239,7 @@ class Stream:
         body = "".join(json.dumps(message) for message in messages).encode()
         context = cluster.tls_context(alpn=())
         self.socket = context.wrap_socket(
-            socket.create_connection(("127.0.0.1", cluster.nodes[0].client_port), timeout=30),
+            socket.create_connection(("127.0.0.1", cluster.nodes[0].client_port), timeout=WAIT_TIMEOUT_S),
             server_hostname="127.0.0.1")
         self.socket.sendall(b"POST %s HTTP/1.1\r\nContent-Length: %d\r\n\r\n" %
                             (path.encode(), len(body)) + body)

@@ -12,14 +12,14 @@ import urllib.request
 
 import pytest
 
-from harness.cluster import BUILD, WAIT_TIMEOUT_S
+from harness.cluster import BUILD, LONG_TIMEOUT_S
 from harness.etcd import Etcd
 
 PROGRAMS = pathlib.Path(os.environ.get("STRONGROOM_LIBRARY_BUILD", BUILD)) / "tests" / "library"
 
 
 def run(name, environment):
-    done = subprocess.run([PROGRAMS / f"api_{name}"], env=environment, timeout=4 * WAIT_TIMEOUT_S,
+    done = subprocess.run([PROGRAMS / f"api_{name}"], env=environment, timeout=LONG_TIMEOUT_S,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace")
     print(done.stdout)
     assert done.returncode == 0, done.stdout

@@ -26,7 +26,8 @@ from harness.faults.chaos import one_fault  # noqa: F401
 from harness.faults.chaos import seed_of_run  # noqa: F401
 from harness.faults.chaos import shuffled_forever  # noqa: F401
 from harness.library import python
-from harness.library.client import PROGRAMS, REPEATABLE, SOAK, percentile, soak_only
+from harness.library.client import PROGRAMS, REPEATABLE, percentile
+from harness.soak import SOAK, seed_of_run, soak_only
 
 SECONDS = 60 * float(os.environ.get("STRONGROOM_CHAOS_MINUTES") or (5 if SOAK else 0.1))
 PAUSE_MS = 50 if SOAK else 150  # average pause between the writes of one client

@@ -12,8 +12,9 @@ import pytest
 
 from harness.auth.users import ROOT, setup_users
 from harness.cluster import Cluster, Pki, free_port, to_yaml, wait_for
-from harness.library.client import FAIL_FAST, PREFIX, SOAK, connect, identity
+from harness.library.client import FAIL_FAST, PREFIX, connect, identity
 from harness.library.relay import Relay
+from harness.soak import SOAK
 
 
 @pytest.fixture(scope="module")
@@ -57,7 +58,6 @@ def test_a_quiet_watch_causes_few_probes(single, client):
 
 def test_a_client_behind_a_load_balancer_leaves_a_node_without_a_leader(cluster):
     lone, *others = cluster.nodes
-    cluster.wait_caught_up()
     lone.kill()
     # Restart the node with no working peer link in either direction.
     lone.address_overrides = [{"name": other.name, "peer_address": f"127.0.0.1:{free_port()}"} for other in others]

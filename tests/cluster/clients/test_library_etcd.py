@@ -2,7 +2,6 @@
 """Tests libstrongroom against other servers: a real etcd, and servers that send malformed responses."""
 
 import concurrent.futures
-import os
 import random
 import subprocess
 
@@ -11,8 +10,9 @@ import pytest
 
 from harness.cluster import Pki, free_port, wait_for
 from harness.etcd import Etcd
-from harness.library.client import PREFIX, REPEATABLE, SOAK, TRY, Client, identity, soak_only
+from harness.library.client import PREFIX, REPEATABLE, TRY, Client, identity
 from harness.library.relay import Relay
+from harness.soak import SOAK, soak_only
 
 
 @pytest.fixture(scope="module")
@@ -102,7 +102,7 @@ def test_our_locks_and_those_of_etcdctl_exclude_each_other(etcd, tmp_path):
     with Client(endpoints=url(etcd.port)) as client, output_path.open("w") as output:
         client.acquire("door", ttl=60)
         with subprocess.Popen(["etcdctl", "--endpoints", url(etcd.port), "lock", "door"],
-                              stdout=output, env={**os.environ, "ETCDCTL_API": "3"}) as other:
+                              stdout=output) as other:
             try:
                 wait_for(lambda: len(client.get("door/", flags=PREFIX).records) == 2, "etcdctl to create its lock key")
                 client.put("inside", fence=True)

@@ -12,9 +12,10 @@ from harness.faults import inject as faults
 from harness.faults.chaos import make_chaos_cluster  # noqa: F401
 from harness.faults.chaos import needs_network  # noqa: F401
 from harness.faults.network import Network
-from harness.library.client import PREFIX, SOAK, Repeating, connect, is_from, soak_only
+from harness.library.client import PREFIX, Repeating, connect, is_from
 from harness.library.faults import inject_fault, kill, part, pause
 from harness.members import etcdctl_add, restart
+from harness.soak import SOAK, soak_only
 
 
 @pytest.fixture(scope="module")
@@ -101,7 +102,6 @@ def test_no_call_fails_in_a_rolling_restart(shared):
 
 
 def test_the_client_follows_added_removed_and_drained_members(cluster):
-    cluster.wait_caught_up()
     first, *others = cluster.nodes
     with connect(cluster, [first], zone="d") as client:
         client.put("k")

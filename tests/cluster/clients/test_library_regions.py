@@ -48,8 +48,8 @@ def make_cluster(stack, directory, size):
 def start(cluster):
     for node in cluster.nodes:
         configure(node, SETTINGS)
-        node.start()
-    wait_for(lambda: admin(cluster, "role", "add", "care", check=False).returncode == 0, "authentication")
+    cluster.start()
+    admin(cluster, "role", "add", "care")
     cluster.etcdctl("user", "add", "nurse:secret", nodes=cluster.primary)
     admin(cluster, "role", "grant-permission", "care", "readwrite", "care/", "--prefix")
     admin(cluster, "user", "grant-role", "nurse", "care")

@@ -4,13 +4,15 @@
 import etcd3
 import pytest
 
+from harness.cluster import WAIT_TIMEOUT_S
+
 
 @pytest.fixture(scope="module")
 def client(shared):
     pki = shared.pki
     client = etcd3.client(host="127.0.0.1", port=shared.nodes[0].client_port,
                           ca_cert=pki.path("ca.crt"), cert_cert=pki.path("app.crt"),
-                          cert_key=pki.path("app.key"), timeout=10)
+                          cert_key=pki.path("app.key"), timeout=WAIT_TIMEOUT_S)
     yield client
     client.close()
 

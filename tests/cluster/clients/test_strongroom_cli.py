@@ -11,7 +11,7 @@ from concurrent import futures
 import grpc
 import pytest
 
-from harness.cluster import ROOT, Pki, free_port, wait_for
+from harness.cluster import ROOT, WAIT_TIMEOUT_S, Pki, free_port, wait_for
 from harness.command import Command
 from harness.faults import disk
 
@@ -188,11 +188,10 @@ def test_an_unknown_member_name_is_reported(shared):
 
 
 def test_drain(cluster):
-    cluster.wait_caught_up()
     leader = cluster.wait_leader()
     result = cluster.strongroom("member", "drain", leader.name)
     assert result.stdout == f"{leader.name} is draining\n"
-    assert leader.process.wait(timeout=60) == 0
+    assert leader.process.wait(timeout=WAIT_TIMEOUT_S) == 0
     leader.process = None
     assert "drain requested" in leader.log()
     assert cluster.wait_leader() is not leader
@@ -204,7 +203,6 @@ def test_drain(cluster):
 @pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))
 def test_rebuild_on_a_mount_point(cluster):
     """A mount point cannot be renamed, so its contents are moved aside instead."""
-    cluster.wait_caught_up()
     node = cluster.followers()[0]
     others = [other for other in cluster.nodes if other is not node]
     mounted = disk.Disk(node.dir / "disk")
@@ -242,7 +240,7 @@ def test_drain_applies_only_to_the_named_member(cluster):
             member_id >>= 7
         request += bytes([member_id])
         with pytest.raises(Exception, match="this is member"):
-            call(request, timeout=10)
+            call(request, timeout=WAIT_TIMEOUT_S)
     cluster.check_alive()
 
 
@@ -253,7 +251,6 @@ def test_a_failed_read_is_not_reported_as_an_unknown_outcome(shared, starting):
 
 def test_the_only_member_stops_without_a_warning(one_node):
     one_node.start()
-    one_node.wait_caught_up()
     assert one_node.nodes[0].stop() == 0
     assert "rule overridden" not in one_node.nodes[0].log()
 
@@ -269,7 +266,6 @@ def test_quickstart_avoids_the_ports_of_outgoing_connections(tmp_path):
 def test_a_node_that_has_joined_finds_its_cluster(cluster):
     sr = Command(cluster)
     bare = {f"STRONGROOM_{name}": None for name in ("ENDPOINTS", "CACERT", "CERT", "KEY")}
-    cluster.wait_caught_up()
     node = cluster.new_node("n4", "a", cluster.dir / "token")
     sr("member", "add", "n4", "--zone", "a", "--peer-address", node.peer_address, "--learner",
        "--token-file", cluster.dir / "token", "--node-config", cluster.nodes[0].config_path, **bare)

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from harness.admin import wait_blocked, wait_unready
-from harness.cluster import STRONGROOM, Cluster, Node, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, Node, wait_for
 
 
 @pytest.fixture
@@ -148,7 +148,6 @@ def test_a_member_that_joined_later_is_evidence_too(one_node):
     first = one_node.nodes[0]
     one_node.start()
     existing = cluster_id(first)
-    wait_for(lambda: one_node.members()["epoch"] > 0, "the membership")
     later = one_node.new_node("n2", "b", one_node.dir / "token")
     one_node.strongroom("member", "add", "n2", "--zone", "b", "--peer-address", later.peer_address,
                         "--token-file", one_node.dir / "token", "--force", nodes=[first])
@@ -179,7 +178,7 @@ def test_a_node_that_waits_can_be_sealed_and_unsealed(new):
     wait_unready(node, "missing")
     node.process.send_signal(signal.SIGUSR2)
     wait_for((node.data_dir / "unseal").exists, "the node to be sealed")
-    subprocess.run([STRONGROOM, "node", "unseal", "--config", node.config_path], check=True, timeout=60)
+    subprocess.run([STRONGROOM, "node", "unseal", "--config", node.config_path], check=True, timeout=WAIT_TIMEOUT_S)
     wait_unready(node, "missing")
     for other in new.nodes[1:]:
         other.start()

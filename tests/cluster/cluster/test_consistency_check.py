@@ -8,7 +8,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import metric
-from harness.cluster import Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import checks, lose_entries
 
 
@@ -31,7 +31,7 @@ def checked(tmp_path):
 def read(node):
     with node.channel() as channel:
         return rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=b"k", serializable=True), timeout=10)
+            rpc_pb2.RangeRequest(key=b"k", serializable=True), timeout=WAIT_TIMEOUT_S)
 
 
 def test_consistent_members_raise_no_alarm(checked):

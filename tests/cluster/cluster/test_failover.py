@@ -29,7 +29,7 @@ def test_a_killed_leader_is_replaced_before_the_election_timeout(tmp_path):
         for number in range(3):
             leader, followers = cluster.wait_leader(), cluster.followers()
             leader.kill()
-            cluster.etcdctl("put", "key", str(number), "--command-timeout=20s", nodes=followers[:1])
+            cluster.etcdctl("put", "key", str(number), nodes=followers[:1], timeout=20)  # a third of their election timeout
             assert cluster.get("key", nodes=followers[1:]) == str(number)
             assert all("election_timeout: 1m" in node.config_path.read_text() for node in followers)
             restart_with_long_timeout(cluster, leader)

@@ -4,7 +4,7 @@
 import pytest
 
 from harness.cluster import Cluster, wait_for
-from harness.members import add_learner, epoch, feature_level, set_level
+from harness.members import add_learner, feature_level, set_level
 
 
 @pytest.fixture
@@ -15,7 +15,6 @@ def mixed(tmp_path):
         set_level(node, 2)
     try:
         cluster.start()
-        wait_for(lambda: epoch(cluster) >= 1, "the membership")
         yield cluster
     finally:
         cluster.close()

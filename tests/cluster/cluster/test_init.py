@@ -12,7 +12,7 @@ from contextlib import closing
 
 import pytest
 
-from harness.cluster import STRONGROOM, STRONGROOMD, Cluster, Pki, free_port
+from harness.cluster import STRONGROOM, STRONGROOMD, WAIT_TIMEOUT_S, Cluster, Pki, free_port
 from harness.faults.inject import give_clocks, set_clock
 from harness.process import is_sanitized
 
@@ -88,7 +88,7 @@ def test_init_with_ipv6_and_backups_passes_the_check(tmp_path):
 def test_init_prompts_at_a_terminal():
     keyboard, terminal = os.openpty()
     os.write(keyboard, b"No Name\nr\na,a,a\nb,b,b:1\nb,b,b\nc,c,c\n\n")
-    made = subprocess.run([STRONGROOM, "cluster", "init"], stdin=terminal, capture_output=True, text=True, timeout=60)
+    made = subprocess.run([STRONGROOM, "cluster", "init"], stdin=terminal, capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
     os.close(keyboard)
     os.close(terminal)
     assert made.returncode == 0 and made.stderr.count("Name of") == 2 and "not have a port" in made.stderr

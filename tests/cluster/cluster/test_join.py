@@ -7,20 +7,13 @@ import signal
 import pytest
 
 from harness.cluster import Cluster, Pki, wait_for
-from harness.members import etcdctl_add, wait_settled
+from harness.members import etcdctl_add
 from harness.peer.join import HELLO, RETRYABLE, MEMBER_ID, REJECTION, JoinClient, request_join, frame, has_joined, add_member_slot, number
 from harness.peer.wire import FORMAT
 
 
-@pytest.fixture
-def settled(cluster):
-    wait_settled(cluster)
-    return cluster
-
-
 @pytest.mark.parametrize("how", ["token", "address"])
-def test_a_join_can_be_retried_after_a_lost_response(settled, tmp_path, how):
-    cluster = settled
+def test_a_join_can_be_retried_after_a_lost_response(cluster, tmp_path, how):
     first, second, _ = cluster.nodes
     node, token = add_member_slot(cluster, how)
     lost = JoinClient(first, node.name, cluster.pki)
@@ -64,7 +57,6 @@ def slow_elections(tmp_path):
     cluster = Cluster(tmp_path, 3, election_timeout_ms=3000)
     try:
         cluster.start()
-        wait_settled(cluster)
         yield cluster
     finally:
         for node in cluster.nodes:
@@ -112,8 +104,7 @@ def test_one_claim_does_not_wait_for_another(slow_elections):
     cluster.still_serves()
 
 
-def test_a_malformed_join_request_is_rejected(settled):
-    cluster = settled
+def test_a_malformed_join_request_is_rejected(cluster):
     first = cluster.nodes[0]
     node, token = add_member_slot(cluster, "token")
     client = JoinClient(first, node.name, cluster.pki)
@@ -132,9 +123,8 @@ def test_a_malformed_join_request_is_rejected(settled):
     cluster.still_serves()
 
 
-def test_a_node_may_start_shortly_before_it_is_added(settled):
+def test_a_node_may_start_shortly_before_it_is_added(cluster):
     """The member that the node contacts may not have applied the new member slot yet."""
-    cluster = settled
     node = cluster.new_node("n4", "a")
     node.start()
     wait_for(lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "the join to be rejected")

@@ -7,8 +7,7 @@ import subprocess
 
 from harness.cluster import Cluster, Pki, to_yaml, wait_for
 from harness.command import cli_json
-from harness.members import settled  # noqa: F401
-from harness.members import add, etcdctl_add, wait_settled
+from harness.members import add, etcdctl_add
 
 
 def etcd_members(cluster, **options):
@@ -17,9 +16,8 @@ def etcd_members(cluster, **options):
     return {f"{member['ID']:x}": member for member in listed}
 
 
-def test_etcdctl(settled):
+def test_etcdctl(cluster):
     """Follows a member's life cycle: it is added, started as a learner, moved, promoted, and removed."""
-    cluster = settled
     for i in range(50):
         cluster.put(f"key/{i}", str(i))
     initial_members = list(cluster.nodes)
@@ -59,9 +57,8 @@ def test_etcdctl(settled):
     cluster.still_serves()
 
 
-def test_an_unclaimed_member_slot_does_not_block_another_join(settled):
+def test_an_unclaimed_member_slot_does_not_block_another_join(cluster):
     """An operator adds two members and starts only one. The other, added with etcdctl, has no name yet."""
-    cluster = settled
     output = cluster.etcdctl("member", "add", "later", "--peer-urls=https://127.0.0.1:1").stdout
     later = re.search(r"Member +([0-9a-f]+) added to cluster", output).group(1)
     node = cluster.new_node("n4", "b", cluster.dir / "token")
@@ -72,9 +69,8 @@ def test_an_unclaimed_member_slot_does_not_block_another_join(settled):
     cluster.still_serves()
 
 
-def test_a_new_member_catches_up_with_a_leader_that_joined_later(settled):
+def test_a_new_member_catches_up_with_a_leader_that_joined_later(cluster):
     """The new member applies the first membership, which lacks the leader, long before the one that includes it."""
-    cluster = settled
     for _ in range(40):
         cluster.etcdctl("put", "large", stdin="x" * 1000000)
     for name, zone in (("n4", "a"), ("n5", "b")):
@@ -87,9 +83,8 @@ def test_a_new_member_catches_up_with_a_leader_that_joined_later(settled):
     cluster.still_serves()
 
 
-def test_a_new_voter_starts_as_a_learner(settled):
+def test_a_new_voter_starts_as_a_learner(cluster):
     """Without --learner, a member is promoted automatically. It does not count toward the quorum until then."""
-    cluster = settled
     node = cluster.new_node("n4", "b", cluster.dir / "token")
     result = add(cluster, node, "--token-file", cluster.dir / "token")
     assert "zones survivable falls from 1 to 0" in result.stderr
@@ -112,8 +107,7 @@ def test_a_new_voter_starts_as_a_learner(settled):
         assert token not in other.log()
 
 
-def test_the_leader_can_be_removed(settled):
-    cluster = settled
+def test_the_leader_can_be_removed(cluster):
     leader = cluster.wait_leader()
     assert cli_json(cluster, "member", "remove", leader.name, "--force")[0]["done"] == "removed"
     assert leader.wait_exit() != 0
@@ -131,14 +125,13 @@ def replace(cluster, initial_member):
     cluster.strongroom("member", "remove", initial_member.name, "--force")
     initial_member.wait_exit()
     cluster.untrack(initial_member)
-    wait_settled(cluster)
+    cluster.wait_caught_up()
     return node
 
 
-def test_a_restarted_node_finds_a_member_that_just_joined(settled):
+def test_a_restarted_node_finds_a_member_that_just_joined(cluster):
     """Of three voters, one is down, one has just joined, and the third has not yet flushed that change to its state.
     The last two need each other for a quorum."""
-    cluster = settled
     first, second, third = cluster.nodes
     assert first.stop() == 0
     shutil.copytree(first.data_dir / "state", cluster.dir / "state")
@@ -159,10 +152,9 @@ def test_a_restarted_node_finds_a_member_that_just_joined(settled):
     cluster.still_serves()
 
 
-def test_a_restarted_node_finds_a_member_that_is_being_removed(settled):
+def test_a_restarted_node_finds_a_member_that_is_being_removed(cluster):
     """Of three voters, one is down, and the removal of another must wait for it. The third knows the departing
     member only from the replicated membership, and needs its vote to lead."""
-    cluster = settled
     first, second, third = cluster.nodes
     leaving = replace(cluster, third)
     second.kill()
@@ -183,8 +175,7 @@ def test_a_restarted_node_finds_a_member_that_is_being_removed(settled):
     cluster.still_serves()
 
 
-def test_a_change_that_reduces_zone_tolerance_is_rejected(settled):
-    cluster = settled
+def test_a_change_that_reduces_zone_tolerance_is_rejected(cluster):
     first, second, third = cluster.nodes
     result = cluster.strongroom("member", "remove", first.name, check=False)
     assert result.returncode == 1
@@ -209,8 +200,7 @@ def test_a_change_that_reduces_zone_tolerance_is_rejected(settled):
     cluster.wait_ready()
 
 
-def test_an_unsafe_stop_is_logged_but_never_rejected(settled):
-    cluster = settled
+def test_an_unsafe_stop_is_logged_but_never_rejected(cluster):
     first, second, third = cluster.nodes
     first.kill()
     wait_for(lambda: not cluster.members([second])["members"][first.name]["up"],
@@ -222,8 +212,7 @@ def test_an_unsafe_stop_is_logged_but_never_rejected(settled):
     cluster.wait_ready()
 
 
-def test_names_and_addresses_are_unique(settled):
-    cluster = settled
+def test_names_and_addresses_are_unique(cluster):
     node = cluster.new_node("n4", "a")
     result = cluster.strongroom("member", "add", "n1", "--zone", "a", "--peer-address",
                                 node.peer_address, check=False)
@@ -237,8 +226,7 @@ def test_names_and_addresses_are_unique(settled):
     cluster.untrack(node)
 
 
-def test_only_the_intended_node_can_claim_a_member_slot(settled, tmp_path):
-    cluster = settled
+def test_only_the_intended_node_can_claim_a_member_slot(cluster, tmp_path):
     token_file = tmp_path / "token"
     node = cluster.new_node("n4", "a", token_file)
     # There is no member slot yet.
@@ -279,8 +267,7 @@ def test_only_the_intended_node_can_claim_a_member_slot(settled, tmp_path):
     cluster.still_serves()
 
 
-def test_another_clusters_data_is_rejected(settled, tmp_path):
-    cluster = settled
+def test_another_clusters_data_is_rejected(cluster, tmp_path):
     node = cluster.nodes[0]
     (tmp_path / "other").mkdir()
     other = Cluster(tmp_path / "other", 1, name="other")
@@ -318,9 +305,8 @@ def make_expired(pki, name):
     return pki.path(f"{name}-expired.crt")
 
 
-def test_an_expired_certificate_is_rejected(settled):
+def test_an_expired_certificate_is_rejected(cluster):
     """The other members reject it, the reason is logged, and the cluster keeps serving."""
-    cluster = settled
     node = cluster.followers()[0]
     assert node.stop() == 0
     config = node.config()

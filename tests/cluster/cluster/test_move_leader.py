@@ -5,7 +5,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.workload import Workload
 
 
@@ -13,7 +13,7 @@ def member_id(node):
     return wait_for(node.status, f"{node.name} to report its status").header.member_id
 
 
-def move(node, target, timeout=20):
+def move(node, target, timeout=WAIT_TIMEOUT_S):
     with node.channel() as channel:
         return rpc_pb2_grpc.MaintenanceStub(channel).MoveLeader(
             rpc_pb2.MoveLeaderRequest(targetID=target), timeout=timeout)

@@ -10,7 +10,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import admin
-from harness.cluster import Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import wait_equal
 from harness.faults import disk
 from harness.faults.disk import Disk
@@ -85,7 +85,7 @@ def test_all_nodes_survive_a_disk_stall(disks):
 def write_is_rejected(node):
     with node.channel() as channel:
         try:
-            rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"w", value=b"0"), timeout=10)
+            rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"w", value=b"0"), timeout=WAIT_TIMEOUT_S)
         except grpc.RpcError as error:
             return error.code() == grpc.StatusCode.UNAVAILABLE and "no leader" in error.details()
     return False

@@ -33,8 +33,8 @@ def lost_cluster(cluster):
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(KEYS):
             stub.Put(rpc_pb2.PutRequest(key=f"k/{i}".encode(), value=f"value {i}".encode()),
-                     timeout=20)
-        stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=b"k/7"), timeout=20)
+                     timeout=WAIT_TIMEOUT_S)
+        stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=b"k/7"), timeout=WAIT_TIMEOUT_S)
     wait_equal(cluster.nodes)
     cluster.before = everything(cluster.nodes[0])
     for node in cluster.nodes:

@@ -22,7 +22,7 @@ def saved(tmp_path_factory):
         node.subjects = ["person/*/"]
         node.write_config()
         cluster.start()
-        wait_for(lambda: cluster.etcdctl("put", "person/1/a", "v", check=False).returncode == 0, "a write")
+        cluster.put("person/1/a", "v")
         assert node.stop() == 0
         shutil.copytree(node.data_dir, node.dir / "older")
         cluster.start()

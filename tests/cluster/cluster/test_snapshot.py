@@ -10,7 +10,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import metric, page
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.snapshot import lagging  # noqa: F401
 
 
@@ -18,7 +18,7 @@ def read_all(node):
     """Returns the node's local records, with a serializable read."""
     with node.channel() as channel:
         response = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(
-            key=b"large/", range_end=b"large0", serializable=True), timeout=20)
+            key=b"large/", range_end=b"large0", serializable=True), timeout=WAIT_TIMEOUT_S)
     return {pair.key: (pair.value, pair.mod_revision, pair.version) for pair in response.kvs}
 
 
@@ -97,7 +97,7 @@ def test_the_receiver_is_killed_at_random_times(lagging):
         leader.kill()
         leader.start()
     cluster.wait_leader()
-    wait_for(lambda: installed(follower), "the follower to install a snapshot", timeout=120)
+    wait_for(lambda: installed(follower), "the follower to install a snapshot")
     check_equal(cluster, follower)
 
 
@@ -115,7 +115,7 @@ def wait_sender(cluster, follower):
 
 
 def wait_installed_and_equal(cluster, follower):
-    wait_for(lambda: installed(follower), "the follower to install a snapshot", timeout=120)
+    wait_for(lambda: installed(follower), "the follower to install a snapshot")
     check_equal(cluster, follower)
 
 
@@ -163,10 +163,10 @@ def test_writes_and_compactions_during_a_transfer(lagging):
             while not stop.is_set():
                 try:
                     put = stub.Put(rpc_pb2.PutRequest(key=b"busy/%d" % (i % 50), value=b"%d" % i),
-                                   timeout=20)
+                                   timeout=WAIT_TIMEOUT_S)
                     if i % 40 == 39:
                         stub.Compact(rpc_pb2.CompactionRequest(revision=put.header.revision - 5),
-                                     timeout=20)
+                                     timeout=WAIT_TIMEOUT_S)
                 except Exception as error:  # noqa: BLE001
                     failures.append(error)
                     return

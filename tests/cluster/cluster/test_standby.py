@@ -14,7 +14,7 @@ from harness.consistency import checks, lose_entries, wait_equal
 from harness.encryption.rotation import keys
 from harness.encryption.seal import wait_sealed
 from harness.erasure import cluster as erasure
-from harness.members import add, wait_settled
+from harness.members import add
 
 
 @pytest.fixture
@@ -43,7 +43,6 @@ def roles(cluster):
 
 def test_standbys_receive_the_log_and_never_vote(regions):
     regions.start()
-    wait_settled(regions)
     added = regions.new_node("s2", "y", regions.dir / "token", "secondary", standby=True)
     add(regions, added, "--token-file", regions.dir / "token")
     added.start()
@@ -77,7 +76,6 @@ def test_an_unreachable_standby_delays_only_what_needs_it(regions):
         node.subjects = [erasure.PATTERN]
         configure(node, {"cluster.consistency_check_interval": "1s", "cluster.sealers": ["app"]})
     regions.start()
-    wait_for(lambda: erasure.status(voter).state.patterns, "the pattern")
     erasure.put(voter, b"person/1/name", b"secret")
     regions.wait_member("s1", lag_ms=0, caught_up=True)
     Report(regions).expect("standbys", "ok", 'A promotion in region "secondary" would lose')
@@ -92,10 +90,10 @@ def test_an_unreachable_standby_delays_only_what_needs_it(regions):
     wait_for(lambda: lag_s(voter) >= 3 and checks(regions) > passed, "the lag to grow, and a check without the standby")
     assert re.search(r"standby lag \(RPO\) [3-9]|\(RPO\) \d\d", regions.strongroom("status").stdout)
     assert re.search(r"secondary/x +standby +down, lag \d", regions.strongroom("member", "list").stdout)
-    Report(regions, "--timeout", "1").expect("standbys", "attention", "Standby s1 is down")
+    Report(regions).expect("standbys", "attention", "Standby s1 is down")
     wait_for(lambda: any(one.destroyed for one in erasure.status(voter).state.members), "the voter to destroy the key")
     assert erasure.status(voter).state.completed == 0
-    assert "s1: NOT RELOADED" in regions.strongroom("cluster", "reload", "--timeout", "1", check=False).stdout
+    assert "s1: NOT RELOADED" in regions.strongroom("cluster", "reload", check=False).stdout
 
     standby.start()
     erasure.wait_complete(voter, 1)
@@ -139,7 +137,6 @@ def test_standbys_must_be_in_allowed_regions(regions):
     voter.backup["allowed_regions"].append("secondary")
     voter.write_config()
     regions.start()
-    wait_settled(regions)
     abroad = regions.new_node("s2", "y", regions.dir / "token", "abroad", standby=True)
     words = "member", "add", "s2", "--zone", "y", "--peer-address", abroad.peer_address, "--standby", "--region"
     assert "not an allowed region" in regions.strongroom(*words, "abroad", "--force", check=False).stderr

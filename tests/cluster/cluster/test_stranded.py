@@ -2,8 +2,8 @@
 """Tests a node that was down while all members that it knew were replaced. It does not recognize the new members,
 logs that, and can be rebuilt."""
 
-from harness.cluster import wait_for
-from harness.members import add, wait_settled
+from harness.cluster import ATTEMPT_TIMEOUT_S, wait_for
+from harness.members import add
 
 
 def replace_all_but(cluster, away):
@@ -21,7 +21,6 @@ def replace_all_but(cluster, away):
 
 
 def test_a_stranded_node_is_rebuilt(cluster):
-    wait_settled(cluster)
     away = cluster.followers()[0]
     cluster.put("key", "before")
     away.kill()
@@ -33,7 +32,7 @@ def test_a_stranded_node_is_rebuilt(cluster):
     wait_for(lambda: "is not a known peer" in away.log(), "the stranded node to log the unknown peers")
     wait_for(lambda: "is not a known peer" in present[0].log() + present[1].log(),
              "the new members to log the rejection")
-    assert cluster.etcdctl("get", "key", nodes=[away], check=False).returncode != 0
+    assert cluster.etcdctl("get", "key", nodes=[away], check=False, timeout=ATTEMPT_TIMEOUT_S).returncode != 0
     assert away.stop() == 0
 
     endpoints = ",".join(node.endpoint for node in present)

@@ -13,7 +13,6 @@ from harness.consistency import wait_equal
 from harness.faults.chaos import check_run
 from harness.faults.distance import separate
 from harness.linearizability.recorded import RecordedLoad
-from harness.members import wait_settled
 
 
 @pytest.fixture(scope="module")
@@ -21,11 +20,10 @@ def regions(tmp_path_factory):
     """Each test leaves the voters in the primary region."""
     tmp_path = tmp_path_factory.mktemp("regions")
     with ExitStack() as stack:
-        cluster = stack.enter_context(closing(Cluster(tmp_path, 3, standbys=3, election_timeout_ms=1000)))
+        cluster = stack.enter_context(closing(Cluster(tmp_path, 3, standbys=3)))
         audited.configure(cluster.nodes)
         separate(stack, cluster, round_trip_ms=100)
         cluster.start()
-        wait_settled(cluster)
         yield cluster
 
 

@@ -18,10 +18,11 @@ from harness.admin import metric
 from harness.audit.report import Report
 from harness.cluster import WAIT_TIMEOUT_S, ROOT, free_port, wait_for
 from harness.encryption.rotation import change_master_key, keys
+from harness.environment import user_program
+from harness.soak import soak_only
 
 EXAMPLES = ROOT / "deploy" / "master-key"
 SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
-soak = pytest.mark.skipif(not os.environ.get("STRONGROOM_SOAK"), reason="STRONGROOM_SOAK is not set")
 
 
 def run(*words):
@@ -187,10 +188,12 @@ def serve_and_rotate(cluster, example, *words):
     return node
 
 
-def need(*programs):
+def need(monkeypatch, *programs):
+    """Skips the test unless the programs are installed, and adds their directories to PATH."""
     for program in programs:
-        if shutil.which(program) is None:
+        if (path := shutil.which(program) or user_program(program)) is None:
             pytest.skip(f"{program} is not installed")
+        monkeypatch.setenv("PATH", f"{os.environ['PATH']}:{os.path.dirname(path)}")
 
 
 def export(monkeypatch, **variables):
@@ -211,8 +214,8 @@ def server(port, *words):
             process.kill()
 
 
-def test_the_tpm_command_fails_without_a_tpm(tmp_path):
-    need("systemd-creds")
+def test_the_tpm_command_fails_without_a_tpm(tmp_path, monkeypatch):
+    need(monkeypatch, "systemd-creds")
     if subprocess.run(["systemd-creds", "has-tpm2"], capture_output=True, check=False).returncode == 0:
         pytest.skip("this machine has a TPM")
     command = re.search(r"systemd-creds encrypt .*", (ROOT / "docs/operations/keys.md").read_text())[0]
@@ -223,7 +226,7 @@ def test_the_tpm_command_fails_without_a_tpm(tmp_path):
 
 
 def test_vault_transit_prints_the_reason_of_the_server(tmp_path, monkeypatch):
-    need("curl", "jq")
+    need(monkeypatch, "curl", "jq")
     responses = [(403, b'{"errors":["permission denied"]}'), (200, b'{"data":{"plaintext":"AAEC"}}\n')]
 
     class Vault(http.server.BaseHTTPRequestHandler):
@@ -244,7 +247,7 @@ def test_vault_transit_prints_the_reason_of_the_server(tmp_path, monkeypatch):
 
 
 def test_pkcs11(one_node, tmp_path, monkeypatch):
-    need("softhsm2-util", "pkcs11-tool")
+    need(monkeypatch, "softhsm2-util", "pkcs11-tool")
     (tmp_path / "tokens").mkdir()
     (tmp_path / "softhsm").write_text(f"directories.tokendir = {tmp_path}/tokens\n")
     (tmp_path / "pin").write_text("123456\n")
@@ -257,9 +260,9 @@ def test_pkcs11(one_node, tmp_path, monkeypatch):
     assert "exit code" in node.run_once("--check").stderr
 
 
-@soak
+@soak_only
 def test_aws_kms(one_node, monkeypatch):
-    need("moto_server", "aws")
+    need(monkeypatch, "moto_server", "aws")
     port = free_port()
     export(monkeypatch, AWS_ENDPOINT_URL=f"http://127.0.0.1:{port}", AWS_DEFAULT_REGION="eu-west-2",
            AWS_ACCESS_KEY_ID="a", AWS_SECRET_ACCESS_KEY="b")
@@ -268,10 +271,10 @@ def test_aws_kms(one_node, monkeypatch):
         serve_and_rotate(one_node, "aws-kms", key.strip())
 
 
-@soak
+@soak_only
 def test_vault_transit(one_node, tmp_path, monkeypatch):
-    vault = "bao" if shutil.which("bao") else "vault"
-    need(vault, "curl", "jq")
+    vault = "bao" if user_program("bao") else "vault"
+    need(monkeypatch, vault, "curl", "jq")
     port = free_port()
     (tmp_path / "token").write_text("root")
     export(monkeypatch, VAULT_ADDR=f"http://127.0.0.1:{port}", VAULT_TOKEN="root", VAULT_TOKEN_FILE=tmp_path / "token")

@@ -4,7 +4,7 @@
 import hashlib
 import re
 
-from harness.audit.cluster import configure, wait_on
+from harness.audit.cluster import configure
 from harness.cluster import wait_for
 from harness.erasure.cluster import put  # noqa: F401
 from harness.erasure.cluster import deployment  # noqa: F401
@@ -17,7 +17,6 @@ def start_alone(deployment):  # noqa: F811
     del deployment.cluster.nodes[1:]
     configure(deployment.nodes)
     deployment.cluster.start()
-    wait_on(deployment.cluster)
     return deployment.nodes[0]
 
 

@@ -18,16 +18,16 @@ from harness.audit import cluster as audited
 from harness.cluster import Cluster, wait_for
 from harness.encryption.ca_change import change_ca
 from harness.encryption.rotation import change_data_keys, change_master_key, keys, start, wait_destroyed
-from harness.settings import SOAK, reload
+from harness.settings import reload
+from harness.soak import SOAK, soak_only
 from harness.stock import Load, connect
 
-soak = pytest.mark.skipif(not SOAK, reason="STRONGROOM_SOAK is not set")
 SMALL = {"log_segment_bytes": 1 << 20}
 
 
 @pytest.fixture
 def three(tmp_path):
-    with contextlib.closing(Cluster(tmp_path, 3, storage=SMALL, election_timeout_ms=1000)) as cluster:
+    with contextlib.closing(Cluster(tmp_path, 3, storage=SMALL)) as cluster:
         audited.configure(cluster.nodes, read_prefixes=["load/"])
         yield cluster
 
@@ -139,7 +139,7 @@ def test_planned_stops_wait_for_the_restart_lock(three):
     wait_for(lambda: "re-encrypted state installed" in rotating.log(), "the rotation to continue")
 
 
-@soak
+@soak_only
 def test_a_rotation_waits_for_a_safe_restart_and_resumes_after_crashes(three):
     node, _, other = three.nodes
     node.encryption = {"reencrypt_bytes_per_second": 400000}
@@ -173,7 +173,7 @@ def test_a_rotation_waits_for_a_safe_restart_and_resumes_after_crashes(three):
     assert_intact(three, records)
 
 
-@soak
+@soak_only
 def test_crashes_at_any_moment(three):
     start(three)
     records = fill(three, 50)
@@ -223,7 +223,7 @@ def test_key_uses_persist_across_restarts_and_a_rotation_needs_space(one_node):
     assert_intact(one_node, records)
 
 
-@soak
+@soak_only
 def test_a_seal_wipes_both_keys_and_the_rotation_resumes(one_node):
     node = one_node.nodes[0]
     node.encryption = {"reencrypt_bytes_per_second": 65536}

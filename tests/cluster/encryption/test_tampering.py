@@ -15,11 +15,12 @@ import grpc
 import pytest
 
 from harness import messages as m
-from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster
 from harness.encryption import lmdb_file
+from harness.soak import SOAK
 
 # The number of bit flips. Each costs one start of the node.
-FLIPS = int(os.environ.get("STRONGROOM_FLIPS", 2000 if os.environ.get("STRONGROOM_SOAK") else 60))
+FLIPS = int(os.environ.get("STRONGROOM_FLIPS", 2000 if SOAK else 60))
 LEASE = 7
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
 STORED_DATA_ERRORS = (1, 2, 3, 4)  # exit codes that are not crashes
@@ -33,7 +34,7 @@ class Victim:
     """A node with every kind of stored data, and copies of its directory from two moments."""
 
     def __init__(self, directory):
-        self.cluster = Cluster(directory, 1, election_timeout_ms=150, storage={
+        self.cluster = Cluster(directory, 1, storage={
             "index_buffer_entries": 16, "memtable_entries": 16, "log_segment_bytes": 1 << 20, "log_retention_entries": 1})
         self.node = self.cluster.nodes[0]
         self.node.audit = {"enabled": "true"}
@@ -60,8 +61,7 @@ class Victim:
 
         self.cluster.caller = "root"
         self.cluster.start()
-        wait_for(lambda: self.cluster.strongroom("user", "add", "root", "--no-password", check=False).returncode == 0,
-                 "the first user")
+        run("user", "add", "root", "--no-password")
         run("user", "grant-role", "root", "root")
         with self.node.channel() as channel:
             call(channel, "Lease/LeaseGrant", m.LeaseGrantRequest(ID=LEASE, TTL=86400))

@@ -30,10 +30,8 @@ def test_erasures_complete_after_a_restore_and_a_recovery(deployment):  # noqa: 
     section = node.backup
     section["claim_timeout"] = "2s"
     cluster.nodes = [node]
-    cluster.election_timeout_ms = 300
     audited.configure(cluster.nodes)
     cluster.start()
-    audited.wait_on(cluster)
     put(node, b"person/1/old", b"from before the pattern")
     reload(node, {"erasure.subjects": ["person/*/"], "erasure.grace_period": "0"})
     node.subjects = ["person/*/"]

@@ -8,8 +8,6 @@ import re
 import shutil
 import signal
 
-import pytest
-
 from harness import messages, search
 from harness.audit import cluster as audited
 from harness.backup.restore import listing
@@ -27,7 +25,8 @@ from harness.erasure.cluster import restore_new_cluster
 from harness.erasure.investigator import Investigator, derive
 from harness.faults.inject import give_clocks, set_clock
 from harness.runbook import Runbook
-from harness.settings import SOAK, reload
+from harness.settings import reload
+from harness.soak import SOAK, soak_only
 
 SUBJECT = b"person/4711/"
 SECRET = b"diagnosis of 4711"
@@ -67,7 +66,6 @@ def test_only_the_erased_subject_is_unreadable_in_a_year_of_backups(deployment, 
     deployment.nodes[0].backup.update(retention={"last": 200, "incremental_days": 400}, restore_test={"enabled": SOAK})
     audited.configure(cluster.nodes)
     start_with_subjects(cluster)
-    audited.wait_on(cluster)
     deployment.wait_backed_up()
     states = back_up_for_a_year(deployment, 53 if SOAK else 3)
     last = deployment.wait_backed_up()
@@ -209,7 +207,7 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
     assert records(deployment.start()) == state
 
 
-@pytest.mark.skipif(not SOAK, reason="takes long: STRONGROOM_SOAK")
+@soak_only
 def test_subject_keys_follow_a_new_recovery_key(deployment):
     cluster, node, newer = deployment.cluster, deployment.nodes[0], deployment.path / "newer.key"
     start_with_subjects(cluster)
@@ -267,7 +265,7 @@ def test_a_rolled_back_cluster_does_not_destroy_newer_subject_keys(deployment):
     assert status(node).state.completed == 0
 
 
-@pytest.mark.skipif(not SOAK, reason="takes long: STRONGROOM_SOAK")
+@soak_only
 def test_erasures_complete_during_key_rotations(deployment):
     cluster, node = deployment.cluster, deployment.nodes[0]
     start_with_subjects(cluster)

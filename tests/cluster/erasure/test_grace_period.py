@@ -42,7 +42,6 @@ def node(deployment):
     deployment.cluster.pki.client("root")
     give_clocks(deployment.cluster)
     start_with_subjects(deployment.cluster)
-    audited.wait_on(deployment.cluster)
     for key, value in ALL_RECORDS.items():
         put(node, key, value)
     deployment.wait_backed_up()
@@ -177,7 +176,6 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(dep
     node.subjects = ["staff/*/"]  # the first erasure of a cluster truncates the log for another reason
     node.write_config()
     cluster.start()
-    wait_for(lambda: status(node).state.patterns, "the first pattern")
     erase(cluster, "staff/1/", "--wait", "0")
     wait_for(lambda: status(node).holders[0].destroyed == 1, "the first erasure")
     put(node, b"person/1/old", b"legacy value")
@@ -187,7 +185,6 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(dep
     needles = {"value": b"legacy value"}
     assert Investigator(deployment.key).read_node(node).finds(needles)
     start_with_subjects(cluster)
-    wait_for(lambda: len(status(node).state.patterns) == 2, "the second pattern")
     assert not status(node).readable_backups and records(node, revision=old)
 
     result = erase(cluster, SUBJECT)
@@ -229,13 +226,11 @@ def test_values_that_were_put_again_and_compacted_leave_the_log_too(deployment):
     node.subjects = ["staff/*/"]  # the first erasure of a cluster truncates the log for another reason
     node.write_config()
     cluster.start()
-    wait_for(lambda: status(node).state.patterns, "the first pattern")
     erase(cluster, "staff/1/", "--wait", "0")
     wait_for(lambda: status(node).holders[0].destroyed == 1, "the first erasure")
     put(node, b"person/1/old", b"legacy value")
     assert node.stop() == 0
     start_with_subjects(cluster)
-    wait_for(lambda: len(status(node).state.patterns) == 2, "the second pattern")
     cluster.etcdctl("compact", str(put(node, b"person/1/old", b"encrypted by subject")))
     cluster.strongroom("backup", "create")
 

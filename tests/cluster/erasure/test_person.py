@@ -44,7 +44,6 @@ def client(deployment):
     audited.configure([node])
     deployment.cluster.pki.client("root")
     start_with_subjects(deployment.cluster)
-    audited.wait_on(deployment.cluster)
     made = Client(deployment.cluster)
     put(node, PLAN.encode(), b"rest")
     put(node, PLAN.encode(), b"walk")

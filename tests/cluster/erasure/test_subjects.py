@@ -3,12 +3,10 @@
 
 import concurrent.futures
 import itertools
-import os
 import random
 import time
 
 import grpc
-import pytest
 
 from harness import messages
 from harness.audit import cluster as audited
@@ -18,8 +16,6 @@ from harness.erasure.cluster import (PATTERN, send, call, erase, history, put, r
                                      status, wait_complete)
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.investigator import Investigator
-
-soak = pytest.mark.skipif("STRONGROOM_SOAK" not in os.environ, reason="takes long: STRONGROOM_SOAK")
 
 
 def random_request(chooser):
@@ -118,7 +114,8 @@ def test_erase_validates_its_input_and_removes_only_the_subject(one_node, tmp_pa
     assert "erasure.subjects[1]: overlaps" in node.run_once("--check").stderr
     node.subjects, node.administrators = ["'*/1/'"], ["officer"]
     node.write_config()
-    one_node.start()
+    node.start()  # the cluster rejects the pattern
+    wait_for(lambda: one_node.can_read(node), "the node to serve")
     assert "has not applied its pattern" in rejection(node, messages.PutRequest(key=b"ward/1/a"))
     assert "administrators" in rejection(node, messages.EraseRequest(subject=b"person/2/", reason="x"))
     assert records(node) == {b"person/2/a": b"second"}
@@ -127,7 +124,6 @@ def test_erase_validates_its_input_and_removes_only_the_subject(one_node, tmp_pa
 def test_writes_that_race_with_erasures_are_encrypted_again(one_node):
     audited.configure(one_node.nodes)
     start_with_subjects(one_node)
-    audited.wait_on(one_node)
     [node] = one_node.nodes
     wanted = {b"person/%d/a" % number: b"%d" % number for number in range(200)}
     with node.channel() as channel, concurrent.futures.ThreadPoolExecutor(16) as pool:
@@ -142,7 +138,6 @@ def test_writes_that_race_with_erasures_are_encrypted_again(one_node):
     assert len(audited.search(one_node, "--operation", "put")) == 200
 
 
-@soak
 def test_other_subjects_keep_their_keys_through_crashes(deployment, record_property):
     cluster = deployment.cluster
     deployment.nodes[0].backup.update(full_interval="10s", claim_timeout="2s")

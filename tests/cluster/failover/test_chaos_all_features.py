@@ -18,7 +18,7 @@ from harness import failover
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import wait_for
 from harness.consistency import wait_equal, wait_everything
-from harness.erasure.cluster import PATTERN, status
+from harness.erasure.cluster import PATTERN
 from harness.faults.chaos import make_chaos_cluster  # noqa: F401
 from harness.faults.chaos import LONG_MINUTES, MINUTES, needs_network, run_chaos, shuffled_forever
 
@@ -132,7 +132,6 @@ def check_backups(deployment):
 def test_all_features_under_faults(make_chaos_cluster, record_property):
     cluster = make_chaos_cluster("abcx", audit=True, create=create)
     deployment, (standby,), restored = cluster.deployment, cluster.secondary, cluster.primary[0]
-    wait_for(lambda: all(status(node).state.patterns for node in cluster.primary), "the pattern")
     administrator = Administrator(cluster)
     run_chaos(cluster, "all", MINUTES * 60 / (1 if IS_LONG else 3), record_property, administrator.during,
               clients=8, pause_s=0.02)

@@ -19,7 +19,6 @@ from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, erase, put, records, rejection
 from harness.failover import EXIT_SUPERSEDED, REVISION_BUMP, lose, promote, rejected_promotion, step
 from harness.faults.disk_errors import faults  # noqa: F401
-from harness.members import wait_settled
 
 
 @pytest.fixture
@@ -36,8 +35,6 @@ def make(tmp_path):
                 node.environment = {"LD_PRELOAD": str(preload), "STRONGROOM_FAULTS": str(node.dir / "faults")}
         audit.configure(cluster.nodes)
         cluster.start()
-        wait_settled(cluster)
-        audit.wait_on(cluster)
         return cluster
 
     yield start

@@ -36,7 +36,6 @@ def test_history_and_reads_by_time_survive_a_restore(deployment):
     cluster.nodes = [node]
     audited.configure([node])
     cluster.start()
-    audited.wait_on(cluster)
     times = [write(cluster, *words) for words in (
         ("put", "other", "x"), ("put", KEY, "rest"), ("put", KEY, "walk" * 2000), ("del", KEY), ("put", KEY, "run"))]
 

@@ -61,7 +61,6 @@ def test_a_snapshot_names_its_version(shared):
 
 def test_a_learner_returns_the_code_of_the_clients_release(one_node):
     one_node.start()
-    one_node.wait_caught_up()
     learner = one_node.new_node("n2", "b")
     one_node.etcdctl("member", "add", "n2", "--learner", "--peer-urls", f"https://{learner.peer_address}",
                      nodes=one_node.nodes[:1])
@@ -77,7 +76,6 @@ def test_a_learner_returns_the_code_of_the_clients_release(one_node):
 
 def test_removing_the_only_member_has_etcds_error(one_node):
     one_node.start()
-    one_node.wait_caught_up()
     member = one_node.members()["members"]["n1"]["id"]
     assert "not enough started members" in one_node.etcdctl("member", "remove", member, check=False).stderr
 

@@ -8,7 +8,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster
 from harness.consistency import wait_equal
 from harness.messages import with_id
 from harness.faults.near_limits import LIMITS, empty_transactions, if_absent, nested, packed, put, puts
@@ -29,7 +29,7 @@ class Caller:
         method = "Put" if isinstance(request, rpc_pb2.PutRequest) else "Txn"
         call = self.channel.unary_unary(f"/etcdserverpb.KV/{method}", packed, None)
         try:
-            call(request, timeout=60, **options)
+            call(request, timeout=WAIT_TIMEOUT_S, **options)
             return True
         except grpc.RpcError as error:
             assert error.code() in REJECTED, error
@@ -53,7 +53,6 @@ def shared(tmp_path_factory):
     """On a busy machine, the largest requests take longer than the default timeout."""
     with contextlib.closing(Cluster(tmp_path_factory.mktemp("shared"), 3, client={"request_timeout": "50s"})) as cluster:
         cluster.start()
-        wait_for(lambda: cluster.members()["epoch"] > 0, "the membership")
         yield cluster
 
 
@@ -110,11 +109,11 @@ def dedup_result_bytes(caller):
     def is_stored(size):
         number = next(numbers)
         key = b"limits/id/%d" % number
-        caller.kv.Put(put(key, b"v" * size), timeout=20)
+        caller.kv.Put(put(key, b"v" * size), timeout=WAIT_TIMEOUT_S)
         again = put(key, b"w", prev_kv=True)
         assert caller.accepts(again, metadata=with_id(number))
         try:
-            return caller.kv.Put(again, timeout=20, metadata=with_id(number)).prev_kv.value == (
+            return caller.kv.Put(again, timeout=WAIT_TIMEOUT_S, metadata=with_id(number)).prev_kv.value == (
                 b"v" * size)
         except grpc.RpcError as error:
             assert error.code() == grpc.StatusCode.ALREADY_EXISTS

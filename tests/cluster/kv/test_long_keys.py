@@ -35,7 +35,6 @@ def test_long_keys_work_from_the_first_write_to_a_restore(deployment):  # noqa: 
     cluster, node = deployment.cluster, deployment.nodes[0]
     audited.configure(cluster.nodes, read_prefixes=["ward/"])
     start_with_subjects(cluster)
-    audited.wait_on(cluster)
     deployment.wait_backed_up()
     state = {key: b"%d" % number for number, key in enumerate(KEYS)}
     with node.channel() as channel:

@@ -12,12 +12,12 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2
 
 from harness.admin import metric
-from harness.cluster import Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import checks, wait_equal
 from harness.messages import with_id
 from harness.faults.near_limits import LIMITS, empty_transactions, if_absent, nested, op, packed, put, puts
+from harness.soak import SOAK, seed_of_run
 
-SOAK = os.environ.get("STRONGROOM_SOAK")
 SECONDS = float(os.environ.get("STRONGROOM_RANDOM_S") or (3600 if SOAK else 8))
 CLIENTS = 4
 KEYS = 40
@@ -134,7 +134,7 @@ class Client:
             call = channel.unary_unary(f"/etcdserverpb.KV/{method}", packed, None)
             metadata = with_id(number.randrange(1, 1000)) if number.random() < 0.3 else None
             try:
-                call(request, timeout=30, metadata=metadata)
+                call(request, timeout=WAIT_TIMEOUT_S, metadata=metadata)
                 self.accepted += 1
             except grpc.RpcError as error:
                 self.rejected += 1
@@ -166,8 +166,7 @@ def compared(tmp_path):
 
 
 def test_random_requests_near_all_limits(compared, record_property):
-    seed = int(os.environ.get("STRONGROOM_SEED", random.randrange(1 << 32)))
-    print(f"STRONGROOM_SEED={seed}")
+    seed = seed_of_run()
     stopping = threading.Event()
     clients = [Client(compared.nodes, seed + i, stopping) for i in range(CLIENTS)]
     until = time.monotonic() + SECONDS

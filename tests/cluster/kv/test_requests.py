@@ -6,7 +6,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import Cluster, wait_for
+from harness.cluster import ATTEMPT_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.messages import with_id
 
 # ---- Exactly once ----
@@ -21,7 +21,7 @@ def put_until_done(cluster, key, value, number):
             if node.is_running():
                 with node.channel() as channel:
                     try:
-                        return rpc_pb2_grpc.KVStub(channel).Put(request, timeout=5,
+                        return rpc_pb2_grpc.KVStub(channel).Put(request, timeout=ATTEMPT_TIMEOUT_S,
                                                                 metadata=with_id(number))
                     except grpc.RpcError:
                         pass
@@ -32,7 +32,7 @@ def put_until_done(cluster, key, value, number):
 
 def revision_and_version(cluster, key):
     with cluster.wait_leader().channel() as channel:
-        response = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=key), timeout=20)
+        response = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=key), timeout=WAIT_TIMEOUT_S)
     return response.header.revision, response.kvs[0].version
 
 
@@ -63,7 +63,7 @@ def test_a_retried_request_takes_effect_once(cluster):
         for key, value in ((b"once", b"3"), (b"another", b"2")):
             with node.channel() as channel, pytest.raises(grpc.RpcError, match="already used") as failed:
                 rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=key, value=value, prev_kv=True),
-                                                 timeout=20, metadata=with_id(2))
+                                                 timeout=WAIT_TIMEOUT_S, metadata=with_id(2))
             assert failed.value.code() == grpc.StatusCode.INVALID_ARGUMENT
     assert revision_and_version(cluster, b"once") == (other.header.revision, 2)
 
@@ -82,7 +82,7 @@ def test_retries_across_a_dying_leader_count_once(cluster):
 def test_a_malformed_id_is_rejected(shared):
     with shared.nodes[0].channel() as channel:
         with pytest.raises(grpc.RpcError) as failed:
-            rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"k"), timeout=20,
+            rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"k"), timeout=WAIT_TIMEOUT_S,
                                              metadata=[("strongroom-request-id", "xyz")])
     assert failed.value.code() == grpc.StatusCode.INVALID_ARGUMENT
     assert "must be 32 hexadecimal digits" in failed.value.details()
@@ -98,12 +98,12 @@ def test_long_ranges_are_returned_completely(shared):
             kv.Txn(rpc_pb2.TxnRequest(success=[
                 rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"long/%05d" % i,
                                                                  value=b"v" * 1000))
-                for i in range(start, start + 100)]), timeout=20)
+                for i in range(start, start + 100)]), timeout=WAIT_TIMEOUT_S)
     for node in shared.nodes:
         with node.channel() as channel:
             kv = rpc_pb2_grpc.KVStub(channel)
             everything = rpc_pb2.RangeRequest(key=b"long/", range_end=b"long0")
-            response = kv.Range(everything, timeout=20)
+            response = kv.Range(everything, timeout=WAIT_TIMEOUT_S)
             assert [pair.key for pair in response.kvs] == [b"long/%05d" % i for i in range(count)]
             assert response.count == count and not response.more
             page = kv.Range(rpc_pb2.RangeRequest(key=b"long/", range_end=b"long0", limit=10,

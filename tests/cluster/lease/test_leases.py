@@ -2,7 +2,6 @@
 """Tests that leases last while they are renewed, across leader changes, and that their keys are deleted on expiry."""
 
 import collections
-import os
 import queue
 import re
 import signal
@@ -15,25 +14,26 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import Cluster, wait_for
+from harness.cluster import ATTEMPT_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster, wait_for
+from harness.soak import SOAK
 
 
 def grant(node, ttl, lease=0):
     with node.channel() as channel:
         return rpc_pb2_grpc.LeaseStub(channel).LeaseGrant(
-            rpc_pb2.LeaseGrantRequest(TTL=ttl, ID=lease), timeout=10).ID
+            rpc_pb2.LeaseGrantRequest(TTL=ttl, ID=lease), timeout=WAIT_TIMEOUT_S).ID
 
 
 def put(node, key, lease):
     with node.channel() as channel:
         rpc_pb2_grpc.KVStub(channel).Put(
-            rpc_pb2.PutRequest(key=key.encode(), value=b"1", lease=lease), timeout=10)
+            rpc_pb2.PutRequest(key=key.encode(), value=b"1", lease=lease), timeout=WAIT_TIMEOUT_S)
 
 
 def time_to_live(node, lease, keys=False):
     with node.channel() as channel:
         return rpc_pb2_grpc.LeaseStub(channel).LeaseTimeToLive(
-            rpc_pb2.LeaseTimeToLiveRequest(ID=lease, keys=keys), timeout=10)
+            rpc_pb2.LeaseTimeToLiveRequest(ID=lease, keys=keys), timeout=WAIT_TIMEOUT_S)
 
 
 class Renewals:
@@ -62,7 +62,7 @@ class Renewals:
         requests = queue.Queue()
         with node.channel() as channel:
             responses = rpc_pb2_grpc.LeaseStub(channel).LeaseKeepAlive(iter(requests.get, None),
-                                                                       timeout=2)
+                                                                       timeout=ATTEMPT_TIMEOUT_S)
             while not self.stopping.wait(0.2):
                 sent_at = time.monotonic()
                 requests.put(rpc_pb2.LeaseKeepAliveRequest(ID=self.lease))
@@ -122,19 +122,19 @@ def test_etcdctl_lock_and_elect(shared):
     assert waiter.poll() is None
     holder.kill()  # its lease expires
     holder.wait()
-    assert waiter.communicate(timeout=60)[0] == "mine\n"
+    assert waiter.communicate(timeout=WAIT_TIMEOUT_S)[0] == "mine\n"
     leader = subprocess.Popen(shared.etcdctl_command("elect", "election", "first"),
                               stdout=subprocess.PIPE, text=True)
     assert leader.stdout.readline().startswith("election/")
     assert leader.stdout.readline() == "first\n"
     leader.send_signal(signal.SIGINT)
-    leader.wait(timeout=30)
+    leader.wait(timeout=WAIT_TIMEOUT_S)
 
 
 def test_python_etcd3(shared):
     client = etcd3.client(host="127.0.0.1", port=shared.nodes[1].client_port,
                           ca_cert=shared.pki.path("ca.crt"), cert_cert=shared.pki.path("app.crt"),
-                          cert_key=shared.pki.path("app.key"), timeout=10)
+                          cert_key=shared.pki.path("app.key"), timeout=WAIT_TIMEOUT_S)
     lease = client.lease(30)
     client.put("py/lease", "1", lease=lease)
     assert lease.granted_ttl == 30 and 20 <= lease.remaining_ttl <= 30
@@ -148,8 +148,8 @@ def test_python_etcd3(shared):
 # ---- Expiry ----
 
 def test_an_expired_lease_deletes_its_keys(shared):
-    leases = [grant(node, 2) for node in shared.nodes]
     granted_at = time.monotonic()
+    leases = [grant(node, 2) for node in shared.nodes]
     for lease in leases:
         put(shared.nodes[0], f"ends/{lease}/1", lease)
         put(shared.nodes[0], f"ends/{lease}/2", lease)
@@ -179,7 +179,7 @@ def assert_alive_for(cluster, key, renewals, seconds):
     while time.monotonic() < until:
         began_at = time.monotonic()
         try:
-            value = cluster.get(key, timeout=10)
+            value = cluster.get(key, timeout=ATTEMPT_TIMEOUT_S)
         except Exception:  # noqa: BLE001 - no leader for a moment
             continue
         assert value == "1" or began_at >= renewals.alive_until, "the lease expired early"
@@ -247,7 +247,7 @@ def default_cluster(tmp_path):
 def test_many_leases(default_cluster, record_property):
     """Each lease has a key, is renewed through a follower, and survives a leader change."""
     cluster = default_cluster
-    count = 100000 if os.environ.get("STRONGROOM_SOAK") else 5000
+    count = 100000 if SOAK else 5000
     cluster.wait_ready()
     follower = cluster.followers()[0]
     with follower.channel() as channel:
@@ -264,10 +264,10 @@ def test_many_leases(default_cluster, record_property):
                 call.result()
 
         began_at = time.monotonic()
-        in_flight(leases.LeaseGrant.future(rpc_pb2.LeaseGrantRequest(TTL=600, ID=i), timeout=60)
+        in_flight(leases.LeaseGrant.future(rpc_pb2.LeaseGrantRequest(TTL=600, ID=i), timeout=WAIT_TIMEOUT_S)
                   for i in range(1, count + 1))
         granted_s = time.monotonic() - began_at
-        in_flight(puts.Put.future(rpc_pb2.PutRequest(key=b"many/%d" % i, lease=i), timeout=60)
+        in_flight(puts.Put.future(rpc_pb2.PutRequest(key=b"many/%d" % i, lease=i), timeout=WAIT_TIMEOUT_S)
                   for i in range(1, count + 1))
         began_at = time.monotonic()
         responses = leases.LeaseKeepAlive(
@@ -280,7 +280,7 @@ def test_many_leases(default_cluster, record_property):
     began_at = time.monotonic()
     with follower.channel() as channel:
         stub = rpc_pb2_grpc.LeaseStub(channel)
-        in_flight(stub.LeaseRevoke.future(rpc_pb2.LeaseRevokeRequest(ID=i), timeout=60)
+        in_flight(stub.LeaseRevoke.future(rpc_pb2.LeaseRevokeRequest(ID=i), timeout=WAIT_TIMEOUT_S)
                   for i in range(1, count + 1))
     revoked_s = time.monotonic() - began_at
     assert cluster.etcdctl("get", "many/", "--prefix", "--keys-only", "--limit=1").stdout == ""

@@ -23,9 +23,10 @@ from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.faults import disk
 from harness.faults.disk import MIB, Disk
 from harness.process import peak_mib
+from harness.soak import SOAK
 
 DISK_BYTES = 512 * MIB
-TOTAL_BYTES = DISK_BYTES * (20 if os.environ.get("STRONGROOM_SOAK") else 1)
+TOTAL_BYTES = DISK_BYTES * (20 if SOAK else 1)
 OBJECTS = {"key": b"/registry/", "range_end": b"/registry0"}
 WRONG_PASSWORD = "etcdserver: authentication failed, invalid user ID or password"
 TEMPORARY = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.RESOURCE_EXHAUSTED)
@@ -52,7 +53,7 @@ class Application:
         return {"metadata": [("token", self.token)], "timeout": 10}
 
     def log_in(self):
-        self.token = self.auth.Authenticate(rpc_pb2.AuthenticateRequest(name="care", password=self.password), timeout=10).token
+        self.token = self.auth.Authenticate(rpc_pb2.AuthenticateRequest(name="care", password=self.password), timeout=WAIT_TIMEOUT_S).token
 
     def run(self, step):
         needs_login = False

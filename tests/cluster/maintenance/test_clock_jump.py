@@ -14,7 +14,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness.admin import metric
 from harness.audit import cluster as audited
 from harness.auth.methods import Client
-from harness.cluster import Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.encryption.rotation import keys, start
 from harness.faults.clock import DAY_S, confirm, wait_rounds
 from harness.faults.inject import give_clocks, set_clock
@@ -44,7 +44,6 @@ def test_the_audit_log_and_the_keys_survive_a_jump_and_a_restart(node):
     node.encryption = {"data_key.max_age": "30d"}
     audited.configure([node], retention="10d")
     start(cluster)
-    audited.wait_on(cluster)
     cluster.put("person/1", "v")
     wait_for(lambda: keys(cluster, "backup"), "the key that signs prune records")
 
@@ -130,4 +129,4 @@ def test_sessions_survive_a_login_during_a_jump(node):
     assert Client(node).login("anna")
     set_clock(node, 0)
     with node.channel() as channel:
-        rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), metadata=[("token", token)], timeout=20)
+        rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S)

@@ -15,8 +15,9 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import everything, wait_equal
+from harness.soak import seed_of_run
 
 EXIT_FAILED = 1
 EXIT_CORRUPT = 4
@@ -32,9 +33,9 @@ def fill(cluster, kilobytes=20 << 10):
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(kilobytes // 256):
             stub.Put(rpc_pb2.PutRequest(key=b"big/%d" % (i % 8), value=b"m" * (256 << 10)),
-                     timeout=20)
+                     timeout=WAIT_TIMEOUT_S)
         for i in range(400):
-            stub.Put(rpc_pb2.PutRequest(key=b"small/%d" % i, value=b"value %d" % i), timeout=20)
+            stub.Put(rpc_pb2.PutRequest(key=b"small/%d" % i, value=b"value %d" % i), timeout=WAIT_TIMEOUT_S)
 
 
 @pytest.fixture(scope="module")
@@ -113,9 +114,7 @@ def check_start(cluster, node, what, expected):
 @pytest.mark.parametrize("kind", ["format", "keyring", "lock", "log/vote", "log/manifest",
                                   "log/segment", "state/data.mdb"])
 def test_a_corrupt_file_at_startup(filled, kind):
-    seed = int(os.environ.get("STRONGROOM_SEED", random.randrange(1 << 32)))
-    print(f"STRONGROOM_SEED={seed}")
-    chooser = random.Random(seed)
+    chooser = random.Random(seed_of_run())
     node = filled.followers()[0]
     expected = everything(filled.wait_leader())[1]
     assert node.stop() == 0
@@ -168,7 +167,7 @@ def test_the_database_is_corrupted_while_it_is_open(cluster):
     with cluster.wait_leader().channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(400):
-            stub.Put(rpc_pb2.PutRequest(key=b"k/%d" % i, value=b"value %d" % i), timeout=20)
+            stub.Put(rpc_pb2.PutRequest(key=b"k/%d" % i, value=b"value %d" % i), timeout=WAIT_TIMEOUT_S)
     node = cluster.followers()[0]
     wait_equal(cluster.nodes)
     chooser = random.Random(7)

@@ -5,13 +5,12 @@ The errors are injected by faults.c, which is preloaded into the daemon.
 """
 
 import errno
-import os
 
 import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import BUILD, Cluster, wait_for
+from harness.cluster import ATTEMPT_TIMEOUT_S, BUILD, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import wait_equal
 from harness.faults.disk_errors import faults  # noqa: F401
 from harness.workload import Workload
@@ -36,7 +35,7 @@ def failing(tmp_path, faults):
         (node.dir / "faults").unlink()
     cluster.fail, cluster.heal = fail, heal
     for node in cluster.nodes:
-        node.environment = {**os.environ, "LD_PRELOAD": str(faults),
+        node.environment = {"LD_PRELOAD": str(faults),
                             "STRONGROOM_FAULTS": str(node.dir / "faults")}
     try:
         cluster.start()
@@ -62,7 +61,7 @@ def write_megabytes(node, megabytes):
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(megabytes * 4):
             stub.Put(rpc_pb2.PutRequest(key=b"much/%d" % (i % 8), value=b"m" * (256 << 10)),
-                     timeout=20)
+                     timeout=WAIT_TIMEOUT_S)
 
 
 CASES = [
@@ -154,7 +153,7 @@ def test_reads_during_a_disk_failure_are_correct_or_fail(failing):
             try:
                 response = stub.Range(rpc_pb2.RangeRequest(key=b"k"), timeout=2)
                 assert response.kvs[0].value == b"v"
-                failing.etcdctl("put", "trigger", "1", check=False)
+                failing.etcdctl("put", "trigger", "1", check=False, timeout=ATTEMPT_TIMEOUT_S)
             except grpc.RpcError as error:
                 assert error.code() in (grpc.StatusCode.UNAVAILABLE,
                                         grpc.StatusCode.DEADLINE_EXCEEDED,

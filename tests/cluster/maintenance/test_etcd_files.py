@@ -8,7 +8,7 @@ import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import messages
-from harness.cluster import free_port, wait_for
+from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, free_port, wait_for
 from harness.command import Command, cli_json
 from harness.erasure.cluster import PATTERN  # noqa: F401
 from harness.erasure.cluster import erase  # noqa: F401
@@ -154,7 +154,7 @@ def content(channel, revision=0):
     """Returns all keys at a revision and the current revision, or the error text."""
     try:
         response = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(
-            key=b"\0", range_end=b"\0", revision=revision), timeout=60)
+            key=b"\0", range_end=b"\0", revision=revision), timeout=WAIT_TIMEOUT_S)
         return [(kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version, kv.lease)
                 for kv in response.kvs], response.header.revision
     except grpc.RpcError as error:
@@ -205,13 +205,13 @@ def test_export_to_etcd(one_node, tmp_path):
 
 def hash_of(channel, token=None):
     call = channel.unary_unary("/etcdserverpb.Maintenance/HashKV", None, messages.HashKVResponse.FromString)
-    response = call(b"", metadata=[("token", token)] if token else [], timeout=120)
+    response = call(b"", metadata=[("token", token)] if token else [], timeout=LONG_TIMEOUT_S)
     return response.hash, response.header.revision, response.compact_revision
 
 
 def hash_as_root(channel):
     request = rpc_pb2.AuthenticateRequest(name="root", password="of all")
-    return hash_of(channel, rpc_pb2_grpc.AuthStub(channel).Authenticate(request, timeout=60).token)
+    return hash_of(channel, rpc_pb2_grpc.AuthStub(channel).Authenticate(request, timeout=WAIT_TIMEOUT_S).token)
 
 
 def test_import_from_a_live_etcd_and_export_again(one_node, tmp_path):

@@ -6,7 +6,7 @@ import json
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 
 
 def test_members_report_the_same_hash(shared):
@@ -39,12 +39,12 @@ def test_history_is_compacted_automatically(tmp_path):
         cluster.start()
         with cluster.nodes[0].channel() as channel:
             kv = rpc_pb2_grpc.KVStub(channel)
-            old = kv.Put(rpc_pb2.PutRequest(key=b"k", value=b"old"), timeout=30).header.revision
-            kv.Put(rpc_pb2.PutRequest(key=b"k", value=b"new"), timeout=30)
+            old = kv.Put(rpc_pb2.PutRequest(key=b"k", value=b"old"), timeout=WAIT_TIMEOUT_S).header.revision
+            kv.Put(rpc_pb2.PutRequest(key=b"k", value=b"new"), timeout=WAIT_TIMEOUT_S)
 
             def is_gone():
                 try:
-                    kv.Range(rpc_pb2.RangeRequest(key=b"k", revision=old), timeout=30)
+                    kv.Range(rpc_pb2.RangeRequest(key=b"k", revision=old), timeout=WAIT_TIMEOUT_S)
                     return False
                 except grpc.RpcError as error:
                     assert error.details() == (
@@ -52,6 +52,6 @@ def test_history_is_compacted_automatically(tmp_path):
                     return True
 
             wait_for(is_gone, "the old revision to be compacted")
-            assert kv.Range(rpc_pb2.RangeRequest(key=b"k"), timeout=30).kvs[0].value == b"new"
+            assert kv.Range(rpc_pb2.RangeRequest(key=b"k"), timeout=WAIT_TIMEOUT_S).kvs[0].value == b"new"
     finally:
         cluster.close()

@@ -13,11 +13,12 @@ from harness.admin import admin
 from harness.audit import cluster as audited
 from harness.auth.tls import can_call
 from harness.backup.local import backup_settings
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import Command, next_line, cli_json
 from harness.encryption.ca_change import change_ca
 from harness.runbook import Runbook
-from harness.settings import SOAK, configure, reload, soak_only
+from harness.settings import configure, reload
+from harness.soak import SOAK, soak_only
 from harness.workload import Workload
 
 
@@ -43,7 +44,7 @@ def test_settings_take_effect(node):
     assert 'zone="moved"' in admin(node, "/metrics")[1]
 
     with node.channel() as channel:
-        rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"k"), timeout=20)
+        rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"k"), timeout=WAIT_TIMEOUT_S)
         reload(node, {"client.max_connections": 1, "log.level": "error"})
         assert not can_call(node)
         configure(node, {})
@@ -55,7 +56,7 @@ def test_settings_take_effect(node):
 def test_a_reload_starts_auditing_and_is_audited(node):
     cluster = node.cluster
     reload(node, {"audit.enabled": True})
-    audited.wait_on(cluster)
+    cluster.wait_ready()
     cluster.get("person/before")
     reload(node, {"audit.enabled": True, "audit.read_prefixes": ["person/"]})
     cluster.get("person/after")

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from harness.cluster import STRONGROOMD
+from harness.cluster import STRONGROOMD, WAIT_TIMEOUT_S
 from harness.settings import configure
 
 
@@ -20,5 +20,5 @@ def test_a_former_key_names_its_replacement(one_node, old, value, new):
     node = one_node.nodes[0]
     configure(node, {old: value})
     result = subprocess.run([STRONGROOMD, "--config", node.config_path, "--check"], capture_output=True, text=True,
-                            timeout=60, check=False)
+                            timeout=WAIT_TIMEOUT_S, check=False)
     assert result.returncode == 2 and old in result.stderr and f"renamed to {new}" in result.stderr, result.stderr

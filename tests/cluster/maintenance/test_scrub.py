@@ -11,7 +11,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import metric, page
-from harness.cluster import Cluster, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 
 EXIT_CORRUPT = 4
 COMPLETED = "scrub_completed_timestamp_seconds"
@@ -29,7 +29,7 @@ def node(tmp_path):
             stub = rpc_pb2_grpc.KVStub(channel)
             for i in range(300):
                 value = b"v" * (100000 if i < 20 else 1)
-                stub.Put(rpc_pb2.PutRequest(key=b"k/%d" % i, value=value), timeout=20)
+                stub.Put(rpc_pb2.PutRequest(key=b"k/%d" % i, value=value), timeout=WAIT_TIMEOUT_S)
         assert cluster.nodes[0].stop() == 0
         yield cluster.nodes[0]
     finally:

@@ -7,7 +7,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import Cluster
+from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster
 from harness.process import peak_mib
 
 MIB = 1 << 20
@@ -30,11 +30,11 @@ def test_large_lists_wait_or_are_rejected(node):
     def count(end):
         with node.channel() as channel:
             request = rpc_pb2.RangeRequest(key=b"k", range_end=end)
-            return len(rpc_pb2_grpc.KVStub(channel).Range(request, timeout=120).kvs)
+            return len(rpc_pb2_grpc.KVStub(channel).Range(request, timeout=LONG_TIMEOUT_S).kvs)
 
     with node.channel() as channel, ThreadPoolExecutor(12) as pool:
         kv = rpc_pb2_grpc.KVStub(channel)
-        for put in [kv.Put.future(rpc_pb2.PutRequest(key=b"k%02d" % i, value=VALUE), timeout=120)
+        for put in [kv.Put.future(rpc_pb2.PutRequest(key=b"k%02d" % i, value=VALUE), timeout=LONG_TIMEOUT_S)
                     for i in range(66)]:
             put.result()
         assert list(pool.map(count, [b"k30"] * 12)) == [30] * 12
@@ -52,12 +52,12 @@ def test_one_watch_too_many_fails_and_other_calls_work(node):
         calls = []
         with pytest.raises(grpc.RpcError) as failure:
             while len(calls) < 2000:  # large headers fill the budget with few calls
-                calls.append(watch(request, metadata=[("padding", "x" * 15000)], timeout=120))
+                calls.append(watch(request, metadata=[("padding", "x" * 15000)], timeout=LONG_TIMEOUT_S))
                 next(calls[-1])
         assert failure.value.code() == grpc.StatusCode.RESOURCE_EXHAUSTED
         assert "too many open calls" in failure.value.details()
         assert len(calls) > 1000
-        assert rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=60).count == 0
+        assert rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=WAIT_TIMEOUT_S).count == 0
 
 
 @pytest.mark.parametrize("in_txn, count", [(False, 200), (True, 120)])
@@ -68,13 +68,13 @@ def test_a_delete_takes_effect_without_a_response_that_does_not_fit(node, in_txn
     with node.channel() as channel:
         kv = rpc_pb2_grpc.KVStub(channel)
         for i in range(count):
-            kv.Put(rpc_pb2.PutRequest(key=b"k%03d" % i, value=VALUE), timeout=120)
-        call = kv.Txn.future(rpc_pb2.TxnRequest(success=halves), timeout=120) if in_txn else \
-            kv.DeleteRange.future(delete, timeout=120)
+            kv.Put(rpc_pb2.PutRequest(key=b"k%03d" % i, value=VALUE), timeout=LONG_TIMEOUT_S)
+        call = kv.Txn.future(rpc_pb2.TxnRequest(success=halves), timeout=LONG_TIMEOUT_S) if in_txn else \
+            kv.DeleteRange.future(delete, timeout=LONG_TIMEOUT_S)
         failure = call.exception()
         assert peak_mib(node) < 200
         assert failure is not None and "took effect" in failure.details()
-        assert kv.Range(rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=60).count == 0
+        assert kv.Range(rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=WAIT_TIMEOUT_S).count == 0
 
 
 def test_a_write_that_members_could_not_apply_is_rejected(node):
@@ -85,17 +85,17 @@ def test_a_write_that_members_could_not_apply_is_rejected(node):
     delete = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"l")
     with node.channel() as channel:
         kv = rpc_pb2_grpc.KVStub(channel)
-        for call in [kv.Txn.future(puts(first), timeout=120) for first in range(0, 110000, 100)]:
+        for call in [kv.Txn.future(puts(first), timeout=LONG_TIMEOUT_S) for first in range(0, 110000, 100)]:
             call.result()
         by_value = rpc_pb2.RangeRequest(key=b"k", range_end=b"l", limit=1, sort_target=rpc_pb2.RangeRequest.VALUE)
         sort = rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_range=by_value), puts(0).success[0]])
         in_txn = rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_delete_range=delete)])
         for method, request in [(kv.DeleteRange, delete), (kv.Txn, in_txn), (kv.Txn, sort)]:
             with pytest.raises(grpc.RpcError, match="(?s)RESOURCE_EXHAUSTED.*use smaller ranges"):
-                method(request, timeout=120)
+                method(request, timeout=LONG_TIMEOUT_S)
         part = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"k100000")
-        assert kv.DeleteRange(part, timeout=120).deleted == 100000
-        assert kv.DeleteRange(delete, timeout=120).deleted == 10000  # deleted keys do not count
+        assert kv.DeleteRange(part, timeout=LONG_TIMEOUT_S).deleted == 100000
+        assert kv.DeleteRange(delete, timeout=LONG_TIMEOUT_S).deleted == 10000  # deleted keys do not count
     assert peak_mib(node) < 200
 
 

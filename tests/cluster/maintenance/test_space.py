@@ -155,7 +155,6 @@ def test_an_audit_log_over_its_budget_throttles_only_its_heavy_readers(one_node)
     node = one_node.nodes[0]
     audited.configure([node], budget_bytes=MIB)
     start_alone(one_node)
-    audited.wait_on(one_node)
     one_node.pki.client("flood")
     request = rpc_pb2.TxnRequest(success=[
         rpc_pb2.RequestOp(request_range=rpc_pb2.RangeRequest(key=b"person/" + os.urandom(400))) for _ in range(128)])

@@ -20,7 +20,6 @@ def test_member_progress_is_null_until_a_leader_reports_it(tmp_path):
 def test_the_first_report_of_a_new_leader(tmp_path):
     with closing(Cluster(tmp_path, 3, election_timeout_ms=1500)) as cluster:
         cluster.start()
-        cluster.wait_caught_up()
         old, others = cluster.wait_leader(), cluster.followers()
         old.kill()
         members = wait_for(lambda: (found := cluster.members(others)["members"])[old.name]["up"] is False and found,

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from harness.cluster import Cluster, free_port, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, free_port, wait_for
 
 
 def get(node, path, *options, scheme="https"):
@@ -22,7 +22,7 @@ def first_response(port, alpn=None):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.set_alpn_protocols([alpn or "none"])
-    plain = socket.create_connection(("127.0.0.1", port), timeout=30)
+    plain = socket.create_connection(("127.0.0.1", port), timeout=WAIT_TIMEOUT_S)
     with context.wrap_socket(plain) if alpn else plain as connection:
         connection.sendall(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
         return connection.recv(4096)

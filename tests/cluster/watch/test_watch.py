@@ -11,7 +11,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, wait_for
 
 
 class Watch:
@@ -120,7 +120,7 @@ def test_python_etcd3(shared):
     pki = shared.pki
     client = etcd3.client(host="127.0.0.1", port=shared.nodes[2].client_port,
                           ca_cert=pki.path("ca.crt"), cert_cert=pki.path("app.crt"),
-                          cert_key=pki.path("app.key"), timeout=10)
+                          cert_key=pki.path("app.key"), timeout=WAIT_TIMEOUT_S)
     events, cancel = client.watch_prefix("pw/")
     client.put("pw/a", "1")
     client.put("pw/b", "2")
@@ -226,7 +226,7 @@ def test_a_watcher_that_does_not_read(one_node, record_property):
     def put(count):
         """Writes `count` keys: 100 per transaction, 20 transactions at a time."""
         for _ in range(count // 2000):
-            for call in [kv.Txn.future(txn, timeout=120) for _ in range(20)]:
+            for call in [kv.Txn.future(txn, timeout=LONG_TIMEOUT_S) for _ in range(20)]:
                 call.result()
 
     put(events // 5)  # until the memtables reach their full size

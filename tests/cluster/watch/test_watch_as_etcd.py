@@ -2,7 +2,7 @@
 """Runs the same random writes and watches on etcd and on Strongroom. Every watcher must get the same events.
 
 The order between watchers may differ, and so may the batching of events while a watcher catches up. Everything
-else is compared: each creation and cancellation, and each event with all of its fields. STRONGROOM_TEST_SEED runs
+else is compared: each creation and cancellation, and each event with all of its fields. STRONGROOM_SEED runs
 one sequence.
 """
 
@@ -17,13 +17,13 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
+from harness.cluster import ATTEMPT_TIMEOUT_S, WAIT_TIMEOUT_S, free_port, wait_for
 
 KEYS = [b"a", b"ab", b"b", b"ba", b"c", b"d"]
 STEPS = 80
 SEEDS = range(4)
-if "STRONGROOM_TEST_SEED" in os.environ:
-    SEEDS = [int(os.environ["STRONGROOM_TEST_SEED"])]
+if "STRONGROOM_SEED" in os.environ:
+    SEEDS = [int(os.environ["STRONGROOM_SEED"])]
 
 
 class Side:
@@ -197,7 +197,7 @@ def etcd(tmp_path):
 
     def serves():
         try:
-            return rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"a"), timeout=2)
+            return rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"a"), timeout=ATTEMPT_TIMEOUT_S)
         except grpc.RpcError:
             return None
     wait_for(serves, "etcd to serve")

@@ -29,10 +29,6 @@ def status(cluster, **options):
     return cli_json(cluster, "audit", "status", **options)[0]
 
 
-def wait_on(cluster):
-    return wait_for(lambda: status(cluster)["log"], "the audit log to start")
-
-
 def search(cluster, *words, **options):
     return cli_json(cluster, "audit", "search", *words, **options)
 

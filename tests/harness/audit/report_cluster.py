@@ -40,13 +40,11 @@ def change_master_key(node):
 def deployment(tmp_path_factory):
     made = BackedUpCluster(tmp_path_factory.mktemp("report"))
     cluster = made.cluster
-    cluster.election_timeout_ms = 1000
     cluster.storage["log_segment_bytes"] = 1 << 20
     made.began = time.time()
     try:
         audited.configure(cluster.nodes)
         erasing.start_with_subjects(cluster)
-        audited.wait_on(cluster)
         add_users(cluster)
         made.written = erasing.put(cluster.nodes[0], RECORD.encode(), VALUE.encode())
         for key in (b"person/2/a", b"ward/unheard-of"):

@@ -7,7 +7,7 @@ from contextlib import suppress
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import WAIT_TIMEOUT_S
+from harness.cluster import ATTEMPT_TIMEOUT_S, WAIT_TIMEOUT_S
 
 
 def can_call(node):
@@ -15,7 +15,7 @@ def can_call(node):
     with node.channel() as channel:
         try:
             rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k", serializable=True),
-                                               timeout=2)
+                                               timeout=ATTEMPT_TIMEOUT_S)
             return True
         except grpc.RpcError:
             return False

@@ -15,13 +15,13 @@ import glob
 import os
 import pathlib
 import signal
-import socket
 import subprocess
 import sys
 import time
 import uuid
 
 from harness.backup.s3 import Client
+from harness.cluster import WAIT_TIMEOUT_S, free_port
 
 ACCESS_KEY = "STRONGROOMTESTACCESS"
 SECRET_KEY = "test/secret+key0123456789abcdefghijklmnop"
@@ -51,7 +51,7 @@ mon data avail crit = 1
 paxos propose interval = 0.02
 paxos min wait = 0.01
 run dir = {dir}/run
-admin socket = {dir}/run/$name.asok
+admin socket =
 log file = {dir}/$name.log
 keyring = {dir}/keyring
 [mon]
@@ -78,12 +78,6 @@ rgw enable lc threads = false
 rgw enable quota threads = false
 rgw run sync thread = false
 """
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 def exit_with_parent():
@@ -160,14 +154,13 @@ class Ceph:
             "/usr/lib/*/faketime/libfaketime.so.1")[0]}
         self._spawn("past", "radosgw", "-f", "-n", "client.rgw.a",
                     f"--rgw-frontends=beast ssl_endpoint=127.0.0.1:{port} ssl_certificate="
-                    f"{self.dir}/server.pem ssl_private_key={self.dir}/server.key",
-                    f"--admin-socket={self.dir}/run/past.asok", environment=clock)
+                    f"{self.dir}/server.pem ssl_private_key={self.dir}/server.key", environment=clock)
         client = self.client(port=port)
         self._wait(lambda: responds(client, when=then), "the gateway in the past does not respond")
         keys = client.assume_role(role, 900, when=then)
         # Stop it gracefully. After a kill, the other gateway would wait for it for 30 seconds.
         self.children["past"].terminate()
-        self.children.pop("past").wait(timeout=60)
+        self.children.pop("past").wait(timeout=WAIT_TIMEOUT_S)
         return keys
 
     def kill_gateway(self):
@@ -216,7 +209,7 @@ class Ceph:
 
     def _run(self, *command, input=None):
         done = subprocess.run(command, env=self._environment(), input=input, text=True,
-                              capture_output=True, timeout=60)
+                              capture_output=True, timeout=WAIT_TIMEOUT_S)
         assert done.returncode == 0, f"{' '.join(command)}: {done.stderr}"
         return done.stdout
 

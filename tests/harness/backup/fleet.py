@@ -15,7 +15,7 @@ import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY
-from harness.cluster import STRONGROOM, Cluster, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, wait_for
 
 DAY_MS = 24 * 3600 * 1000
 KEYS_PER_WRITER = 40
@@ -27,9 +27,9 @@ class Fleet:
     s3: the fixture from conftest.py, used as the target "far". section: additional backup settings.
     """
 
-    def __init__(self, s3, path, election_timeout_ms=300, **section):
+    def __init__(self, s3, path, **section):
         self.s3, self.path = s3, pathlib.Path(path)
-        self.cluster = Cluster(path, 3, election_timeout_ms=election_timeout_ms)
+        self.cluster = Cluster(path, 3)
         public = self.path / "recovery.pub"
         made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
                               capture_output=True, text=True)
@@ -68,7 +68,7 @@ class Fleet:
 
     def wait_backed_up(self, revision):
         return wait_for(lambda: (found := self.backed_up_revision()) >= revision and found,
-                        f"revision {revision} to be backed up", timeout=120)
+                        f"revision {revision} to be backed up")
 
     def objects(self):
         """Returns {name: content} for the bucket. Probe objects that vanish meanwhile are skipped."""
@@ -141,8 +141,8 @@ class Journal:
     @staticmethod
     def _write(stub, name, value):
         if value is not None:
-            return stub.Put(rpc_pb2.PutRequest(key=name, value=value), timeout=30).header.revision
-        response = stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=name), timeout=30)
+            return stub.Put(rpc_pb2.PutRequest(key=name, value=value), timeout=WAIT_TIMEOUT_S).header.revision
+        response = stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=name), timeout=WAIT_TIMEOUT_S)
         return response.header.revision if response.deleted else 0
 
     def expected(self, revision):
@@ -169,7 +169,7 @@ def records_of(node):
     """Returns (store revision, {name: (revision, value)}) for the keys under k/."""
     with node.channel() as channel:
         response = rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=b"k/", range_end=b"k0"), timeout=30)
+            rpc_pb2.RangeRequest(key=b"k/", range_end=b"k0"), timeout=WAIT_TIMEOUT_S)
     return response.header.revision, {kv.key: (kv.mod_revision, kv.value) for kv in response.kvs}
 
 

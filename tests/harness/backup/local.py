@@ -7,7 +7,7 @@ import urllib.request
 
 import pytest
 
-from harness.cluster import STRONGROOM, Cluster, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, wait_for
 
 DAY_MS = 86400000
 
@@ -61,14 +61,14 @@ class BackupCluster:
 
     def wait_full_backups(self, count):
         return wait_for(lambda: len(found := self.list()) >= count and found,
-                        f"{count} full backups", timeout=120)
+                        f"{count} full backups")
 
     def member(self, node):
         return self.cluster.members(nodes=self.running())["members"][node.name]["id"]
 
     def page(self, node, path):
         url = f"http://127.0.0.1:{node.admin_port}/{path}"
-        with urllib.request.urlopen(url, timeout=20) as response:
+        with urllib.request.urlopen(url, timeout=WAIT_TIMEOUT_S) as response:
             return response.read().decode()
 
 

@@ -10,6 +10,8 @@ import ssl
 import threading
 import time
 
+from harness.cluster import WAIT_TIMEOUT_S
+
 
 @dataclasses.dataclass
 class Fault:
@@ -121,7 +123,7 @@ class Faults:
             return self.plan(request) or Fault()
 
     def _forward(self, client, head, rest, request, fault):
-        raw = socket.create_connection(("127.0.0.1", self.ceph.port), timeout=30)
+        raw = socket.create_connection(("127.0.0.1", self.ceph.port), timeout=WAIT_TIMEOUT_S)
         with self._client.wrap_socket(raw, server_hostname="localhost") as server:
             lines = [line for line in head.split(b"\r\n") if line and
                      not line.lower().startswith((b"expect:", b"connection:"))]

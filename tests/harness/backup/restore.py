@@ -59,7 +59,7 @@ class BackedUpCluster:
             target = json.loads(text)["targets"][0]
             return max(target[kind].get("revision", 0)
                        for kind in ("full", "incremental")) >= revision
-        wait_for(reached, f"revision {revision} to be backed up", timeout=120)
+        wait_for(reached, f"revision {revision} to be backed up")
         return revision
 
     def end(self):
@@ -93,5 +93,5 @@ def write(cluster, first, count):
     with cluster.wait_leader().channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(first, first + count):
-            stub.Put(rpc_pb2.PutRequest(key=f"k/{i}".encode(), value=os.urandom(300)), timeout=20)
-        stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=f"k/{first}".encode()), timeout=20)
+            stub.Put(rpc_pb2.PutRequest(key=f"k/{i}".encode(), value=os.urandom(300)), timeout=WAIT_TIMEOUT_S)
+        stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=f"k/{first}".encode()), timeout=WAIT_TIMEOUT_S)

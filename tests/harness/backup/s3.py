@@ -9,6 +9,8 @@ import ssl
 import time
 import urllib.parse
 
+from harness.cluster import WAIT_TIMEOUT_S
+
 
 def quote(text):
     return urllib.parse.quote(text, safe="-_.~")
@@ -33,7 +35,7 @@ class Client:
     def __init__(self, host, port, ca, access_key, secret_key, region, token=None):
         self.host, self.port = host, port
         self.connection = http.client.HTTPSConnection(
-            host, port, timeout=30, context=ssl.create_default_context(cafile=str(ca)))
+            host, port, timeout=WAIT_TIMEOUT_S, context=ssl.create_default_context(cafile=str(ca)))
         self.access_key, self.secret_key, self.token = access_key, secret_key, token
         self.region = region
 

@@ -8,8 +8,9 @@ import shutil
 import subprocess
 import time
 
-from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY, responds, exit_with_parent, free_port, make_certificates
+from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY, responds, exit_with_parent, make_certificates
 from harness.backup.s3 import Client
+from harness.cluster import free_port
 from harness.conda import install
 
 

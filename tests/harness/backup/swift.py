@@ -7,8 +7,9 @@ import pathlib
 import subprocess
 import time
 
-from harness.backup.ceph import REGION, responds, exit_with_parent, free_port, make_certificates
+from harness.backup.ceph import REGION, responds, exit_with_parent, make_certificates
 from harness.backup.s3 import Client
+from harness.cluster import WAIT_TIMEOUT_S, free_port
 
 ACCESS_KEY = "strongroom:backup"  # ACCOUNT:USER
 SECRET_KEY = "test/secret+key0123456789abcdefghijklmnop"
@@ -111,7 +112,7 @@ class Swift:
         for words in (["create", "4", "1", "0"], ["add", f"r1z1-127.0.0.1:{port}/disk", "1"],
                       ["rebalance"]):
             done = subprocess.run(["swift-ring-builder", builder, *words], capture_output=True,
-                                  text=True, timeout=60, check=False)
+                                  text=True, timeout=WAIT_TIMEOUT_S, check=False)
             assert done.returncode == 0, done.stdout + done.stderr
 
     def _spawn(self, kind, text, port):

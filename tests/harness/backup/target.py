@@ -6,9 +6,8 @@ import pathlib
 import subprocess
 
 from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY
+from harness.cluster import BUILD, LONG_TIMEOUT_S, WAIT_TIMEOUT_S
 
-BUILD = pathlib.Path(os.environ.get("STRONGROOM_BUILD",
-                                    pathlib.Path(__file__).resolve().parents[3] / "build/release"))
 TOOL = BUILD / "tests/backup/target_tool"
 PREFIX = "cluster-a/db"
 
@@ -47,12 +46,11 @@ def start_tool(url, *arguments, environment=None, **settings):
     command = [TOOL, url, *(f"{name}={value}" for name, value in settings.items()
                             if value is not None),
                *map(str, arguments)]
-    clean = {name: value for name, value in os.environ.items() if not name.startswith("AWS_")}
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                            env={**clean, "AWS_EC2_METADATA_DISABLED": "true", **(environment or {})})
+                            env={**os.environ, **(environment or {})})
 
 
-def outcome_of(process, timeout=120):
+def outcome_of(process, timeout=LONG_TIMEOUT_S):
     out, errors = process.communicate(timeout=timeout)
     assert process.returncode in (0, 1) and not errors, f"{process.returncode}: {out}{errors}"
     outcome = Outcome(out)
@@ -105,6 +103,6 @@ class S3Target:
              f"--secret_key={SECRET_KEY}", f"--host=localhost:{self.ceph.port}",
              f"--host-bucket=localhost:{self.ceph.port}", f"--region={REGION}",
              f"--ca-certs={self.ceph.ca}", *map(str, arguments)],
-            capture_output=True, text=True, timeout=60)
+            capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
         assert done.returncode == 0, done.stderr
         return done.stdout

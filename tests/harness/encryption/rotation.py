@@ -3,7 +3,7 @@
 
 import json
 
-from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.cluster import WAIT_TIMEOUT_S
 from harness.runbook import Runbook
 
 
@@ -14,13 +14,10 @@ def keys(cluster, kind, *nodes):
 
 
 def start(cluster):
-    """Starts the cluster and waits until all nodes have the membership."""
+    """Writes the configuration of each node, and starts the cluster."""
     for node in cluster.nodes:
         node.write_config()
     cluster.start()
-    cluster.wait_caught_up()
-    for node in cluster.nodes:
-        wait_for(lambda node=node: cluster.members([node])["epoch"] > 0, "the membership")
 
 
 def change_master_key(node, between=None):

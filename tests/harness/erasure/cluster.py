@@ -69,7 +69,6 @@ def start_with_subjects(cluster):
         node.subjects = [PATTERN]
         node.write_config()
     cluster.start()
-    wait_for(lambda: all(status(node).state.patterns for node in cluster.nodes), "the pattern")
 
 
 @pytest.fixture
@@ -77,7 +76,6 @@ def deployment(tmp_path):
     """Three nodes that are configured to back up to a directory, not yet started."""
     made = BackedUpCluster(tmp_path)
     made.cluster.storage["log_segment_bytes"] = 1 << 20
-    made.cluster.election_timeout_ms = 1000
     nodes = list(made.nodes)
     yield made
     made.cluster.nodes = list({*nodes, *made.nodes})
@@ -96,5 +94,5 @@ def history(node, count):
     with node.channel() as channel:
         create = {"key": b"\0", "range_end": b"\0", "start_revision": 1, "prev_kv": True}
         stream = rpc_pb2_grpc.WatchStub(channel).Watch(
-            iter([rpc_pb2.WatchRequest(create_request=create)]), timeout=60)
+            iter([rpc_pb2.WatchRequest(create_request=create)]), timeout=WAIT_TIMEOUT_S)
         return list(itertools.islice((event for one in stream for event in one.events), count))

@@ -18,8 +18,8 @@ from harness.faults.network import Network, why_not
 from harness.linearizability.check import check
 from harness.linearizability.history import History
 from harness.linearizability.recorded import RecordedLoad
+from harness.soak import SOAK, seed_of_run
 
-SOAK = os.environ.get("STRONGROOM_SOAK")
 MINUTES = float(os.environ.get("STRONGROOM_CHAOS_MINUTES") or (60 if SOAK else 0.75))
 LONG_MINUTES = 5  # runs of at least this length include the long faults
 ALL_FAULTS = [*faults.PROCESS_FAULTS, *faults.NETWORK_FAULTS, *faults.MEMORY_FAULTS,
@@ -34,12 +34,6 @@ SMALL = {"memtable_entries": 2000, "index_buffer_entries": 4000, "log_segment_by
 no_network = why_not()
 needs_network = pytest.mark.skipif(no_network is not None,
                                    reason=f"NO NETWORK NAMESPACES HERE: {no_network}")
-
-
-def seed_of_run():
-    seed = int(os.environ.get("STRONGROOM_SEED", random.randrange(1 << 32)))
-    print(f"STRONGROOM_SEED={seed}")
-    return seed
 
 
 class ChaosEnvironment:
@@ -83,8 +77,6 @@ def make_chaos_cluster(tmp_path):
         environments.append(ChaosEnvironment(tmp_path, zones, audit, create))
         make.nodes += environments[-1].cluster.nodes
         environments[-1].cluster.start()
-        if audit:
-            audited.wait_on(environments[-1].cluster)
         return environments[-1].cluster
     make.nodes = []  # their logs are attached to a failure
     yield make

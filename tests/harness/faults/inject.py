@@ -18,7 +18,7 @@ import threading
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import BUILD, wait_for
+from harness.cluster import ATTEMPT_TIMEOUT_S, BUILD, wait_for
 
 CLOCK_SHIFT = BUILD / "tests" / "harness" / "programs" / "libclock_shift.so"
 
@@ -399,7 +399,7 @@ def freeze_all_for_long(cluster, _):
 def move_leader(cluster, chooser):
     leader = leader_of(cluster)
     target = follower_of(cluster, chooser)
-    status = target.status()
+    status = target.status(ATTEMPT_TIMEOUT_S)
     if status is not None:
         with leader.channel() as channel:
             rpc_pb2_grpc.MaintenanceStub(channel).MoveLeader.future(
@@ -431,7 +431,7 @@ def add_member(cluster, chooser):
     url = f"https://{cluster.network.subnet}.200:{chooser.randrange(1, 65536)}"
 
     def add(stub):
-        listed = stub.MemberList(rpc_pb2.MemberListRequest(), timeout=2)
+        listed = stub.MemberList(rpc_pb2.MemberListRequest(), timeout=ATTEMPT_TIMEOUT_S)
         for member in listed.members:  # the response to an earlier attempt may have been lost
             if url in member.peerURLs:
                 return member.ID

@@ -15,14 +15,10 @@ import threading
 import time
 import types
 
-import pytest
-
 from harness.cluster import BUILD, WAIT_TIMEOUT_S, wait_for
 
 PROGRAMS = pathlib.Path(os.environ.get("STRONGROOM_LIBRARY_BUILD", BUILD)) / "tests" / "harness" / "programs"
 PREFIX, STALE, KEYS_ONLY, TRY, FAIL_FAST, REPEATABLE = 1 << 0, 1 << 2, 1 << 3, 1 << 8, 1 << 9, 1 << 10
-SOAK = os.environ.get("STRONGROOM_SOAK")
-soak_only = pytest.mark.skipif(not SOAK, reason="it takes long: set STRONGROOM_SOAK")
 
 
 def percentile(values, share):

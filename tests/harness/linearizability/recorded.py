@@ -8,7 +8,7 @@ import time
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.errors import had_no_effect
 from harness.linearizability.history import CAS, DELETE, GET, LOCAL_GET, PUT, History
 
@@ -166,7 +166,7 @@ class RecordedLoad:
                  end_ns]
         return max(b - a for a, b in zip(times, times[1:])) / 1e9
 
-    def wait_writes(self, count, timeout=60):
+    def wait_writes(self, count, timeout=WAIT_TIMEOUT_S):
         """Waits for count more acknowledged writes, including at least one that starts after this call."""
         goal = self.writes + max(count, len(self.threads) + 1)
         try:

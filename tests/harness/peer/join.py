@@ -7,6 +7,7 @@ import socket
 import ssl
 import struct
 
+from harness.cluster import WAIT_TIMEOUT_S
 from harness.members import add, etcdctl_add
 from harness.peer.wire import ALPN, FORMAT, varint
 
@@ -60,7 +61,7 @@ class JoinClient:
 
     def __init__(self, member, name, pki):
         context = member.cluster.tls_context(name, pki=pki, alpn=ALPN)
-        raw = socket.create_connection((member.address, member.peer_port), timeout=60)
+        raw = socket.create_connection((member.address, member.peer_port), timeout=WAIT_TIMEOUT_S)
         self.stream = context.wrap_socket(raw, server_hostname="localhost")
         self.stream.sendall(frame(HELLO, number(4, FORMAT) + number(5, LEVEL) + number(7, 1) +
                                   number(8, JOIN)))
@@ -94,7 +95,7 @@ class JoinClient:
         except ssl.SSLWantReadError:
             return False
         finally:
-            self.stream.settimeout(60)
+            self.stream.settimeout(WAIT_TIMEOUT_S)
 
     def close(self):
         self.stream.close()
