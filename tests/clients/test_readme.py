@@ -3,13 +3,13 @@
 
 import re
 import shlex
-import shutil
 import sys
 
 import pytest
 
 from harness.cluster import BUILD, ROOT, STRONGROOM
-from harness.go import program
+from harness.environment import USER
+from harness.go import QUICKLY, program
 from harness.dev_node import run
 from harness.quickstart import location  # noqa: F401
 from harness.runbook import blocks_of
@@ -29,8 +29,8 @@ def test_the_quickstart(location):  # noqa: F811
 def test_other_scripts_run_the_remaining_commands():
     assert [line.split("#")[0].strip() for line in TESTS.splitlines()] == ["tests/run", "tests/run --all"]
     assert 'tests/run" --all' in (ROOT / ".ci/run").read_text()
-    for command in (START, TOUR, "tests/run"):
-        assert f"timed {command}\n" in (ROOT / "tests/systems/run").read_text()
+    expected = "\n".join([START, USE.removesuffix("\ndeploy/quickstart down"), TOUR, TESTS.splitlines()[0], ""])
+    assert run(ROOT / "tests/systems/readme", "--list", cwd=ROOT).stdout == expected
 
 
 def test_the_benchmark(tmp_path):
@@ -69,7 +69,7 @@ def test_the_programs(tmp_path, language):
             env={"PKG_CONFIG_PATH": tmp_path / "lib/pkgconfig"})
     elif language == "go":
         program("client")  # skips without Go, and compiles the dependencies
-        run(shutil.which("go"), "build", "-buildvcs=false", "-o", *command, source, cwd=ROOT / "tests/peers")
+        run("go", "build", *QUICKLY, "-buildvcs=false", "-o", *command, source, cwd=ROOT / "tests/peers", env=USER)
     else:
         command = [sys.executable, source]
     assert run(STRONGROOM, "dev", "--", *command, env={"LD_LIBRARY_PATH": tmp_path / "lib"}).stdout == "penicillin\n"
