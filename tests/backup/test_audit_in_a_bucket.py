@@ -5,7 +5,7 @@ covers a directory target."""
 from harness.audit.cluster import Chaos, configure, status, verify
 from harness.backup.ceph import REGION
 from harness.backup.fleet import Fleet
-from harness.soak import soak_only
+from harness.runner.soak import soak_only
 
 
 @soak_only

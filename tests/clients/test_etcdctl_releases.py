@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from harness.cluster import WAIT_TIMEOUT_S
-from harness.environment import USER
+from harness.runner.environment import USER
 
 SUITES = {"3.4": "bookworm", "3.5": "trixie"}
 

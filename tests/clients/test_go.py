@@ -3,9 +3,9 @@
 
 import sys
 
-from harness import go
 from harness.cluster import ROOT, STRONGROOM
 from harness.dev_node import run
+from harness.external import go
 from harness.library import python
 
 PROGRAM = """

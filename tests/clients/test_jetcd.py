@@ -9,7 +9,7 @@ import pytest
 from harness.audit import cluster as audited
 from harness.cluster import LONG_TIMEOUT_S, ROOT, Cluster
 from harness.dev_node import run
-from harness.environment import USER, user_program
+from harness.runner.environment import USER, user_program
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S
-from harness.environment import USER, user_program
+from harness.runner.environment import USER, user_program
 
 SOURCE = pathlib.Path(__file__).parent / "npm"
 

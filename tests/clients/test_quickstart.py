@@ -7,10 +7,10 @@ import pathlib
 import re
 import urllib.request
 
-from harness.cluster import ROOT, wait_for
+from harness.cluster import ROOT, is_free, wait_for
 from harness.dev_node import run
 from harness.quickstart import location  # noqa: F401
-from harness.quickstart import QUICKSTART, is_free
+from harness.quickstart import QUICKSTART
 from harness.runbook import blocks_of
 
 

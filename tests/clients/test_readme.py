@@ -8,11 +8,11 @@ import sys
 import pytest
 
 from harness.cluster import BUILD, ROOT, STRONGROOM
-from harness.environment import USER
-from harness.go import QUICKLY, program
 from harness.dev_node import run
+from harness.external.go import QUICKLY, program
 from harness.quickstart import location  # noqa: F401
 from harness.runbook import blocks_of
+from harness.runner.environment import USER
 
 README = ROOT / "README.md"
 START, USE, TOUR, TESTS, BENCHMARK = blocks_of(README, "sh")

@@ -12,7 +12,7 @@ import urllib.error
 import urllib.request
 
 from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
-from harness.conda import install
+from harness.external.conda import install
 from harness.initialized import Initialized  # noqa: F401
 from harness.initialized import openssl  # noqa: F401
 from harness.initialized import run  # noqa: F401

@@ -7,8 +7,8 @@ import subprocess
 import pytest
 
 from containers.sandbox import HERE
-from harness.environment import USER, user_program
 from harness.runbook import blocks
+from harness.runner.environment import USER, user_program
 
 KEYS, CERTIFICATES, INSTALL, ROLL, ADD, REMOVE, ISSUER = blocks("kubernetes")
 STATE, *RUNBOOKS = blocks("kubernetes-recovery")

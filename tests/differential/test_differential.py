@@ -15,8 +15,8 @@ from differential.differences import MEANT, comparable
 from differential.servers import Etcd, Pair, Strongroom
 from differential.shrink import shrink
 from harness import messages as m
-from harness.go import program
-from harness.soak import SOAK
+from harness.external.go import program
+from harness.runner.soak import SOAK
 
 # (etcd, nodes of ours, sequences). Each row has seeds of its own, and rows may run side by side.
 if SOAK:

@@ -12,8 +12,8 @@ from differential.servers import Etcd, Pair, Strongroom
 from differential.shrink import shrink
 from differential.users import PASSWORDS, UserCalls
 from harness import messages as m
-from harness.go import program
-from harness.soak import SOAK
+from harness.external.go import program
+from harness.runner.soak import SOAK
 
 SEQUENCES = 500 if SOAK else 10
 CALLS = 40

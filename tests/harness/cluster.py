@@ -70,6 +70,12 @@ def free_port():
         return port
 
 
+def is_free(port):
+    """Whether nothing listens on the port."""
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) != 0
+
+
 class Pki:
     """A certificate authority in a directory."""
 
@@ -401,7 +407,7 @@ class Cluster:
 
     def wait_ready(self):
         """Waits until every running node knows the leader, has the membership and all else that its configuration
-        asks for, and, unless it is a standby, serves linearizable reads. Returns the leader."""
+        enables, and, unless it is a standby, serves linearizable reads. Returns the leader."""
         leader = self.wait_leader()
         for node in self.nodes:
             if node.is_running():

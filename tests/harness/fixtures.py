@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from harness import environment
+from harness.runner import environment
 
 environment.isolate()
 

@@ -6,15 +6,10 @@ import socket
 
 import pytest
 
-from harness.cluster import BUILD, ROOT
+from harness.cluster import BUILD, ROOT, is_free
 from harness.dev_node import run
 
 QUICKSTART = ROOT / "deploy/quickstart"
-
-
-def is_free(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) != 0
 
 
 def reserve_ports(reservation):

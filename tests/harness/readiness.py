@@ -44,7 +44,7 @@ def find_missing(channel, config, timeout):
 
 
 def missing(node, timeout):
-    """Returns None if the node has all that its configuration file asks for and, unless it is a standby, serves
+    """Returns None if the node has all that its configuration file enables and, unless it is a standby, serves
     linearizable reads. Otherwise returns what is missing. timeout limits each call, in seconds."""
     config = yaml.safe_load(node.config_path.read_text())
     with node.channel(client=administrator(node, config)) as channel:

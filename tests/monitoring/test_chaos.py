@@ -17,7 +17,7 @@ from harness.consistency import lose_entries
 from harness.encryption.authority import in_days
 from harness.faults import disk
 from harness.faults import inject as faults
-from harness.soak import soak_only
+from harness.runner.soak import soak_only
 from monitoring.watching import Prometheus, light_load, repeating
 
 pytestmark = [soak_only,

@@ -12,7 +12,7 @@ import pytest
 from harness.alerts import ALERTS, promtool
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import ROOT, Pki
-from harness.environment import USER, user_program
+from harness.runner.environment import USER, user_program
 from monitoring.sketch import sketch
 from monitoring.watching import Prometheus, light_load
 

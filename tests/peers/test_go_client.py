@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from harness.cluster import LONG_TIMEOUT_S
-from harness.go import program
+from harness.external.go import program
 
 
 @pytest.mark.parametrize("check", ["ranges", "mutex", "lost-session", "election", "transactions"])

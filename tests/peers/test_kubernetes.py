@@ -16,7 +16,7 @@ import threading
 
 from harness.cluster import Cluster
 from harness.etcd import Etcd
-from harness.go import program
+from harness.external.go import program
 
 
 @contextlib.contextmanager

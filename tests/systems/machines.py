@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 from harness.cluster import LONG_TIMEOUT_S, ROOT, wait_for
-from harness.environment import USER
+from harness.runner.environment import USER
 
 NAMES = ["operator", "n1", "n2", "n3", "n4", "n5"]
 

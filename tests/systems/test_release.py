@@ -10,8 +10,8 @@ import time
 import pytest
 
 from harness.cluster import ROOT
-from harness.environment import USER
 from harness.runbook import blocks_of
+from harness.runner.environment import USER
 from systems.machines import sh
 
 DIST = ROOT / "dist"

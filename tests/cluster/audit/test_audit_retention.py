@@ -14,7 +14,7 @@ from harness.backup.restore import BackedUpCluster
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import Command
 from harness.runbook import Runbook
-from harness.soak import SOAK
+from harness.runner.soak import SOAK
 
 
 @pytest.fixture

@@ -18,9 +18,9 @@ from harness.cluster import WAIT_TIMEOUT_S, Pki, wait_for
 from harness.command import cli_json
 from harness.faults import inject as faults
 from harness.runbook import Runbook
+from harness.runner.soak import soak_only
 from harness.settings import configure, reload
 from harness.snapshot import lagging  # noqa: F401
-from harness.soak import soak_only
 
 
 def with_lists(node, expired="reject"):

@@ -18,8 +18,8 @@ import warnings
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness import go
 from harness.cluster import ROOT, WAIT_TIMEOUT_S, wait_for
+from harness.external import go
 from harness.faults.chaos import make_chaos_cluster  # noqa: F401
 from harness.faults.chaos import needs_network  # noqa: F401
 from harness.faults.chaos import one_fault  # noqa: F401
@@ -27,7 +27,7 @@ from harness.faults.chaos import seed_of_run  # noqa: F401
 from harness.faults.chaos import shuffled_forever  # noqa: F401
 from harness.library import python
 from harness.library.client import PROGRAMS, REPEATABLE, percentile
-from harness.soak import SOAK, seed_of_run, soak_only
+from harness.runner.soak import SOAK, seed_of_run, soak_only
 
 SECONDS = 60 * float(os.environ.get("STRONGROOM_CHAOS_MINUTES") or (5 if SOAK else 0.1))
 PAUSE_MS = 50 if SOAK else 150  # average pause between the writes of one client

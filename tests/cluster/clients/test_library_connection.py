@@ -14,7 +14,7 @@ from harness.auth.users import ROOT, setup_users
 from harness.cluster import Cluster, Pki, free_port, to_yaml, wait_for
 from harness.library.client import FAIL_FAST, PREFIX, connect, identity
 from harness.library.relay import Relay
-from harness.soak import SOAK
+from harness.runner.soak import SOAK
 
 
 @pytest.fixture(scope="module")

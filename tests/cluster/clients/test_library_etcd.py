@@ -12,7 +12,7 @@ from harness.cluster import Pki, free_port, wait_for
 from harness.etcd import Etcd
 from harness.library.client import PREFIX, REPEATABLE, TRY, Client, identity
 from harness.library.relay import Relay
-from harness.soak import SOAK, soak_only
+from harness.runner.soak import SOAK, soak_only
 
 
 @pytest.fixture(scope="module")

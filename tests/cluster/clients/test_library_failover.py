@@ -15,7 +15,7 @@ from harness.faults.network import Network
 from harness.library.client import PREFIX, Repeating, connect, is_from
 from harness.library.faults import inject_fault, kill, part, pause
 from harness.members import etcdctl_add, restart
-from harness.soak import SOAK, soak_only
+from harness.runner.soak import SOAK, soak_only
 
 
 @pytest.fixture(scope="module")

@@ -9,7 +9,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.consistency import everything, wait_equal
-from harness.soak import SOAK, seed_of_run
+from harness.runner.soak import SOAK, seed_of_run
 from harness.workload import Workload
 
 KILL_ROUNDS = int(os.environ.get("STRONGROOM_KILL_ROUNDS", "200" if SOAK else "20"))

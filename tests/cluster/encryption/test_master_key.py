@@ -18,8 +18,8 @@ from harness.admin import metric
 from harness.audit.report import Report
 from harness.cluster import WAIT_TIMEOUT_S, ROOT, free_port, wait_for
 from harness.encryption.rotation import change_master_key, keys
-from harness.environment import user_program
-from harness.soak import soak_only
+from harness.runner.environment import user_program
+from harness.runner.soak import soak_only
 
 EXAMPLES = ROOT / "deploy" / "master-key"
 SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"

@@ -18,8 +18,8 @@ from harness.audit import cluster as audited
 from harness.cluster import Cluster, wait_for
 from harness.encryption.ca_change import change_ca
 from harness.encryption.rotation import change_data_keys, change_master_key, keys, start, wait_destroyed
+from harness.runner.soak import SOAK, soak_only
 from harness.settings import reload
-from harness.soak import SOAK, soak_only
 from harness.stock import Load, connect
 
 SMALL = {"log_segment_bytes": 1 << 20}

@@ -24,8 +24,8 @@ from harness.encryption.seal import is_sealed, unseal, wait_sealed
 from harness.faults import disk
 from harness.process import wait_notification, start_managed
 from harness.runbook import Runbook, blocks
+from harness.runner.soak import SOAK
 from harness.settings import configure, reload
-from harness.soak import SOAK
 from harness.workload import Workload
 
 SEALERS = {"cluster.sealers": ["app"], "audit.enabled": True}

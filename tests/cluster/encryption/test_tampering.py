@@ -17,7 +17,7 @@ import pytest
 from harness import messages as m
 from harness.cluster import WAIT_TIMEOUT_S, Cluster
 from harness.encryption import lmdb_file
-from harness.soak import SOAK
+from harness.runner.soak import SOAK
 
 # The number of bit flips. Each costs one start of the node.
 FLIPS = int(os.environ.get("STRONGROOM_FLIPS", 2000 if SOAK else 60))

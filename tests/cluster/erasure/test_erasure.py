@@ -25,8 +25,8 @@ from harness.erasure.cluster import restore_new_cluster
 from harness.erasure.investigator import Investigator, derive
 from harness.faults.inject import give_clocks, set_clock
 from harness.runbook import Runbook
+from harness.runner.soak import SOAK, soak_only
 from harness.settings import reload
-from harness.soak import SOAK, soak_only
 
 SUBJECT = b"person/4711/"
 SECRET = b"diagnosis of 4711"

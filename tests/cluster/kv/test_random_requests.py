@@ -16,7 +16,7 @@ from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import checks, wait_equal
 from harness.messages import with_id
 from harness.faults.near_limits import LIMITS, empty_transactions, if_absent, nested, op, packed, put, puts
-from harness.soak import SOAK, seed_of_run
+from harness.runner.soak import SOAK, seed_of_run
 
 SECONDS = float(os.environ.get("STRONGROOM_RANDOM_S") or (3600 if SOAK else 8))
 CLIENTS = 4

@@ -15,7 +15,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import ATTEMPT_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster, wait_for
-from harness.soak import SOAK
+from harness.runner.soak import SOAK
 
 
 def grant(node, ttl, lease=0):

@@ -23,7 +23,7 @@ from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.faults import disk
 from harness.faults.disk import MIB, Disk
 from harness.process import peak_mib
-from harness.soak import SOAK
+from harness.runner.soak import SOAK
 
 DISK_BYTES = 512 * MIB
 TOTAL_BYTES = DISK_BYTES * (20 if SOAK else 1)

@@ -17,7 +17,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import everything, wait_equal
-from harness.soak import seed_of_run
+from harness.runner.soak import seed_of_run
 
 EXIT_FAILED = 1
 EXIT_CORRUPT = 4

@@ -17,8 +17,8 @@ from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import Command, next_line, cli_json
 from harness.encryption.ca_change import change_ca
 from harness.runbook import Runbook
+from harness.runner.soak import SOAK, soak_only
 from harness.settings import configure, reload
-from harness.soak import SOAK, soak_only
 from harness.workload import Workload
 
 

@@ -18,7 +18,7 @@ from harness.faults.network import Network, why_not
 from harness.linearizability.check import check
 from harness.linearizability.history import History
 from harness.linearizability.recorded import RecordedLoad
-from harness.soak import SOAK, seed_of_run
+from harness.runner.soak import SOAK, seed_of_run
 
 MINUTES = float(os.environ.get("STRONGROOM_CHAOS_MINUTES") or (60 if SOAK else 0.75))
 LONG_MINUTES = 5  # runs of at least this length include the long faults

@@ -10,9 +10,9 @@ import subprocess
 import pytest
 
 from harness.cluster import BUILD
-from harness.environment import USER, user_program
+from harness.runner.environment import USER, user_program
 
-SOURCE = pathlib.Path(__file__).resolve().parents[1] / "peers"
+SOURCE = pathlib.Path(__file__).resolve().parents[2] / "peers"
 # Tests need no optimization. Builds share compiled packages only if they have the same flags.
 QUICKLY = ["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"]
 # Maps a name to (module, go command, package). The benchmarks use this etcd too.

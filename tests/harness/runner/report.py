@@ -17,13 +17,14 @@ import sys
 from xml.etree import ElementTree
 
 EXIT_SKIPPED = 77
+EXIT_TESTS_FAILED = (1, 8)  # of pytest and CTest; any other code is a failure that their report does not explain
 DETAILED_MAX = 10  # failures of a suite whose output is printed
 DETAIL_LINES = 60
 LISTED_MAX = 15  # failures in the summary, which must fit on a screen
 REASON_CHARACTERS = 160
 # What the compilers, the sanitizers, cmocka, and our programs print for a failure. The most specific is first.
 REASONS = (r"^SUMMARY: \w+Sanitizer.*", r"^\[  ERROR   \] --- .*(\n\[   LINE   \] .*)?", r"^\[   LINE   \] .*",
-           r"^.*\berror\b:.*", r"^.*\b(FAILED|failed|fatal)\b.*")
+           r"^.*\berror\b:.*", r"^\S+:\d+: .*", r"^.*\b(FAILED|failed|fatal)\b.*")
 
 Result = collections.namedtuple("Result", "status name reason seconds")
 
@@ -80,17 +81,21 @@ def counts(results):
     return f"{count['passed']} passed, {count['failed']} failed" + f", {count['skipped']} skipped" * (count["skipped"] > 0)
 
 
+def ends_the_suite(result):
+    """Whether pytest may have omitted other tests because of this failure."""
+    return result.name.endswith(".py") or "crashed while running" in result.reason
+
+
 def record(logs, suite, code, seconds):
     """Prints one line, and the output of the tests that failed."""
     log = (logs / f"{suite}.log").read_text(errors="replace")
     cases = read_report(logs / f"{suite}.xml")
     failures = [case for case in cases if case[0].status == "failed"]
-    # With another exit code, such as after an interrupt, the report can lack tests.
-    is_complete = code in (1, 8) and failures
+    is_complete = code in EXIT_TESTS_FAILED and failures and not any(ends_the_suite(result) for result, _ in failures)
     outcome = counts(result for result, _ in cases) if cases else {0: "ok", EXIT_SKIPPED: "skipped"}.get(code, "FAILED")
     if code == EXIT_SKIPPED and not cases:
         cases = [(Result("skipped", suite, last_line(log), seconds), "")]
-    elif code != 0 and not is_complete:
+    elif code != 0 and not (failures and code in EXIT_TESTS_FAILED):
         failures.append((Result("failed", suite, reason_in(log), seconds), log))
         cases.append(failures[-1])
     elif not cases:

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from harness.cluster import BUILD, LONG_TIMEOUT_S
-from harness.environment import USER, user_program
+from harness.runner.environment import USER, user_program
 
 
 def install(package, program):
