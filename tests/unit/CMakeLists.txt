@@ -36,7 +36,8 @@ function(strongroom_test name source)
     endif()
     list(PREPEND ARG_LABELS unit)
     add_test(NAME unit.${name} COMMAND test_${name})
-    set_tests_properties(unit.${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 900 ENVIRONMENT "${malloc}")
+    set_tests_properties(unit.${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT 900 ENVIRONMENT "${malloc}"
+        FAIL_REGULAR_EXPRESSION "GROUP TEARDOWN") # cmocka prints that failure, but exits with 0
     # The longest tests start first, so that they do not run alone at the end.
     set(longest simulation store_pages restore_signer restore_clocks peers_members archive_memory
         raftlog_corruption restore_plan raftlog_crash scrub store_model snapshot command consensus_seeds

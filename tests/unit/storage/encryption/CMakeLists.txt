@@ -1,6 +1,6 @@
 strongroom_test(aead test_aead.c sr_encryption LABELS single-threaded)
 strongroom_test(keyring test_keyring.c sr_encryption LABELS single-threaded)
-strongroom_test(name_cipher test_name_cipher.c sr_encryption LABELS unsanitized)
+strongroom_test(name_cipher test_name_cipher.c sr_encryption LABELS bulky unsanitized)
 strongroom_test(archive_key test_archive_key.c sr_encryption LABELS single-threaded)
 strongroom_test(evp test_evp.c sr_encryption LABELS single-threaded)
 strongroom_test(subject_table ../erasure/test_subject_table.c sr_erasure LABELS single-threaded)
