@@ -6,12 +6,11 @@ import os
 import pathlib
 import shutil
 import subprocess
-import time
 
 from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY, responds, exit_with_parent, make_certificates
 from harness.backup.s3 import Client
-from harness.cluster import free_port
-from harness.conda import install
+from harness.cluster import LONG_TIMEOUT_S, free_port, wait_for
+from harness.external.conda import install
 
 
 class Server:
@@ -37,10 +36,10 @@ class Server:
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=exit_with_parent)
 
     def wait_ready(self):
-        deadline = time.monotonic() + 120
-        while not responds(self.client()):
-            assert self.process.poll() is None and time.monotonic() < deadline, (self.dir / "log").read_text()[-3000:]
-            time.sleep(0.1)
+        def serves():
+            assert self.process.poll() is None, (self.dir / "log").read_text()[-3000:]
+            return responds(self.client())
+        wait_for(serves, "the S3 server to respond", LONG_TIMEOUT_S)
 
     def close(self):
         if self.process is not None:

@@ -5,11 +5,10 @@ the interface of Ceph in ceph.py."""
 import getpass
 import pathlib
 import subprocess
-import time
 
 from harness.backup.ceph import REGION, responds, exit_with_parent, make_certificates
 from harness.backup.s3 import Client
-from harness.cluster import WAIT_TIMEOUT_S, free_port
+from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, free_port, is_free, wait_for
 
 ACCESS_KEY = "strongroom:backup"  # ACCOUNT:USER
 SECRET_KEY = "test/secret+key0123456789abcdefghijklmnop"
@@ -27,6 +26,10 @@ mount_check = false
 disable_fallocate = true
 user = {user}
 log_address = {dir}/no-syslog
+# By default, the servers wait only 0.5 to 10 s for each other.
+conn_timeout = 60
+node_timeout = 60
+container_update_timeout = 60
 """
 STORAGE = COMMON + """\
 [pipeline:main]
@@ -84,19 +87,19 @@ class Swift:
         (self.dir / "devices/disk").mkdir(parents=True)
         (self.dir / "swift.conf").write_text(HASH)
         make_certificates(self.dir)
-        for kind in ("account", "container", "object"):
-            port = free_port()
+        ports = {kind: free_port() for kind in ("account", "container", "object")}
+        for kind, port in ports.items():
             self._make_ring(kind, port)
             self._spawn(kind, STORAGE, port)
         self._run("cache", "memcached", "-l", "127.0.0.1", "-p", str(self.cache_port), "-m", "16",
                   "-u", USER)
         self._spawn("proxy", PROXY, self.port)
-        deadline = time.monotonic() + 120
-        while not responds(self.client()):
+
+        def serves():  # the proxy responds before the servers behind it do
             for name, child in self.children.items():
                 assert child.poll() is None, f"{name} exited: {self.log(name)}"
-            assert time.monotonic() < deadline, f"swift does not respond: {self.log('proxy')}"
-            time.sleep(0.1)
+            return not any(map(is_free, ports.values())) and responds(self.client())
+        wait_for(serves, lambda: f"Swift to respond: {self.log('proxy')}", LONG_TIMEOUT_S)
 
     def close(self):
         for child in self.children.values():
