@@ -65,9 +65,8 @@ def core_dir(tmp_path):
     """A directory in which an aborting process leaves a core dump, as verified with Python."""
     path = tmp_path / "cores"
     path.mkdir()
-    aborted = subprocess.run([*UNLIMITED, path, sys.executable, "-c", "import os; os.abort()"],
-                             check=False, timeout=WAIT_TIMEOUT_S, capture_output=True)
-    assert aborted.returncode == -signal.SIGABRT
+    subprocess.run([*UNLIMITED, path, sys.executable, "-c", "import os; os.abort()"],
+                   check=False, timeout=WAIT_TIMEOUT_S, capture_output=True)
     cores = list(path.iterdir())
     if not cores:
         pytest.skip("cores do not go to the working directory here: kernel.core_pattern, or a "

@@ -9,7 +9,7 @@ import zlib
 
 import pytest
 
-from harness.cluster import STRONGROOM, Cluster, free_port, to_yaml
+from harness.cluster import BUILD, STRONGROOM, Cluster, free_port, to_yaml
 
 
 def write_config(node, change):
@@ -252,12 +252,9 @@ def test_arguments(one_node):
     assert node.run_once("--nonsense").returncode == 2
 
 
-def test_another_version_of_lmdb(one_node, tmp_path):
+def test_another_version_of_lmdb(one_node):
     node = one_node.nodes[0]
-    library = tmp_path / "lmdb-1.so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-x", "c", "-o", library, "-"], check=True, text=True,
-                   input="char *mdb_version(int *major, int *minor, int *patch) { *major = 1; *minor = 0; return 0; }")
-    node.environment = {"LD_PRELOAD": str(library)}
+    node.environment = {"LD_PRELOAD": str(BUILD / "tests/harness/programs/liblmdb_version.so")}
     node.start()
     assert node.wait_exit() != 0 and "LMDB 1.0 is not supported" in node.log()
     assert not (node.data_dir / "state" / "data.mdb").exists()

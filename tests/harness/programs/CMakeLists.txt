@@ -1,5 +1,8 @@
-# Helper programs for the Python tests. This one is preloaded into nodes to shift their clocks.
+# Helper programs for the Python tests. These are preloaded into nodes.
 add_library(clock_shift MODULE clock_shift.c)
+add_library(faults MODULE faults.c)
+target_compile_definitions(faults PRIVATE _GNU_SOURCE)
+add_library(lmdb_version MODULE lmdb_version.c)
 # Makes one replica's state diverge.
 add_executable(lose_entry lose_entry.c)
 target_link_libraries(lose_entry PRIVATE sr_datadir)
