@@ -7,12 +7,18 @@ import pathlib
 import re
 import time
 
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOMD
+from harness.cluster import BUILD, STRONGROOMD, WAIT_TIMEOUT_S
 
 
 @functools.cache
 def is_sanitized():
     return re.search(b"__[at]san_init", STRONGROOMD.read_bytes()) is not None
+
+
+def preload(name):
+    """Returns the variables that preload a library of tests/harness/programs. LD_PRELOAD cannot hold a path with a
+    space, so it has only the name."""
+    return {"LD_LIBRARY_PATH": str(BUILD / "tests/harness/programs"), "LD_PRELOAD": f"lib{name}.so"}
 
 
 def peak_mib(node):

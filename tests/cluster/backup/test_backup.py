@@ -10,7 +10,7 @@ import time
 from harness.backup.local import backup_cluster  # noqa: F401
 from harness.backup.local import DAY_MS
 from harness.cluster import STRONGROOM, wait_for
-from harness.faults.inject import CLOCK_SHIFT
+from harness.process import preload
 
 SLOT_MS = DAY_MS // 5  # the default interval between full backups
 
@@ -21,7 +21,7 @@ def shift_clocks(backup_cluster, shift_ms):
     with open(path, "r+b") as file:  # in place, because running nodes have it mapped
         file.write((shift_ms * 1000000).to_bytes(8, "little", signed=True))
     for node in backup_cluster.cluster.nodes:
-        node.environment = {"LD_PRELOAD": str(CLOCK_SHIFT), "STRONGROOM_CLOCK_SHIFT": str(path)}
+        node.environment = {**preload("clock_shift"), "STRONGROOM_CLOCK_SHIFT": str(path)}
 
 
 def kill_the_uploader(backups, made):

@@ -7,9 +7,9 @@ import pytest
 
 from harness.backup.local import backup_cluster
 from harness.cluster import BUILD, wait_for
-from harness.faults.disk_errors import faults
+from harness.process import preload
 
-__all__ = ["faults", "backup_cluster"]  # fixtures
+__all__ = ["backup_cluster"]  # a fixture
 
 
 def test_nodes_start_before_the_target_exists(backup_cluster):
@@ -26,12 +26,11 @@ def test_nodes_start_before_the_target_exists(backup_cluster):
 
 @pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
                     reason="a sanitizer intercepts the calls first")
-def test_a_node_stops_although_a_mount_hangs(backup_cluster, faults):
+def test_a_node_stops_although_a_mount_hangs(backup_cluster):
     backups = backup_cluster(full_interval="1d")
     cluster = backups.cluster
     for node in cluster.nodes:
-        node.environment = {"LD_PRELOAD": str(faults),
-                            "STRONGROOM_FAULTS": str(node.dir / "faults")}
+        node.environment = {**preload("faults"), "STRONGROOM_FAULTS": str(node.dir / "faults")}
         (node.dir / "faults").write_text("sync /target/ 0\n")
     cluster.start()
     wait_for(lambda: backups.status()["full"].get("claimed_by"), "a node to claim the backup")

@@ -18,7 +18,7 @@ from harness.cluster import Cluster, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, erase, put, records, rejection
 from harness.failover import EXIT_SUPERSEDED, REVISION_BUMP, lose, promote, rejected_promotion, step
-from harness.faults.disk_errors import faults  # noqa: F401
+from harness.process import preload
 
 
 @pytest.fixture
@@ -26,13 +26,13 @@ def make(tmp_path):
     """Returns a function that starts a cluster with two regions, an audit log, and subjects."""
     clusters = []
 
-    def start(voters, standbys, preload=None, **options):
+    def start(voters, standbys, has_faults=False, **options):
         cluster = Cluster(tmp_path, voters, standbys=standbys, **options)
         clusters.append(cluster)
         for node in cluster.nodes:
             node.subjects = [PATTERN]
-            if preload:
-                node.environment = {"LD_PRELOAD": str(preload), "STRONGROOM_FAULTS": str(node.dir / "faults")}
+            if has_faults:
+                node.environment = {**preload("faults"), "STRONGROOM_FAULTS": str(node.dir / "faults")}
         audit.configure(cluster.nodes)
         cluster.start()
         return cluster
@@ -195,8 +195,8 @@ def test_a_detached_member_of_the_new_cluster_is_reported_and_attached(make):
     assert (result["voters"], int(result["cluster"], 16)) == (3, cluster_id)
 
 
-def test_an_unfinished_promotion_survives_a_restart_and_can_be_canceled(make, faults):  # noqa: F811
-    cluster = make(1, 1, faults)
+def test_an_unfinished_promotion_survives_a_restart_and_can_be_canceled(make):
+    cluster = make(1, 1, has_faults=True)
     [n1], [s1] = cluster.primary, cluster.secondary
     detached = step(s1, "Detach", cluster_id=s1.status().header.cluster_id, force=True)
     put(n1, b"a", b"1")
@@ -225,8 +225,8 @@ def test_an_unfinished_promotion_survives_a_restart_and_can_be_canceled(make, fa
     assert s1.wait_exit() == 0
 
 
-def test_a_standby_that_cannot_detach_is_left_out(make, faults):  # noqa: F811
-    cluster = make(1, 3, faults)
+def test_a_standby_that_cannot_detach_is_left_out(make):
+    cluster = make(1, 3, has_faults=True)
     s1 = cluster.secondary[0]
     replicate(cluster)
     (s1.dir / "faults").write_text("write lineage 28\n")

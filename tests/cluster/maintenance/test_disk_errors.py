@@ -12,7 +12,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import ATTEMPT_TIMEOUT_S, BUILD, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import wait_equal
-from harness.faults.disk_errors import faults  # noqa: F401
+from harness.process import preload
 from harness.workload import Workload
 
 EXIT_CORRUPT = 4
@@ -23,7 +23,7 @@ pytestmark = pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
 
 
 @pytest.fixture
-def failing(tmp_path, faults):
+def failing(tmp_path):
     """Three nodes whose disks can be made to fail with fail(node, call, path)."""
     cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 32, "index_buffer_entries": 64,
                                             "log_segment_bytes": 1 << 20})
@@ -35,8 +35,7 @@ def failing(tmp_path, faults):
         (node.dir / "faults").unlink()
     cluster.fail, cluster.heal = fail, heal
     for node in cluster.nodes:
-        node.environment = {"LD_PRELOAD": str(faults),
-                            "STRONGROOM_FAULTS": str(node.dir / "faults")}
+        node.environment = {**preload("faults"), "STRONGROOM_FAULTS": str(node.dir / "faults")}
     try:
         cluster.start()
         yield cluster

@@ -9,7 +9,8 @@ import zlib
 
 import pytest
 
-from harness.cluster import BUILD, STRONGROOM, Cluster, free_port, to_yaml
+from harness.cluster import STRONGROOM, Cluster, free_port, to_yaml
+from harness.process import preload
 
 
 def write_config(node, change):
@@ -254,7 +255,7 @@ def test_arguments(one_node):
 
 def test_another_version_of_lmdb(one_node):
     node = one_node.nodes[0]
-    node.environment = {"LD_PRELOAD": str(BUILD / "tests/harness/programs/liblmdb_version.so")}
+    node.environment = preload("lmdb_version")
     node.start()
     assert node.wait_exit() != 0 and "LMDB 1.0 is not supported" in node.log()
     assert not (node.data_dir / "state" / "data.mdb").exists()

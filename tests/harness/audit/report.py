@@ -5,7 +5,7 @@ import json
 import struct
 
 from harness.cluster import wait_for
-from harness.faults.inject import CLOCK_SHIFT
+from harness.process import preload
 
 RESULTS = ("ok", "unknown", "attention")  # from best to worst
 
@@ -47,4 +47,4 @@ def report_after_days(days, cluster):
     """Returns the report with the command's clock advanced by days, as if the cluster had been idle."""
     clock = cluster.dir / "report-clock"
     clock.write_bytes(struct.pack("q", int(days * 86400e9)))
-    return Report(cluster, env={"LD_PRELOAD": str(CLOCK_SHIFT), "STRONGROOM_CLOCK_SHIFT": str(clock)})
+    return Report(cluster, env={**preload("clock_shift"), "STRONGROOM_CLOCK_SHIFT": str(clock)})

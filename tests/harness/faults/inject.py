@@ -18,9 +18,8 @@ import threading
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import ATTEMPT_TIMEOUT_S, BUILD, wait_for
-
-CLOCK_SHIFT = BUILD / "tests" / "harness" / "programs" / "libclock_shift.so"
+from harness.cluster import ATTEMPT_TIMEOUT_S, wait_for
+from harness.process import preload
 
 
 def leader_of(cluster):
@@ -292,7 +291,7 @@ def give_clocks(cluster):
         node.write_config()
         node.clock_path = node.dir / "clock-shift"
         node.clock_path.write_bytes(struct.pack("q", 0))
-        node.environment.update(LD_PRELOAD=str(CLOCK_SHIFT),
+        node.environment.update(preload("clock_shift"),
                                 STRONGROOM_CLOCK_SHIFT=str(node.clock_path))
 
 

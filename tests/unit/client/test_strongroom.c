@@ -43,7 +43,7 @@ static int run(const char *format, ...)
     vsnprintf(words, sizeof(words), format, arguments);
     va_end(arguments);
     char command[2048];
-    snprintf(command, sizeof(command), "cd -P '%s' && %s %s 2>&1", dir, STRONGROOM, words);
+    snprintf(command, sizeof(command), "cd -P '%s' && '%s' %s 2>&1", dir, STRONGROOM, words);
     FILE *pipe = popen(command, "r");
     assert_non_null(pipe);
     size_t size = fread(output, 1, sizeof(output) - 1, pipe);
