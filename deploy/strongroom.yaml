@@ -147,6 +147,9 @@ client:
   request_timeout: 7s
   # How long open calls may take to finish during a shutdown, 0 to 10m.
   drain_timeout: 10s
+  # How much one identity may take of the space that the others leave, up to 99
+  # (docs/operations/shares.md). 0 turns off all limits per identity, including those on time.
+  share_percent: 75
   # How often an idle watch with progress_notify gets a progress notification, 100ms to 1d. Up to a
   # tenth is added at random.
   watch_progress_interval: 10m

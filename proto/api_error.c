@@ -36,6 +36,13 @@ enum sr_api_error sr_api_error_of_text(const char *text)
             return (enum sr_api_error)i;
         }
     }
-    const char *start = errors[SR_API_TIME_COMPACTED].text;
-    return strncmp(text, start, strlen(start)) == 0 ? SR_API_TIME_COMPACTED : SR_API_NONE;
+    static const enum sr_api_error detailed[] = {SR_API_TIME_COMPACTED, SR_API_SHARE_EXCEEDED,
+                                                 SR_API_THROTTLED};
+    for (size_t i = 0; i < sizeof(detailed) / sizeof(detailed[0]); i++) {
+        const char *start = errors[detailed[i]].text;
+        if (strncmp(text, start, strlen(start)) == 0) {
+            return detailed[i];
+        }
+    }
+    return SR_API_NONE;
 }

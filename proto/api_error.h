@@ -196,6 +196,8 @@ enum sr_grpc_code {
       "strongroom: the node has not applied the promotion of its cluster yet")                     \
     X(FAILOVER_DENIED, PERMISSION_DENIED,                                                          \
       "strongroom: the certificate is not in cluster.failover_operators")                          \
+    X(SHARE_EXCEEDED, RESOURCE_EXHAUSTED, "strongroom: the identity has used up its share")        \
+    X(THROTTLED, UNAVAILABLE, "strongroom: the identity is throttled for exceeding its share")     \
     X(PAGE_TOKEN, INVALID_ARGUMENT, "strongroom: page_token: it is not from this request")         \
     X(COMPRESSION_INVALID, INTERNAL, "strongroom: invalid sizes of compressed values")
 
@@ -208,8 +210,8 @@ enum sr_api_error {
 
 enum sr_grpc_code sr_api_error_code(enum sr_api_error error);
 const char *sr_api_error_text(enum sr_api_error error);
-/* Returns the error whose message is @text, or SR_API_NONE. The message of SR_API_TIME_COMPACTED
- * may be followed by details. */
+/* Returns the error whose message is @text, or SR_API_NONE. Some messages may be followed by
+ * details. */
 enum sr_api_error sr_api_error_of_text(const char *text);
 
 #endif

@@ -23,6 +23,9 @@ enum sr_budget {
     SR_BUDGET_RESPONSES,
     SR_BUDGET_WATCHERS, /* a count */
     SR_BUDGET_WATCHED_KEYS,
+    SR_BUDGET_SUBJECTS, /* a count, like the next two */
+    SR_BUDGET_REQUEST_IDS,
+    SR_BUDGET_LEASES,
     SR_BUDGET_PROPOSALS,
     SR_BUDGET_APPLY,
     SR_BUDGET_PEER_WRITES,

@@ -132,6 +132,26 @@
 /* Maximum time from TCP accept to the first byte. Every client sends immediately. */
 #define SR_FIRST_BYTE_TIMEOUT_MS 3000
 
+/* ---- Shares of identities ---- */
+
+/* Identities that have their own account on a node, at about 700 bytes each. */
+#define SR_SHARES_MAX 8192
+/* The time of each call that does not count, on a client loop and in apply. A put or a get takes
+ * about a tenth of it. */
+#define SR_SHARE_FREE_CALL_NS 50000
+/* The time that an identity may use ahead of what it has earned. Beyond, its calls wait. */
+#define SR_SHARE_BURST_NS 100000000
+/* Watchers that cost this much while they are paused lose their streams. */
+#define SR_SHARE_DEBT_NS_MAX 1000000000
+/* Calls of one identity in progress on a node. The maximum is too low to overload a client loop,
+ * and the minimum is enough for group commit. */
+#define SR_SHARE_CALLS_MIN 64
+#define SR_SHARE_CALLS_MAX 768
+/* The weight of one identity's writes in progress on a node: at worst, a second of apply time. */
+#define SR_SHARE_WRITE_WEIGHT_MAX 1024
+/* Keys of one identity whose leases expire in a tenth of a second. Further leases expire later. */
+#define SR_SHARE_EXPIRING_KEYS_MAX 8192
+
 /* ---- Consensus ---- */
 
 /* Commands waiting to be proposed or forwarded, by count and bytes. Further ones are rejected. */

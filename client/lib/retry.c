@@ -104,6 +104,7 @@ static unsigned classify_error(const struct call *call, enum sr_api_error error)
     switch (error) {
     case SR_API_NO_LEADER:
     case SR_API_TOO_MANY_REQUESTS:
+    case SR_API_THROTTLED:
     case SR_API_MEMBERSHIP_UNKNOWN:
     case SR_API_BACKUP_NO_CATALOG:
     case SR_API_MEMBER_LEAVING:

@@ -388,6 +388,7 @@ void sr_metrics_page(const struct sr_admin_options *node, struct sr_buf *page)
     sr_backup_metrics(node, page);
     sr_encryption_metrics(node, page);
     sr_client_metrics(node, page);
+    sr_share_metrics(node, page);
     sr_process_metrics(page);
     sr_etcd_metrics(node, page);
 }

@@ -16,6 +16,7 @@ void sr_client_metrics(const struct sr_admin_options *node, struct sr_buf *page)
 void sr_encryption_metrics(const struct sr_admin_options *node, struct sr_buf *page);
 void sr_etcd_metrics(const struct sr_admin_options *node, struct sr_buf *page);
 void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page);
+void sr_share_metrics(const struct sr_admin_options *node, struct sr_buf *page);
 void sr_process_metrics(struct sr_buf *page);
 
 /* Returns the metrics of the gRPC method @path, or NULL if it has not been called yet. */

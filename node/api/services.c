@@ -19,23 +19,13 @@
 #include "node/api/watch/watch.h"
 
 /* Methods and service states are searched in this order, so the busiest come first. */
-static const struct api_service *const services[] = {&api_kv_service,
-                                                     &api_lease_service,
-                                                     &api_auth_service,
-                                                     &api_audit_service,
-                                                     &api_erasure_service,
-                                                     &api_watch_service,
-                                                     &api_lock_service,
-                                                     &api_cluster_service,
-                                                     &api_cluster_admin_service,
-                                                     &api_maintenance_service,
-                                                     &api_node_service,
-                                                     &api_health_service,
-                                                     &api_backup_service,
-                                                     &api_encryption_service,
-                                                     &api_history_service,
-                                                     &api_failover_service,
-                                                     NULL};
+static const struct api_service *const services[] = {
+    &api_kv_service,          &api_lease_service,      &api_auth_service,
+    &api_audit_service,       &api_erasure_service,    &api_watch_service,
+    &api_lock_service,        &api_cluster_service,    &api_cluster_admin_service,
+    &api_maintenance_service, &api_node_service,       &api_health_service,
+    &api_backup_service,      &api_encryption_service, &api_history_service,
+    &api_failover_service,    &api_identity_service,   NULL};
 
 static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command,
                     Strongroom__Caller *caller)
@@ -67,7 +57,8 @@ static bool is_stale(const struct api_pending *pending, enum sr_api_error error)
            (error == SR_API_USER_EMPTY && pending->is_anonymous);
 }
 
-static const struct api_hooks hooks = {.authenticate = api_authenticate_call,
+static const struct api_hooks hooks = {.share_of = api_share_of,
+                                       .authenticate = api_authenticate_call,
                                        .authorize = api_authorize_call,
                                        .audit = api_audit_admits,
                                        .rejected = api_audit_on_fail,

@@ -89,6 +89,7 @@ struct sr_config {
         unsigned max_request_bytes;
         unsigned request_timeout_ms;
         unsigned drain_timeout_ms;
+        unsigned share_percent; /* 0: identities have no limits */
         unsigned watch_progress_interval_ms;
     } client;
     struct {

@@ -220,6 +220,7 @@ static const struct sr_config_key config_keys[] = {
     NUMBER("client.max_request_bytes", client.max_request_bytes, 64 * KIB, SR_REQUEST_BYTES_CEILING, SR_REQUEST_BYTES_MAX),
     DURATION("client.request_timeout", client.request_timeout_ms, 100, 10 * MINUTE, 0, RELOAD), /* see derive_defaults */
     DURATION("client.drain_timeout", client.drain_timeout_ms, 0, 10 * MINUTE, 10 * SECOND, RELOAD),
+    NUMBER("client.share_percent", client.share_percent, 0, 99, 75, RELOAD),
     DURATION("client.watch_progress_interval", client.watch_progress_interval_ms, 100, DAY, 10 * MINUTE, RELOAD),
 
     TEXT("peer.listen", peer.listen, .check = address, REQUIRED),

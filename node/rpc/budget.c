@@ -193,7 +193,22 @@ void rpc_budget_release(struct rpc_call *call)
 void rpc_budget_set_response(struct rpc_call *call, size_t size)
 {
     sr_gauge_add(&metrics_of(call)->response_bytes, (int64_t)size - (int64_t)call->response_bytes);
+    if (call->response_bytes == 0) {
+        call->quota = call->call.responses;
+    }
+    if (call->quota != NULL) {
+        call->quota->used += (int64_t)size - (int64_t)call->response_bytes;
+    }
     call->response_bytes = size;
+}
+
+/* A response that is larger than all others of its quota together may exceed it, so one finishes.
+ */
+static bool fits_quota(const struct rpc_call *call, size_t size)
+{
+    const struct sr_quota *quota = call->call.responses;
+    int64_t others = quota != NULL ? quota->used - (int64_t)call->response_bytes : 0;
+    return quota == NULL || others < (int64_t)size || others <= quota->limit;
 }
 
 /* A response may use more of the budget the larger it already is, so that new responses back off
@@ -203,7 +218,8 @@ bool rpc_call_reserve(struct sr_call *public_call, size_t size)
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     size_t half = sr_budget(SR_BUDGET_RESPONSES) / 2;
     size_t others = held(&metrics_of(call)->response_bytes) - call->response_bytes;
-    bool fits = size <= call->response_bytes || others + size <= half + (size < half ? size : half);
+    bool fits = size <= call->response_bytes ||
+                (others + size <= half + (size < half ? size : half) && fits_quota(call, size));
     if (fits) {
         rpc_budget_set_response(call, size);
     }
@@ -257,7 +273,9 @@ static bool is_body_too_slow(const struct rpc_call *call, uint64_t now_ns)
 
 static bool is_response_too_slow(const struct rpc_call *call, uint64_t now_ns)
 {
-    uint64_t rate = call->connection->loop->responses.rate;
+    uint64_t rate = call->quota != NULL && sr_quota_is_exceeded(call->quota)
+                        ? PRESSURE_RATE_MAX
+                        : call->connection->loop->responses.rate;
     bool is_sending = call->state == RPC_CALL_RESPONDED || call->streams;
     return rate > 0 && is_sending && call->response_bytes > 0 &&
            is_slower(call->reply_offset, now_ns - call->transfer_started_ns, PRESSURE_GRACE_NS,

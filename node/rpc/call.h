@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "base/quota.h"
 #include "proto/api_error.h"
 
 struct sr_call;
@@ -60,6 +61,12 @@ struct sr_call {
                     const char *text);
     void *on_fail_arg;
     bool is_recorded;
+
+    /* Set by the service for shares (node/api/core/shares.h). */
+    struct api_identity *identity;
+    struct sr_quota *responses; /* counts the response bytes; NULL, or it outlives the call */
+    bool is_admitted;           /* it counts as in progress while it is suspended */
+    unsigned weight;
 };
 
 /* ---- Completion: call exactly one of these, unless on_cancel was called ---- */
@@ -118,8 +125,8 @@ static inline bool sr_call_read(struct sr_call *call)
 }
 
 /* Accounts for the @size bytes of the response built so far. Returns false if that exceeds
- * SR_BUDGET_RESPONSES; then discard it and retry later. Use it for responses that may reach 64
- * KiB. */
+ * SR_BUDGET_RESPONSES or the quota; then discard it and retry later. Use it for responses that may
+ * reach 64 KiB. */
 static inline bool sr_call_reserve(struct sr_call *call, size_t size)
 {
     return call->operations->reserve(call, size);

@@ -90,6 +90,7 @@ struct rpc_call {
     size_t served_bytes;          /* the message after dispatch */
     size_t read_bytes;            /* instead of served_bytes after rpc_call_read */
     size_t response_bytes;        /* the response being built or sent */
+    struct sr_quota *quota;       /* that counts those bytes too; may be NULL */
 
     /* The response. */
     struct sr_buf reply;

@@ -93,6 +93,9 @@ static int fill(struct flush *flush, struct sr_err *err)
             status = sr_leases_write(store, flush->txn, flush->memtable, err);
         }
         if (status == SR_OK) {
+            status = sr_shares_write(store, flush->txn, err);
+        }
+        if (status == SR_OK) {
             status = sr_subject_file_write(store, flush->txn, flush->state.subjects,
                                            &flush->subject_file, err);
         }

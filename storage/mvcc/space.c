@@ -125,8 +125,3 @@ void sr_store_set_audit_budget(struct sr_store *store, uint64_t bytes)
 {
     atomic_store(&store->audit_budget_bytes, bytes);
 }
-
-bool sr_store_audit_is_over_budget(const struct sr_store *store)
-{
-    return read_bytes(&store->metrics.audit_bytes) > read_bytes(&store->metrics.audit_budget_bytes);
-}

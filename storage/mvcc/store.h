@@ -149,8 +149,6 @@ uint32_t sr_store_oldest_key(const struct sr_store *store);
 uint64_t sr_store_encrypted_count(const struct sr_store *store);
 /* Set the size budget of the audit log, from the next flush on. 0: half of the size limit. */
 void sr_store_set_audit_budget(struct sr_store *store, uint64_t bytes);
-/* Whether the audit log was larger than its budget at the last flush. */
-bool sr_store_audit_is_over_budget(const struct sr_store *store);
 /* SR_OK, or the error that the store has failed with. Its text goes to @err. */
 int sr_store_failure(const struct sr_store *store, struct sr_err *err);
 /* Any thread: fails @store with @err if @status is SR_CORRUPT or SR_IO. Returns @status. */

@@ -64,6 +64,7 @@ struct sr_store {
     struct sr_leases *leases;                                   /* has a mutex of its own */
     struct sr_subjects *subjects;                               /* likewise */
     struct sr_count_index *counts;                              /* likewise */
+    struct sr_shares *shares;                                   /* likewise */
     struct sr_view *writer;
     uint64_t frozen_index;     /* applied index of the last freeze */
     uint64_t entry_time_ms;    /* of the entry that is being applied; 0: none */
@@ -107,6 +108,7 @@ struct sr_store {
     _Atomic int64_t compacting_to;
     _Atomic int64_t compacted_to; /* LMDB has no version that a compaction up to here removes */
     _Atomic uint64_t audit_budget_bytes; /* see sr_store_set_audit_budget */
+    _Atomic int64_t request_count;       /* sr_requests_count after the last command */
     struct sr_store_metrics metrics;
 };
 
@@ -137,6 +139,14 @@ void sr_requests_release(struct sr_dedup_entry *list);
 int sr_requests_import(struct sr_store *store, const struct sr_dedup_entry *from,
                        struct sr_err *err);
 void sr_requests_free(struct sr_requests *requests); /* at close; accepts NULL */
+
+/* ---- implemented in shares/share_store.c ---- */
+
+/* Load the accounts when the store opens, and write them on the flush thread. */
+int sr_shares_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err);
+int sr_shares_write(struct sr_store *store, MDB_txn *txn, struct sr_err *err);
+/* Returns an upper bound of the packed list of hidden subjects. @erasure may be NULL. */
+int64_t sr_hidden_list_bytes(const struct sr_system_record *erasure);
 
 /* ---- implemented in storage/state/apply.c ---- */
 

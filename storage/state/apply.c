@@ -9,7 +9,7 @@
  * ID
  *
  * Every node must reach the same state, so nothing here depends on a clock, random numbers, or the
- * node's identity. Request IDs expire by command timestamps; the clock is read only for metrics.
+ * node's identity. Request IDs expire by command timestamps; the clock only measures durations.
  *
  * Bytes that no version can unpack are skipped: all nodes agree that they change nothing, and no
  * client waits for them, because a node unpacks a command before proposing it. Bytes that a newer
@@ -28,6 +28,7 @@
 #include "storage/state/apply_internal.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/lease/lease_access.h"
+#include "storage/state/usage.h"
 
 struct sr_apply_context *sr_apply_context_of(struct sr_store *store)
 {
@@ -92,11 +93,13 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
     bool wanted = sink != NULL && sink->wanted(sink->arg, command->origin);
     struct sr_outcome outcome = {
         .origin = command->origin, .sequence = command->sequence, .term = term};
+    struct sr_usage usage = sr_usage_begin(store, command);
     sr_audit_before(store);
     int status = sr_execute_once(store, command, wanted, &outcome, err);
     if (status == SR_OK) {
         status = sr_audit_after(store, command, outcome.error, err);
     }
+    sr_usage_end(store, command, &usage, wanted);
     if (status == SR_OK && wanted) {
         keep_outcome(context, &outcome);
     } else {

@@ -7,8 +7,10 @@
 #include "base/check.h"
 #include "proto/level.h"
 #include "storage/mvcc/count/count_index.h"
+#include "storage/mvcc/dedup/request_ids.h"
 #include "storage/mvcc/lease/lease_table.h"
 #include "storage/mvcc/lmdb/index_check.h"
+#include "storage/mvcc/shares/shares.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/system_records.h"
 
@@ -76,6 +78,10 @@ static int load(struct sr_store *store, struct sr_err *err)
     if (status == SR_OK) {
         status = sr_leases_load(store, txn, err);
     }
+    if (status == SR_OK) {
+        store->request_count = (int64_t)sr_requests_count(store);
+        status = sr_shares_load(store, txn, err);
+    }
     mdb_txn_abort(txn);
     return status;
 }
@@ -108,6 +114,7 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
     store->active = sr_memtable_new(store->hash_key);
     store->keep_after = INT64_MAX;
     store->subjects = sr_subjects_new();
+    store->shares = sr_shares_new();
 
     sr_state_init(&state, &compaction);
     sr_state_pack(initial, &state, &compaction, state.revision);
@@ -167,6 +174,7 @@ void sr_store_close(struct sr_store *store)
     sr_apply_context_free(store->apply_context);
     sr_requests_free(store->requests);
     sr_leases_free(store->leases);
+    sr_shares_free(store->shares);
     sr_count_index_free(store->counts);
     sr_subjects_free(store->subjects);
     sr_system_records_unref(store->system_records);

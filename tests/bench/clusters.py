@@ -82,8 +82,8 @@ def evict_from_cache(path, pid):
 class Load:
     """A running load generator. Each keyword is one of its options."""
 
-    def __init__(self, cluster, op, nodes=None, **options):
-        words = [LOAD, "--endpoints", ",".join(map(cluster.address, nodes or VOTERS)), *cluster.credentials,
+    def __init__(self, cluster, op, nodes=None, user="root", **options):
+        words = [LOAD, "--endpoints", ",".join(map(cluster.address, nodes or VOTERS)), *cluster.credentials_of(user),
                  "--op", op, "--seed", time.monotonic_ns()]
         for name, value in options.items():
             words += [f"--{name.replace('_', '-')}", int(value)]
@@ -116,10 +116,13 @@ class Cluster:
         self.delays_us = delays_us  # of each sync, and of each direction between nodes
         self.tool = build / "client" / "strongroom"
         self.operator = directory / "operator"
-        self.credentials = ["--cacert", self.operator / "ca.crt", "--cert", self.operator / "root.crt",
-                            "--key", self.operator / "root.key"]
+        self.credentials = self.credentials_of("root")
         self.processes = {}
         self.filled = {}  # for the rows
+
+    def credentials_of(self, user):
+        return ["--cacert", self.operator / "ca.crt", "--cert", self.operator / f"{user}.crt",
+                "--key", self.operator / f"{user}.key"]
 
     def address(self, i, port=CLIENT):
         return f"127.0.0.{i}:{self.port + 10 * i + port}"

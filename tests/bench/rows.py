@@ -16,14 +16,15 @@ import typing
 
 from clusters import BUILD, NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_cache, read_into_cache, require, run
 from python_clients import python_calls
+from shares import under_attack
 
 KB, MB = 1 << 10, 1 << 20
 RECORD = 2 * KB
 # The options of each group's clusters.
-GROUPS = {"small": {}, "python": {},
+GROUPS = {"small": {}, "python": {}, "shares": {},
           "large": {"backups": "on request"}, "cloud": {"delays_us": (2000, 500)}, "overload": {},
           "steady": {"backups": "scheduled"}, "steady-2k": {"backups": "scheduled"}}
-NOT_IN_ETCD = {"get-at"}
+NOT_IN_ETCD = {"get-at", "shares"}
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
 STEADY_RATE, COMPACTION_INTERVAL_S = 6000, 15
 
@@ -398,6 +399,7 @@ ROWS = {
     "restart": row("large", "restart after kill -9 with 1.09 GB", "s", restart, once=True),
     "cold": row("large", "get with a cold page cache, 64 clients", "/s", cold_gets),
     "overload": row("overload", "puts at twice the peak rate", "/s", overload, once=True),
+    "shares": row("shares", "put of 256 B, 64 clients, during the worst attack by another user", "/s", under_attack, once=True),
     "steady": row("steady", "p99 at 6,000 puts/s of 256 B", "ms", steady, once=True, size=256),
     "steady-2k": row("steady-2k", "p99 at 6,000 puts/s of 2 KB", "ms", steady, once=True, size=RECORD),
 }

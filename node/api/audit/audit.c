@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
+#include "node/api/core/shares.h"
 #include "proto/history.pb-c.h"
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
@@ -91,7 +92,7 @@ void api_audit_fill_client(const struct sr_call *call, Strongroom__Command *comm
 
 enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
                                     const char *user, const char *outcome,
-                                    const struct api_pending *pending)
+                                    struct api_pending *pending)
 {
     struct sr_audit_description *description = &api_audit(api)->description;
     Strongroom__V1__AuditEvent event = STRONGROOM__V1__AUDIT_EVENT__INIT;
@@ -274,11 +275,16 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
         call->is_recorded = api_audit_propose(api, call, user, "admitted", NULL) == SR_API_NONE;
         return true;
     }
+    /* Without authentication, any identity may be an administrator. */
+    if ((!is_flagged || api_auth_is_enabled(api)) &&
+        api_exceeds(call->identity, SR_RESOURCE_AUDIT)) {
+        api_fail_share(call, SR_API_SHARE_EXCEEDED, SR_RESOURCE_AUDIT);
+        return false;
+    }
     /* The reserve of a full disk is for the administrative calls that free space. */
-    enum sr_api_error error =
-        (is_flagged ? api_audit_has_space(api, call) : api_audit_charge_read(api, call))
-            ? api_audit_await(api, call, user, &ops)
-            : SR_API_NO_SPACE;
+    enum sr_api_error error = (is_flagged ? api_audit_has_space(api, call) : api_accepts_puts(api))
+                                  ? api_audit_await(api, call, user, &ops)
+                                  : SR_API_NO_SPACE;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
     }

@@ -26,7 +26,6 @@ struct api_audit {
         unsigned spent;
         uint64_t suppressed; /* rejections without an entry */
     } budgets[API_AUDIT_BUDGETS];
-    struct sr_log_rate denials;
     struct api_audit_follower {
         struct sr_buf name;
         uint64_t after;
@@ -68,7 +67,7 @@ void api_audit_add_follower(struct sr_api *api, const struct sr_call *call, uint
 /* Proposes that event. Its result goes to @pending, unless NULL. */
 enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
                                     const char *user, const char *outcome,
-                                    const struct api_pending *pending);
+                                    struct api_pending *pending);
 
 /* Proposes that event, and suspends @call. After an error, the call is unchanged. */
 enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, const char *user,
@@ -87,9 +86,6 @@ void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const ch
 /* Whether @call may add an audit entry. While disks are full, this charges a non-administrator's
  * limited allowance. */
 bool api_audit_has_space(struct sr_api *api, const struct sr_call *call);
-/* Whether there is space for the entry of an audited read. While the audit log exceeds its size
- * budget, each client gets a small allowance, which this charges. */
-bool api_audit_charge_read(struct sr_api *api, const struct sr_call *call);
 
 /* Refills the budgets, and records the suppressed counts. @now_ns is UINT64_MAX at shutdown. */
 void api_audit_tick(struct sr_api *api, uint64_t now_ns);

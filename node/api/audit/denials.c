@@ -8,10 +8,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/log.h"
 #include "base/secret.h"
 #include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
+#include "node/api/core/shares.h"
 #include "proto/message.h"
 #include "storage/audit/key_list.h"
 
@@ -56,18 +56,10 @@ static const char *kind_of(const char *outcome)
     return "REJECTED";
 }
 
-/* The identity in the certificate of @call, or else its user. */
-static const char *client_name(struct sr_api *api, const struct sr_call *call)
-{
-    Strongroom__Caller caller;
-    return call->actor[0] == 0 && api_identify(api, call, &caller) == SR_API_NONE ? caller.user
-                                                                                  : call->actor;
-}
-
 /* Charges the entry of @call to its client's budget. False: the budget is exhausted. */
 static bool charge_entry(struct sr_api *api, const struct sr_call *call, const char *kind)
 {
-    struct api_audit_budget *budget = budget_of(api_audit(api), client_name(api, call), kind);
+    struct api_audit_budget *budget = budget_of(api_audit(api), call->identity->share->name, kind);
     size_t cost = 1 + call->message.size / DENIAL_BYTES_MAX;
     if (budget->spent + cost > BUDGET) {
         return false;
@@ -81,22 +73,6 @@ bool api_audit_has_space(struct sr_api *api, const struct sr_call *call)
     return !api_audit_is_on(api) || api_accepts_puts(api) || api_is_listed_admin(api, call) ||
            (api->env->administrator_count == 0 && api_permits_root(api, call) == SR_API_NONE) ||
            charge_entry(api, call, "space");
-}
-
-bool api_audit_charge_read(struct sr_api *api, const struct sr_call *call)
-{
-    if (!api_accepts_puts(api)) {
-        return false;
-    }
-    if (!sr_store_audit_is_over_budget(api->env->store) || charge_entry(api, call, "read")) {
-        return true;
-    }
-    unsigned suppressed = 0;
-    if (sr_log_rate_allows(&api_audit(api)->denials, &suppressed)) {
-        sr_log(SR_LOG_WARN, "audit", "read rejected: the audit log exceeds audit.budget_bytes",
-               "actor=\"%s\" suppressed=%u", client_name(api, call), suppressed);
-    }
-    return false;
 }
 
 static bool can_record(const struct sr_api *api)

@@ -19,6 +19,12 @@ struct api_auth {
     uint64_t rules_checked_ns;
     uint64_t uses_reported_ns;
     struct sr_log_rate denials;
+    /* The first count shares have their kind as of these users and this configuration. */
+    struct {
+        uint64_t epoch;
+        const struct sr_api_env *env;
+        size_t count;
+    } classified;
 };
 
 static inline struct api_auth *api_auth(const struct sr_api *api)
@@ -35,6 +41,13 @@ static inline bool api_auth_is_enabled(const struct sr_api *api)
 {
     return sr_access_auth_state(api_access(api))->enabled;
 }
+
+/* ---- identities.c ---- */
+
+/* Has no methods. It refreshes the shares on each tick. */
+extern const struct api_service api_identity_service;
+/* The share_of hook: the account of the user, or else of the certificate's identity. */
+struct sr_share *api_share_of(struct sr_api *api, const struct sr_call *call);
 
 /* ---- access.c ---- */
 

@@ -3,14 +3,15 @@
  * The API core: dispatches the calls of one client event loop to services, and tracks the calls
  * that wait. It depends on no service (decision 0094). Everything here runs on that loop.
  *
- *   authenticate ─► admit ─► authorize ─► audit ─► handle ─┬─► respond
- *        ▲                                                 └─► suspend ─► result ─► resume
- *        └───────────────────────── retry ◄─────────────────────────────────────────┘
+ *   authenticate ─► pace ─► admit ─► authorize ─► audit ─► handle ─┬─► respond
+ *        ▲                                                         └─► suspend ─► result ─► resume
+ *        └───────────────────────────── retry ◄─────────────────────────────────────────────┘
  */
 #ifndef SR_NODE_API_CORE_CORE_H
 #define SR_NODE_API_CORE_CORE_H
 
 #include "base/alloc.h"
+#include "base/hashmap.h"
 #include "base/list.h"
 #include "node/api/core/env.h"
 #include "node/rpc/rpc.h"
@@ -97,6 +98,8 @@ struct api_service {
 /* The security steps. All are mandatory, so that a missing one cannot fail open. Those that return
  * a bool return false if they have failed or suspended the call. */
 struct api_hooks {
+    /* Returns the account of the caller, who need not be authenticated. */
+    struct sr_share *(*share_of)(struct sr_api *api, const struct sr_call *call);
     /* Runs before the request is unpacked. */
     bool (*authenticate)(struct sr_api *api, struct sr_call *call, unsigned flags);
     bool (*authorize)(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
@@ -155,14 +158,18 @@ struct api_pending_ops {
  * of that slot, so a late result for a finished call matches nothing. */
 struct api_pending {
     struct sr_list age;  /* in sr_api.waiting, reading, or unused */
-    struct sr_list link; /* in sr_api.ready, running, stalled, or writes, or in a service's list */
+    struct sr_list link; /* in a list of reads, writes, or delayed calls, or of a service */
     uint64_t sequence;
-    struct sr_call *call; /* NULL: the slot is free */
+    struct sr_call *call; /* NULL: the slot is free, or waits for the result of a canceled call */
+    struct api_identity *identity; /* NULL: the slot is free */
+    unsigned weight;               /* sr_call.weight, if is_admitted */
+    bool is_admitted;              /* counted in the share of the identity */
+    bool is_proposed;              /* a command has its sequence number */
     const struct api_pending_ops *ops;
     uint64_t expires_ns;
     unsigned tries;    /* sr_api.tries when it was suspended */
     bool has_result;   /* further results are dropped */
-    bool is_reading;   /* counted in sr_api.running_count */
+    bool is_reading;   /* counted in api_identity.running_count */
     bool is_write;     /* counted in sr_api.write_count */
     bool is_anonymous; /* for the hooks: it was proposed while authentication was disabled */
     uint64_t tag;      /* for the service */
@@ -211,7 +218,7 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
 void api_propose(struct sr_api *api, struct sr_call *call, Strongroom__Command *command);
 /* Proposes a command of this node, without the hooks. Its result goes to @pending, unless NULL. */
 enum sr_api_error api_propose_internal(struct sr_api *api, Strongroom__Command *command,
-                                       const struct api_pending *pending);
+                                       struct api_pending *pending);
 /* Returns a random ID other than 0. */
 uint64_t api_generate_id(void);
 
@@ -234,7 +241,7 @@ struct api_stream_kind {
     void (*tick)(struct sr_api *api, struct api_stream *stream, uint64_t now_ns); /* about 10 Hz */
     void (*poll)(struct sr_api *api,
                  struct api_stream *stream); /* on wakeup, and in place of tick */
-    /* Authorizes and reads one batch. Runs for the first SR_LONG_READS_MAX of sr_api.readers. */
+    /* Authorizes and reads one batch. Runs for each identity's first SR_LONG_READS_MAX readers. */
     void (*read)(struct sr_api *api, struct api_stream *stream, struct sr_view *view,
                  uint64_t term);
     void (*free)(struct sr_api *api, struct api_stream *stream);
@@ -289,11 +296,21 @@ struct sr_api {
     size_t write_count;
     struct sr_list reading; /* scheduled reads, which do not expire */
     struct sr_list ready;   /* reads that have not started */
-    struct sr_list running; /* long reads in progress: at most SR_LONG_READS_MAX */
-    size_t running_count;
-    struct sr_list stalled; /* long reads that wait for one of those to finish, or for memory */
+    struct sr_list running; /* long reads in progress */
+    struct sr_list paused;  /* such reads that wait for the next tick, since they took too long */
+    struct sr_list stalled; /* api_identity.stalled_link */
     bool responses_full;    /* memory for responses has run out since the last tick */
     struct api_prefetcher *prefetcher; /* may be NULL */
+
+    /* See shares.h. */
+    struct sr_hashmap identities;
+    struct api_identity *last_identity;
+    struct api_identity *working;
+    struct api_identity *payer;
+    uint64_t payer_since_ns;
+    struct sr_list delayed; /* api_identity.delayed_link */
+    bool is_stopped;
+    char share_message[SR_ACTOR_BYTES_MAX + 128];
 
     struct sr_list streams;
     struct sr_list pollers;
@@ -324,6 +341,8 @@ void api_close(struct sr_api *api);
 struct sr_rpc_handler api_rpc_handler(struct sr_api *api);
 /* Returns NULL if no service has @path. */
 const struct api_method *api_method_of(const struct sr_api *api, const char *path);
+/* Sets call->identity. It can change when this node learns of a session. */
+void api_assign_identity(struct sr_api *api, struct sr_call *call);
 /* Runs @call through the entire pipeline. It has run @tries times before. */
 void api_dispatch(struct sr_api *api, struct sr_call *call, unsigned tries);
 /* Frees @pending, and runs its call again with is_caught_up set. */

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs each call through the pipeline: authenticate, admit, authorize, audit, handle. A call that
- * is retried passes through all steps again.
+ * Runs each call through the pipeline: authenticate, pace, admit, authorize, audit, handle. A call
+ * that is retried passes through all steps again.
  */
 #include <stdio.h>
 #include <string.h>
 
 #include "node/api/core/internal.h"
+#include "node/api/core/shares.h"
 #include "proto/message.h"
 
 const struct api_method *api_method_of(const struct sr_api *api, const char *path)
@@ -57,7 +58,22 @@ static void fail_unmarshalling(struct sr_call *call, const struct sr_err *err)
     sr_call_fail(call, SR_GRPC_INTERNAL, text);
 }
 
-void api_dispatch(struct sr_api *api, struct sr_call *call, unsigned tries)
+/* Runs once the call is authorized, so that a denied client cannot make others yield to it. */
+static void count_call(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
+                       unsigned flags)
+{
+    struct sr_share *share = call->identity->share;
+    if (sr_share_is_limited(share)) {
+        call->weight = api_write_weight(message, call->message.size);
+    }
+    if (!api->is_caught_up) {
+        sr_share_credit_call(share, SR_RESOURCE_LOOP_TIME);
+        /* Probes and administration do not make an identity a neighbor. */
+        share->calls += (flags & ~(unsigned)(ON_LEARNER | ON_STANDBY | LINEARIZABLE)) == 0;
+    }
+}
+
+static void run_pipeline(struct sr_api *api, struct sr_call *call, unsigned tries)
 {
     const struct api_hooks *hooks = api->hooks;
     const struct api_method *method = api_method_of(api, call->path);
@@ -70,7 +86,7 @@ void api_dispatch(struct sr_api *api, struct sr_call *call, unsigned tries)
     call->on_fail_arg = api;
     /* Authentication comes first, so that an unauthenticated client neither reaches the parser nor
      * learns the node's state. */
-    if (!hooks->authenticate(api, call, method->flags)) {
+    if (!hooks->authenticate(api, call, method->flags) || !api_pace(api, call, method->flags)) {
         return;
     }
     struct sr_err err = {0};
@@ -84,12 +100,30 @@ void api_dispatch(struct sr_api *api, struct sr_call *call, unsigned tries)
         fail_unmarshalling(call, &err);
     } else if ((error = api_admit(api, call, flags)) != SR_API_NONE) {
         sr_call_fail_api(call, error);
-    } else if (hooks->authorize(api, call, message, flags) &&
-               hooks->audit(api, call, message, flags) &&
-               ((flags & LINEARIZABLE) == 0 || api_is_caught_up(api, call))) {
-        method->handle(api, call, message);
+    } else if (hooks->authorize(api, call, message, flags)) {
+        count_call(api, call, message, flags);
+        if (hooks->audit(api, call, message, flags) &&
+            ((flags & LINEARIZABLE) == 0 || api_is_caught_up(api, call))) {
+            method->handle(api, call, message);
+        }
     }
     sr_arena_reset(&api->arena);
+}
+
+void api_assign_identity(struct sr_api *api, struct sr_call *call)
+{
+    struct api_identity *identity = api_identity_get(api, api->hooks->share_of(api, call));
+    call->is_admitted &= identity == call->identity;
+    call->identity = identity;
+    call->responses = &identity->share->quotas[SR_RESOURCE_RESPONSES];
+}
+
+void api_dispatch(struct sr_api *api, struct sr_call *call, unsigned tries)
+{
+    api_assign_identity(api, call);
+    struct api_identity *previous = api_work_for(api, call->identity);
+    run_pipeline(api, call, tries);
+    api_work_for(api, previous);
 }
 
 bool api_dispatch_message(void *arg, struct sr_call *call)
@@ -99,6 +133,8 @@ bool api_dispatch_message(void *arg, struct sr_call *call)
     if (stream == NULL || stream->kind->message == NULL) {
         return true; /* the method uses only the first message */
     }
+    sr_share_credit_call(call->identity->share, SR_RESOURCE_LOOP_TIME);
+    struct api_identity *previous = api_work_for(api, call->identity);
     struct sr_err err = {0};
     ProtobufCMessage *message =
         sr_message_unpack(api_method_of(api, call->path)->request, &api->arena, call->message.data,
@@ -111,6 +147,7 @@ bool api_dispatch_message(void *arg, struct sr_call *call)
         accepted = stream->kind->message(api, stream, message);
     }
     sr_arena_reset(&api->arena);
+    api_work_for(api, previous);
     return accepted;
 }
 

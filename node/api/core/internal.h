@@ -17,13 +17,17 @@ void api_header_init(struct sr_api *api);
 
 void api_pending_close(struct sr_api *api);
 /* Discards the progress of a read, if any. */
-void api_pending_restart(struct sr_api *api, struct api_pending *pending);
+void api_pending_restart(struct api_pending *pending);
+/* Frees the slot of a canceled call, if @sequence has one. Call it when the result arrives. */
+void api_pending_settle(struct sr_api *api, uint64_t sequence);
 void api_pending_expire(struct sr_api *api, uint64_t now_ns);
 /* Fails all pending calls with @error. Proposed calls get SR_API_OUTCOME_UNKNOWN instead, since
  * this node will not learn whether they take effect. */
 void api_pending_fail_all(struct sr_api *api, enum sr_api_error error);
 /* Reads for one iteration, and schedules another if work remains. */
 void api_reads_poll(struct sr_api *api);
+/* Lets the reads that wait for memory or time try again. */
+void api_reads_tick(struct sr_api *api);
 /* Schedules the reads whose pages have been prefetched. */
 void api_reads_resume_prefetched(struct sr_api *api);
 

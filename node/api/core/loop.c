@@ -5,6 +5,7 @@
  */
 #include "node/api/core/internal.h"
 #include "node/api/core/prefetch.h"
+#include "node/api/core/shares.h"
 #include "storage/encryption/aead.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
@@ -17,6 +18,7 @@ static void handle_result(struct sr_api *api, struct sr_result *result)
 {
     struct api_pending *pending = api_pending_find(api, result->sequence);
     if (pending == NULL) {
+        api_pending_settle(api, result->sequence);
         return; /* the call was canceled or has timed out */
     }
     /* A malicious leader can commit a command with any sequence number. It must not resume a call
@@ -54,6 +56,7 @@ static void handle_msg(struct sr_api *api, struct sr_msg *msg)
 static void poll_services(struct sr_api *api)
 {
     api_reads_poll(api);
+    api_pacing_poll(api, api_dispatch);
     for (const struct api_service *const *at = api->services; *at != NULL; at++) {
         if ((*at)->poll != NULL) {
             (*at)->poll(api);
@@ -131,10 +134,11 @@ static void on_tick(void *arg, uint64_t now_ns)
             (*at)->tick(api, now_ns);
         }
     }
+    api_pacing_poll(api, api_dispatch);
     api_pending_expire(api, now_ns);
     api_streams_tick(api, now_ns);
     api_workers_reap(api, false);
-    api->responses_full = false;
+    api_reads_tick(api);
     poll_services(api);
 }
 
@@ -143,6 +147,7 @@ static void on_wake(void *arg)
     struct sr_api *api = arg;
     api_reads_resume_prefetched(api);
     api_streams_poll(api);
+    api_pacing_poll(api, api_dispatch);
     for (const struct api_service *const *at = api->services; *at != NULL; at++) {
         if ((*at)->wake != NULL) {
             (*at)->wake(api);
@@ -213,14 +218,14 @@ struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr
                         const struct api_service *const *services, const struct api_hooks *hooks)
 {
     sr_check(hooks->authenticate && hooks->authorize && hooks->audit && hooks->rejected &&
-             hooks->prepare && hooks->encode && hooks->is_stale);
+             hooks->prepare && hooks->encode && hooks->is_stale && hooks->share_of);
     struct sr_api *api = sr_zalloc(sizeof(*api));
     *api = (struct sr_api){
         .env = env, .hooks = hooks, .services = services, .origin = origin, .mailbox = mailbox};
     struct sr_list *lists[] = {
         &api->unused,      &api->waiting,           &api->reading, &api->ready,   &api->running,
         &api->stalled,     &api->streams,           &api->pollers, &api->readers, &api->workers,
-        &api->subrequests, &api->ready_subrequests, &api->writes};
+        &api->subrequests, &api->ready_subrequests, &api->writes,  &api->paused,  &api->delayed};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         sr_list_init(lists[i]);
     }
@@ -244,6 +249,7 @@ struct sr_api *api_open(const struct sr_api_env *env, uint64_t origin, struct sr
 
 void api_join_threads(struct sr_api *api)
 {
+    api_pacing_stop(api);
     api_workers_reap(api, true);
     api_prefetcher_free(api->prefetcher);
     api->prefetcher = NULL;
@@ -259,6 +265,7 @@ void api_close(struct sr_api *api)
             api->services[i]->close(api->states[i]);
         }
     }
+    api_identities_close(api);
     sr_arena_close(&api->arena);
     sr_buf_close(&api->reply);
     sr_free(api);

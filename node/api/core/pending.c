@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/api/core/internal.h"
+#include "node/api/core/shares.h"
 
 /* The low bits of a sequence number are the slot. */
 #define SLOT_BITS 16
@@ -16,20 +17,46 @@
 _Static_assert(SR_CALLS_WAITING_MAX <= SLOT_MASK + 1, "every slot has a number");
 _Static_assert(SR_CALLS_WAITING_MAX % API_SLOTS_PER_BLOCK == 0, "whole blocks");
 
-void api_pending_restart(struct sr_api *api, struct api_pending *pending)
+void api_pending_restart(struct api_pending *pending)
 {
     if (pending->is_reading) {
         pending->is_reading = false;
         pending->ops->reset(pending);
-        sr_check(api->running_count > 0);
-        api->running_count--;
+        sr_check(pending->identity->running_count > 0);
+        pending->identity->running_count--;
     }
 }
 
-/* Returns any slot that is in use, or NULL. */
+static void count_in_share(const struct api_pending *pending, int64_t sign)
+{
+    if (pending->is_admitted) {
+        sr_share_charge(pending->identity->share, SR_RESOURCE_CALLS, sign);
+        sr_share_charge(pending->identity->share, SR_RESOURCE_WRITES, sign * pending->weight);
+    }
+}
+
+static void free_slot(struct sr_api *api, struct api_pending *pending)
+{
+    count_in_share(pending, -1);
+    if (pending->identity->share->turn_count > 0) {
+        api_identity_wake(pending->identity);
+    }
+    pending->identity = NULL;
+    sr_list_remove(&pending->age);
+    sr_list_append(&api->unused, &pending->age);
+}
+
+/* Returns any slot that has a call, or NULL. Frees those of canceled calls on the way. */
 static struct api_pending *any_pending(struct sr_api *api)
 {
-    struct sr_list *list = sr_list_is_empty(&api->waiting) ? &api->reading : &api->waiting;
+    while (!sr_list_is_empty(&api->waiting)) {
+        struct api_pending *pending = sr_container(api->waiting.next, struct api_pending, age);
+        if (pending->call != NULL) {
+            return pending;
+        }
+        free_slot(api, pending);
+    }
+    struct sr_list *list = &api->reading;
     return sr_list_is_empty(list) ? NULL : sr_container(list->next, struct api_pending, age);
 }
 
@@ -73,6 +100,11 @@ struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
     pending->sequence += SLOT_MASK + 1;
     pending->call = call;
     pending->ops = ops;
+    pending->identity = call->identity;
+    pending->is_admitted = call->is_admitted && sr_share_is_limited(call->identity->share);
+    pending->weight = call->weight;
+    pending->is_proposed = false;
+    count_in_share(pending, 1);
     pending->tries = api->tries;
     pending->has_result = false;
     pending->expires_ns =
@@ -81,7 +113,7 @@ struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
     return pending;
 }
 
-struct api_pending *api_pending_find(struct sr_api *api, uint64_t sequence)
+static struct api_pending *find_slot(struct sr_api *api, uint64_t sequence)
 {
     size_t slot = sequence & SLOT_MASK;
     if (slot / API_SLOTS_PER_BLOCK >= api->block_count) {
@@ -89,14 +121,28 @@ struct api_pending *api_pending_find(struct sr_api *api, uint64_t sequence)
     }
     struct api_pending *pending =
         &api->blocks[slot / API_SLOTS_PER_BLOCK][slot % API_SLOTS_PER_BLOCK];
-    return pending->call != NULL && pending->sequence == sequence ? pending : NULL;
+    return pending->identity != NULL && pending->sequence == sequence ? pending : NULL;
+}
+
+struct api_pending *api_pending_find(struct sr_api *api, uint64_t sequence)
+{
+    struct api_pending *pending = find_slot(api, sequence);
+    return pending != NULL && pending->call != NULL ? pending : NULL;
+}
+
+void api_pending_settle(struct sr_api *api, uint64_t sequence)
+{
+    struct api_pending *pending = find_slot(api, sequence);
+    if (pending != NULL && pending->call == NULL) {
+        free_slot(api, pending);
+    }
 }
 
 struct sr_call *api_pending_drop(struct sr_api *api, struct api_pending *pending)
 {
     struct sr_call *call = pending->call;
     sr_check(call != NULL);
-    api_pending_restart(api, pending);
+    api_pending_restart(pending);
     if (pending->ops->destroy != NULL) {
         pending->ops->destroy(pending);
     }
@@ -105,8 +151,10 @@ struct sr_call *api_pending_drop(struct sr_api *api, struct api_pending *pending
     call->state = NULL;
     pending->call = NULL;
     sr_list_remove(&pending->link);
-    sr_list_remove(&pending->age);
-    sr_list_append(&api->unused, &pending->age);
+    /* Canceling a call does not stop its command, which therefore still counts as in progress. */
+    if (!pending->is_admitted || !pending->is_proposed || pending->has_result) {
+        free_slot(api, pending);
+    }
     return call;
 }
 
@@ -140,6 +188,10 @@ void api_pending_expire(struct sr_api *api, uint64_t now_ns)
         struct api_pending *oldest = sr_container(api->waiting.next, struct api_pending, age);
         if (oldest->expires_ns > now_ns) {
             return;
+        }
+        if (oldest->call == NULL) {
+            free_slot(api, oldest);
+            continue;
         }
         enum sr_api_error error = oldest->ops->timeout_error;
         api_pending_fail(api, oldest, error != SR_API_NONE ? error : SR_API_TIMED_OUT);

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "node/api/core/internal.h"
 #include "node/api/core/request_id.h"
+#include "node/api/core/shares.h"
 #include "proto/command.h"
 #include "proto/validate.h"
 #include "storage/encryption/aead.h"
@@ -53,13 +54,17 @@ uint64_t api_generate_id(void)
     return id;
 }
 
-static enum sr_api_error submit(struct sr_api *api, Strongroom__Command *command)
+static enum sr_api_error submit(struct sr_api *api, Strongroom__Command *command,
+                                struct api_pending *pending)
 {
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     proposal->origin = command->origin;
     proposal->sequence = command->sequence;
     enum sr_api_error error = sr_command_pack(command, &proposal->command);
     if (error == SR_API_NONE && sr_consensus_propose(api->env->consensus, proposal)) {
+        if (pending != NULL) {
+            pending->is_proposed = true;
+        }
         return SR_API_NONE;
     }
     sr_proposal_free(proposal);
@@ -67,12 +72,12 @@ static enum sr_api_error submit(struct sr_api *api, Strongroom__Command *command
 }
 
 enum sr_api_error api_propose_internal(struct sr_api *api, Strongroom__Command *command,
-                                       const struct api_pending *pending)
+                                       struct api_pending *pending)
 {
     command->origin = pending != NULL ? api->origin : api->async_origin;
     command->sequence = pending != NULL ? pending->sequence : ++api->async_sequence;
     command->wall_ms = sr_clock_wall_ms();
-    return submit(api, command);
+    return submit(api, command, pending);
 }
 
 struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
@@ -103,7 +108,12 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
     if (error == SR_API_NONE && !api->hooks->encode(api, pending, command)) {
         return NULL;
     }
-    if (error != SR_API_NONE || (error = submit(api, command)) != SR_API_NONE) {
+    enum sr_resource lacking = api_lacking_resource(call->identity, command);
+    if (lacking != SR_RESOURCES) {
+        api_fail_share(api_pending_drop(api, pending), SR_API_SHARE_EXCEEDED, lacking);
+        return NULL;
+    }
+    if (error != SR_API_NONE || (error = submit(api, command, pending)) != SR_API_NONE) {
         api_pending_fail(api, pending, error);
         return NULL;
     }

@@ -7,9 +7,9 @@
  * first batch. An iteration is limited to POLL_BUDGET_NS: new reads get the first half, and long
  * reads the rest.
  *
- * Long reads hold what they have read, so only SR_LONG_READS_MAX of them run at a time. A further
- * one discards its progress and restarts later. So does a read whose response does not fit in
- * memory because other clients are slow to receive theirs.
+ * Long reads hold what they have read, so only SR_LONG_READS_MAX of each identity run at a time. A
+ * further one discards its progress and restarts later. So does a read whose response does not fit
+ * in memory because other clients are slow to receive theirs.
  *
  * The request timeout applies to consensus only. A running read stops early only at the client's
  * own deadline, or when the client disconnects.
@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "node/api/core/internal.h"
 #include "node/api/core/prefetch.h"
+#include "node/api/core/shares.h"
 #include "proto/budgets.h"
 #include "storage/mvcc/lease/leases.h"
 
@@ -98,19 +99,18 @@ void api_reads_resume_prefetched(struct sr_api *api)
 /* Discards the progress of a read, and restarts it later. */
 static void stall_read(struct sr_api *api, struct api_pending *pending)
 {
-    api_pending_restart(api, pending);
+    api_pending_restart(pending);
     (void)sr_call_reserve(pending->call, 0);
-    sr_list_append(&api->stalled, &pending->link);
+    sr_list_append(&pending->identity->stalled, &pending->link);
+    if (sr_list_is_empty(&pending->identity->stalled_link)) {
+        sr_list_append(&api->stalled, &pending->identity->stalled_link);
+    }
 }
 
-/* Reads one batch for the first call in @list. */
-static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view *view,
+static void read_batch(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
                        uint64_t term)
 {
-    sr_check(!sr_list_is_empty(list));
-    struct api_pending *pending = sr_container(list->next, struct api_pending, link);
-    sr_list_remove(&pending->link);
-    api->running_count += !pending->is_reading;
+    pending->identity->running_count += !pending->is_reading;
     pending->is_reading = true;
     struct api_batch batch = {0};
     int status = pending->ops->read(api, pending, view, &batch);
@@ -125,14 +125,59 @@ static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view 
     } else if (held > sr_budget(SR_BUDGET_RESPONSES)) { /* it would stall forever */
         api_pending_fail(api, pending, SR_API_RESPONSE_TOO_LARGE);
     } else if (held > API_COPIED_BYTES_MAX && !sr_call_reserve(pending->call, held)) {
-        api->responses_full = true;
+        api->responses_full |= !api_exceeds(pending->identity, SR_RESOURCE_RESPONSES);
         stall_read(api, pending);
     } else if (status == SR_OK) {
         pending->ops->finish(api, pending, term);
-    } else if (api->running_count <= SR_LONG_READS_MAX) {
+    } else if (pending->identity->running_count <= SR_LONG_READS_MAX) {
         sr_list_append(&api->running, &pending->link);
     } else {
         stall_read(api, pending);
+    }
+}
+
+/* Reads one batch for the first call in @list, unless its identity must wait. */
+static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view *view,
+                       uint64_t term)
+{
+    sr_check(!sr_list_is_empty(list));
+    struct api_pending *pending = sr_container(list->next, struct api_pending, link);
+    sr_list_remove(&pending->link);
+    api_work_for(api, pending->identity);
+    if (!api_exceeds(pending->identity, SR_RESOURCE_LOOP_TIME)) {
+        read_batch(api, pending, view, term);
+    } else if (pending->is_reading) {
+        sr_list_append(&api->paused, &pending->link);
+    } else {
+        stall_read(api, pending);
+    }
+}
+
+static size_t length_of(const struct sr_list *list)
+{
+    size_t length = 0;
+    for (const struct sr_list *at = list->next; at != list; at = at->next) {
+        length++;
+    }
+    return length;
+}
+
+static void read_streams(struct sr_api *api, struct sr_view *view, uint64_t term)
+{
+    for (struct sr_list *at = api->readers.next; at != &api->readers; at = at->next) {
+        sr_container(at, struct api_stream, reader_link)->call->identity->stream_reads = 0;
+    }
+    for (struct sr_list *at = api->readers.next; at != &api->readers;) {
+        struct api_stream *stream = sr_container(at, struct api_stream, reader_link);
+        struct api_identity *identity = stream->call->identity;
+        at = at->next;
+        if (api_exceeds(identity, SR_RESOURCE_LOOP_TIME) ||
+            api_exceeds(identity, SR_RESOURCE_RESPONSES)) {
+            sr_list_remove(&stream->reader_link); /* until its next poll */
+        } else if (identity->stream_reads++ < SR_LONG_READS_MAX) {
+            api_work_for(api, identity);
+            stream->kind->read(api, stream, view, term);
+        }
     }
 }
 
@@ -142,7 +187,7 @@ static void read_with(struct sr_api *api, struct sr_view *view)
     sr_consensus_info(api->env->consensus, &info);
 
     uint64_t started_ns = sr_clock_monotonic_ns();
-    size_t running_count = api->running_count; /* reads that start below have had their batch */
+    size_t running_count = length_of(&api->running); /* without those that start below */
     while (!sr_list_is_empty(&api->ready)) {
         read_first(api, &api->ready, view, info.term);
         if (sr_clock_monotonic_ns() - started_ns > POLL_BUDGET_NS / 2) {
@@ -155,24 +200,38 @@ static void read_with(struct sr_api *api, struct sr_view *view)
             break;
         }
     }
-    struct sr_list *at = api->readers.next;
-    for (unsigned i = 0; i < SR_LONG_READS_MAX && at != &api->readers; i++) {
-        struct api_stream *stream = sr_container(at, struct api_stream, reader_link);
-        at = at->next;
-        stream->kind->read(api, stream, view, info.term);
-    }
+    read_streams(api, view, info.term);
+    api_work_for(api, NULL);
+}
+
+static void move_first(struct sr_list *from, struct sr_list *to)
+{
+    struct sr_list *item = from->next;
+    sr_list_remove(item);
+    sr_list_append(to, item);
 }
 
 /* Let as many stalled reads start again as may go on. */
 static void restart_stalled(struct sr_api *api)
 {
-    for (size_t i = api->running_count; i < SR_LONG_READS_MAX; i++) {
-        if (sr_list_is_empty(&api->stalled) || api->responses_full) {
-            return;
+    for (struct sr_list *at = api->stalled.next; at != &api->stalled && !api->responses_full;) {
+        struct api_identity *identity = sr_container(at, struct api_identity, stalled_link);
+        at = at->next;
+        size_t count = api_must_pause(identity) ? SR_LONG_READS_MAX : identity->running_count;
+        for (; count < SR_LONG_READS_MAX && !sr_list_is_empty(&identity->stalled); count++) {
+            move_first(&identity->stalled, &api->ready);
         }
-        struct sr_list *item = api->stalled.next;
-        sr_list_remove(item);
-        sr_list_append(&api->ready, item);
+        if (sr_list_is_empty(&identity->stalled)) {
+            sr_list_remove(&identity->stalled_link);
+        }
+    }
+}
+
+void api_reads_tick(struct sr_api *api)
+{
+    api->responses_full = false;
+    while (!sr_list_is_empty(&api->paused)) {
+        move_first(&api->paused, &api->running);
     }
 }
 

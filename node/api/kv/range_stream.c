@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/api/auth/auth.h"
+#include "node/api/core/shares.h"
 #include "node/api/kv/kv.h"
 #include "proto/message.h"
 #include "proto/validate.h"
@@ -47,7 +48,8 @@ static void range_free(struct sr_api *api, struct api_stream *stream)
 /* Schedules a batch if the client can receive more. */
 static void poll_range(struct sr_api *api, struct api_stream *stream)
 {
-    if (sr_list_is_empty(&stream->reader_link) && sr_call_has_space(stream->call)) {
+    if (sr_list_is_empty(&stream->reader_link) && !api_must_pause(stream->call->identity) &&
+        sr_call_has_space(stream->call)) {
         sr_list_append(&api->readers, &stream->reader_link);
         api_schedule_poll(api);
     }

@@ -123,10 +123,14 @@ static enum watch_permission record_watcher(struct sr_api *api, struct sr_call *
     if (call->state != NULL) {
         return WATCH_DEFERRED;
     }
+    if (api_exceeds(call->identity, SR_RESOURCE_AUDIT)) {
+        *ret_reason = api_share_message(call->identity, SR_API_SHARE_EXCEEDED, SR_RESOURCE_AUDIT);
+        return WATCH_REJECTED;
+    }
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_recorded};
     const char *user = describe_watcher(api, call, interval, start_revision);
     enum sr_api_error error =
-        api_audit_charge_read(api, call) ? api_audit_await(api, call, user, &ops) : SR_API_NO_SPACE;
+        api_accepts_puts(api) ? api_audit_await(api, call, user, &ops) : SR_API_NO_SPACE;
     *ret_reason = sr_api_error_text(error);
     return error == SR_API_NONE ? WATCH_DEFERRED : WATCH_REJECTED;
 }
@@ -322,10 +326,13 @@ static void read_with(struct api_watches *watches, struct sr_view *view)
     watches->term = info.term;
     uint64_t started_ns = sr_clock_monotonic_ns();
     watch_live_read(watches, view, started_ns + POLL_BUDGET_NS / 2);
+    uint64_t history_ns = sr_clock_monotonic_ns();
+    api_charge_work(watches->api, history_ns - started_ns);
     while (!sr_list_is_empty(&watches->unsynced) &&
            sr_clock_monotonic_ns() < started_ns + POLL_BUDGET_NS) {
         watch_history_read(watches, view);
     }
+    api_charge_work(watches->api, sr_clock_monotonic_ns() - history_ns);
 }
 
 static void watches_poll(struct sr_api *api)
@@ -452,6 +459,21 @@ static bool has_space(const struct api_watches *watches, const struct sr_interva
                (int64_t)sr_budget(SR_BUDGET_WATCHED_KEYS);
 }
 
+/* Returns why the identity of @stream may not have another watcher, or NULL. */
+static const char *check_share(struct api_watches *watches, struct watch_stream *stream)
+{
+    struct sr_call *call = stream->stream.call;
+    if (sr_list_is_empty(&stream->watchers)) {
+        api_assign_identity(watches->api, call);
+    }
+    for (enum sr_resource i = SR_RESOURCE_WATCHERS; i <= SR_RESOURCE_WATCHED_KEYS; i++) {
+        if (api_exceeds(call->identity, i)) {
+            return api_share_message(call->identity, SR_API_SHARE_EXCEEDED, i);
+        }
+    }
+    return NULL;
+}
+
 static bool create_watcher(struct api_watches *watches, struct watch_stream *stream,
                            const Etcdserverpb__WatchCreateRequest *request)
 {
@@ -468,6 +490,9 @@ static bool create_watcher(struct api_watches *watches, struct watch_stream *str
     }
     if (is_empty(&interval)) {
         return reject_watcher(watches, stream, published, "mvcc: watcher range is empty");
+    }
+    if ((reason = check_share(watches, stream)) != NULL) {
+        return reject_watcher(watches, stream, published, reason);
     }
     if (!has_space(watches, &interval)) {
         return reject_watcher(watches, stream, published, "strongroom: too many watchers");
@@ -559,7 +584,7 @@ static bool on_message(struct sr_api *api, struct api_stream *stream, ProtobufCM
 {
     struct watch_stream *watch = stream_of(stream);
     watch->has_deferred =
-        watch->first.size > 0 ||
+        watch->first.size > 0 || api_must_pause(stream->call->identity) ||
         !handle_request(watches_of(api), watch, (const Etcdserverpb__WatchRequest *)message);
     return !watch->has_deferred;
 }
@@ -607,6 +632,28 @@ static void fail_denied(struct sr_api *api, struct watch_stream *watch)
                  "strongroom: the auth token of this call is no longer valid: log in again");
 }
 
+/* Pauses @watch while its identity exceeds its share. Its watchers then catch up from the history.
+ * Their ranges stay in the index, though; if that alone costs too much, the stream fails, and this
+ * returns false. */
+static bool pace_stream(struct sr_api *api, struct watch_stream *watch)
+{
+    struct sr_call *call = watch->stream.call;
+    int64_t debt_ns = call->identity->share->quotas[SR_RESOURCE_LOOP_TIME].used;
+    bool was_paused = watch->is_paused;
+    watch->is_paused =
+        watch->first.size == 0 && (api_exceeds(call->identity, SR_RESOURCE_LOOP_TIME) ||
+                                   api_exceeds(call->identity, SR_RESOURCE_RESPONSES));
+    if (watch->is_paused && !was_paused) {
+        watch->paused_debt_ns = debt_ns;
+        watch_live_leave(watches_of(api), watch);
+    } else if (watch->is_paused && debt_ns > watch->paused_debt_ns + SR_SHARE_DEBT_NS_MAX) {
+        api_stream_cancel(api, &watch->stream);
+        api_fail_share(call, SR_API_THROTTLED, SR_RESOURCE_LOOP_TIME);
+        return false;
+    }
+    return true;
+}
+
 static void on_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_ns)
 {
     struct watch_stream *watch = stream_of(stream);
@@ -616,6 +663,9 @@ static void on_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_
     watch_check_token(watches_of(api), watch);
     if (watch->denied != SR_API_NONE) {
         fail_denied(api, watch);
+        return;
+    }
+    if (!pace_stream(api, watch)) {
         return;
     }
     if (is_finished(watch)) {

@@ -108,6 +108,7 @@ static void add_members(struct group *group, struct sr_view *view)
             struct member member = {.watcher = watcher, .next = watcher->set->first_member};
             sr_buf_append(&group->members, &member, sizeof(member));
             watcher->set->first_member = member_count(group);
+            api_add_work(watcher_identity(watcher), SR_READ_BATCH_KEYS);
         }
     }
 }
@@ -116,6 +117,7 @@ static void add_members(struct group *group, struct sr_view *view)
 
 static void note_members(void *arg, struct watch_set *set)
 {
+    api_add_work(set->identity, 1);
     *(bool *)arg |= set->first_member != 0;
 }
 
@@ -165,6 +167,7 @@ static void match_set(void *arg, struct watch_set *set)
          number = member_at(group, number)->next) {
         struct member *member = member_at(group, number);
         const struct watcher *watcher = member->watcher;
+        api_add_work(watcher_identity(watcher), 1);
         if (!is_before(watcher->position, after) || !watcher_wants(watcher, search->event)) {
             continue;
         }

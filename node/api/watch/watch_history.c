@@ -180,6 +180,7 @@ static void read_alone(struct api_watches *watches, struct watcher *watcher, str
 void watch_history_read(struct api_watches *watches, struct sr_view *view)
 {
     struct watcher *watcher = sr_container(watches->unsynced.next, struct watcher, link);
+    api_add_work(watcher_identity(watcher), 1);
     if (watch_is_blocked(watcher->stream, watcher)) {
         watcher_set_unsynced(watches, watcher);
     } else if (watcher->position.revision < sr_view_watch_revision(view)) {

@@ -12,10 +12,11 @@
 #include "node/api/watch/interval_tree.h"
 
 struct watch_set {
-    struct sr_list live;   /* watcher.link of the live watchers */
-    uint32_t references;   /* all watchers, live or not */
-    uint32_t key_size;     /* 0 for a range */
-    uint32_t first_member; /* watch_group.c, while it reads a batch */
+    struct sr_list live;           /* watcher.link of the live watchers */
+    struct api_identity *identity; /* of its newest watcher; pays for finding the set */
+    uint32_t references;           /* all watchers, live or not */
+    uint32_t key_size;             /* 0 for a range */
+    uint32_t first_member;         /* watch_group.c, while it reads a batch */
 };
 
 struct watch_index {

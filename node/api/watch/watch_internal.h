@@ -14,7 +14,7 @@
 #ifndef SR_NODE_API_WATCH_WATCH_INTERNAL_H
 #define SR_NODE_API_WATCH_WATCH_INTERNAL_H
 
-#include "node/api/core/core.h"
+#include "node/api/core/shares.h"
 #include "node/api/watch/watch_index.h"
 #include "proto/watch.pb-c.h"
 #include "storage/state/watch/events.h"
@@ -27,6 +27,7 @@ struct watch_stream {
     struct sr_list watchers; /* watcher.stream_link */
     struct sr_list waiting;  /* watcher.link of those that wait for the client */
     bool is_full;            /* a send failed, and there is no space yet */
+    bool is_paused;          /* its identity exceeded its share at the last tick */
     bool has_deferred;       /* a request is deferred */
     bool is_half_closed;
     bool has_canceled; /* it has canceled or rejected a watcher */
@@ -34,8 +35,9 @@ struct watch_stream {
     /* Has sent part of a revision. Nothing else may be sent before the rest. */
     const struct watcher *fragmenting;
     int64_t next_id;
-    uint64_t progress_ns; /* when the next progress notification is due */
-    int64_t compacted;    /* the compact revision that progress was last sent for */
+    int64_t paused_debt_ns; /* the loop time of its identity when it was paused */
+    uint64_t progress_ns;   /* when the next progress notification is due */
+    int64_t compacted;      /* the compact revision that progress was last sent for */
 
     /* Authorization and auditing. */
     bool was_admitted;        /* a watcher was permitted, or the call's user was identified */
@@ -125,6 +127,11 @@ struct api_watches {
     } long_read;
 };
 
+static inline struct api_identity *watcher_identity(const struct watcher *watcher)
+{
+    return watcher->stream->stream.call->identity;
+}
+
 /* ---- watcher.c ---- */
 
 /* Returns NULL if @stream has no watcher with this ID. */
@@ -170,6 +177,8 @@ void watch_history_discard(struct api_watches *watches, const struct watcher *wa
 
 /* Delivers new events to live watchers, until @deadline_ns. */
 void watch_live_read(struct api_watches *watches, struct sr_view *view, uint64_t deadline_ns);
+/* Makes the live watchers of @stream unsynced. Not during watch_live_read. */
+void watch_live_leave(struct api_watches *watches, struct watch_stream *stream);
 /* All live watchers have received everything up to this revision. */
 static inline int64_t watch_live_revision(const struct api_watches *watches)
 {

@@ -48,8 +48,10 @@ static void add_match(struct api_watches *watches, struct watcher *watcher)
 static void on_set(void *arg, struct watch_set *set)
 {
     struct search *search = arg;
+    api_add_work(set->identity, 1);
     for (struct sr_list *at = set->live.next; at != &set->live; at = at->next) {
         struct watcher *watcher = sr_container(at, struct watcher, link);
+        api_add_work(watcher_identity(watcher), 1);
         if (watcher->position.revision > search->event->revision ||
             !watcher_wants(watcher, search->event)) {
             continue;
@@ -188,22 +190,25 @@ static int read_events(struct api_watches *watches, struct sr_event_iter *iter,
     return status;
 }
 
+void watch_live_leave(struct api_watches *watches, struct watch_stream *stream)
+{
+    for (struct sr_list *at = stream->watchers.next; at != &stream->watchers; at = at->next) {
+        struct watcher *watcher = sr_container(at, struct watcher, stream_link);
+        if (watcher->state != WATCHER_LIVE) {
+            continue;
+        }
+        if (watcher->position.revision < watches->next.revision) {
+            watcher->position = (struct sr_event_position){.revision = watches->next.revision};
+        }
+        watcher_set_unsynced(watches, watcher);
+    }
+}
+
 /* The next events have been compacted. The history reader handles that for each watcher. */
 static void unsync_all(struct api_watches *watches)
 {
     for (struct sr_list *at = watches->streams.next; at != &watches->streams; at = at->next) {
-        struct watch_stream *stream = sr_container(at, struct watch_stream, all);
-        for (struct sr_list *item = stream->watchers.next; item != &stream->watchers;
-             item = item->next) {
-            struct watcher *watcher = sr_container(item, struct watcher, stream_link);
-            if (watcher->state != WATCHER_LIVE) {
-                continue;
-            }
-            if (watcher->position.revision < watches->next.revision) {
-                watcher->position = (struct sr_event_position){.revision = watches->next.revision};
-            }
-            watcher_set_unsynced(watches, watcher);
-        }
+        watch_live_leave(watches, sr_container(at, struct watch_stream, all));
     }
 }
 

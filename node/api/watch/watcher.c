@@ -123,9 +123,11 @@ struct watcher *watcher_find(const struct api_watches *watches, const struct wat
 static void count_watcher(struct api_watches *watches, const struct watcher *watcher, int sign)
 {
     struct sr_interval interval = watch_set_interval(watcher->set);
+    int64_t bytes = sign * (int64_t)(interval.begin.size + interval.end.size);
     sr_gauge_add(&metrics_of(watches)->watchers, sign);
-    sr_gauge_add(&metrics_of(watches)->key_bytes,
-                 sign * (int64_t)(interval.begin.size + interval.end.size));
+    sr_gauge_add(&metrics_of(watches)->key_bytes, bytes);
+    sr_share_charge(watcher_identity(watcher)->share, SR_RESOURCE_WATCHERS, sign);
+    sr_share_charge(watcher_identity(watcher)->share, SR_RESOURCE_WATCHED_KEYS, bytes);
 }
 
 void watcher_add(struct api_watches *watches, struct watch_stream *stream, int64_t id,
@@ -154,6 +156,7 @@ void watcher_add(struct api_watches *watches, struct watch_stream *stream, int64
     watcher->by_id.hash = hash_of(watches, stream, id);
     sr_hashmap_add(&watches->by_id, &watcher->by_id);
     watcher->set = watch_index_get(&watches->index, interval);
+    watcher->set->identity = watcher_identity(watcher);
     count_watcher(watches, watcher, 1);
     if (watcher->position.revision > published) {
         enter_live(watches, watcher, published);
@@ -198,7 +201,7 @@ void watch_history_discard(struct api_watches *watches, const struct watcher *wa
 
 bool watch_is_blocked(const struct watch_stream *stream, const struct watcher *watcher)
 {
-    return stream->denied != SR_API_NONE || stream->is_full ||
+    return stream->denied != SR_API_NONE || stream->is_full || stream->is_paused ||
            (stream->fragmenting != NULL && stream->fragmenting != watcher);
 }
 
@@ -265,6 +268,9 @@ void watch_unblock(struct api_watches *watches, struct watch_stream *stream)
     if (stream->is_full && sr_call_has_space(stream->stream.call)) {
         stream->is_full = false;
         sr_list_remove(&stream->blocked);
+    }
+    if (stream->is_paused) {
+        return;
     }
     wake_waiting(watches, stream);
     if (stream->has_deferred && !watch_is_blocked(stream, NULL)) {

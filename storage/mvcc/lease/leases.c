@@ -14,12 +14,17 @@
 #include "base/check.h"
 #include "base/siphash.h"
 #include "storage/mvcc/lease/lease_table.h"
+#include "storage/mvcc/shares/shares.h"
 
 #define INITIAL_CAPACITY ((size_t)64)
+/* For an expired lease whose owner exceeds its share. */
+#define POSTPONE_MS      100
+#define POSTPONED_PER_MS 32
 
 struct entry {
     struct sr_lease lease;
     uint64_t expiry_ms; /* 0: not known yet */
+    struct sr_lease_use use;
     bool is_expired;
 };
 
@@ -234,6 +239,37 @@ size_t sr_lease_count(const struct sr_store *store)
     return count;
 }
 
+/* ---- Use ---- */
+
+struct sr_lease_use sr_lease_use(const struct sr_store *store, int64_t id)
+{
+    pthread_mutex_lock(&store->leases->mutex);
+    const struct entry *entry = find(store->leases, id);
+    struct sr_lease_use use = entry != NULL ? entry->use : (struct sr_lease_use){0};
+    pthread_mutex_unlock(&store->leases->mutex);
+    return use;
+}
+
+void sr_lease_set_owner(struct sr_store *store, int64_t id, struct sr_share *owner)
+{
+    pthread_mutex_lock(&store->leases->mutex);
+    struct entry *entry = find(store->leases, id);
+    if (entry != NULL) {
+        entry->use.owner = owner;
+    }
+    pthread_mutex_unlock(&store->leases->mutex);
+}
+
+void sr_lease_count_keys(struct sr_store *store, int64_t id, int change)
+{
+    pthread_mutex_lock(&store->leases->mutex);
+    struct entry *entry = find(store->leases, id);
+    if (entry != NULL && (int64_t)entry->use.keys + change >= 0) {
+        entry->use.keys += (uint32_t)change;
+    }
+    pthread_mutex_unlock(&store->leases->mutex);
+}
+
 /* ---- Time ---- */
 
 static uint64_t full_ttl_expiry(const struct sr_leases *leases, const struct entry *entry,
@@ -310,8 +346,14 @@ static bool check_heap_top(struct sr_leases *leases, uint64_t now_ms, uint64_t r
     entry->is_expired = is_expired;
     *ret = entry->lease;
     timer.at_ms = is_expired ? now_ms + retry_ms : entry->expiry_ms;
+    bool waits = is_expired && entry->use.owner != NULL &&
+                 !sr_share_admit_expiry(entry->use.owner, entry->use.keys);
+    if (waits) {
+        /* Spread out, so that a tick does not check all of them again. */
+        timer.at_ms = now_ms + POSTPONE_MS + timer.number % (leases->count / POSTPONED_PER_MS + 1);
+    }
     sift_down(leases, 0, timer);
-    return is_expired;
+    return is_expired && !waits;
 }
 
 size_t sr_leases_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t retry_ms,

@@ -42,6 +42,19 @@ void sr_lease_remove(struct sr_store *store, int64_t id);
 bool sr_lease_find(const struct sr_store *store, int64_t id, struct sr_lease *ret);
 size_t sr_lease_count(const struct sr_store *store);
 
+/* ---- For shares (storage/mvcc/shares/shares.h); any thread ---- */
+
+/* What this node has seen of a lease since it started. It is not replicated. */
+struct sr_lease_use {
+    struct sr_share *owner; /* who granted it; NULL: unknown */
+    uint32_t keys;          /* an estimate */
+};
+
+/* These accept a lease that does not exist. */
+struct sr_lease_use sr_lease_use(const struct sr_store *store, int64_t id);
+void sr_lease_set_owner(struct sr_store *store, int64_t id, struct sr_share *owner);
+void sr_lease_count_keys(struct sr_store *store, int64_t id, int change);
+
 /* ---- Expiry, in milliseconds of the node's monotonic clock; any thread ---- */
 
 /* The lease does not exist on this node, or not yet. */
@@ -55,7 +68,8 @@ uint64_t sr_lease_remaining_ms(struct sr_store *store, int64_t id, uint64_t now_
 /* Resets a lease to its full TTL unless it has expired. Returns as sr_lease_remaining_ms. */
 uint64_t sr_lease_renew(struct sr_store *store, int64_t id, uint64_t now_ms);
 /* Finds up to @max expired leases, which can then not be renewed until the next sr_leases_promote.
- * A lease that still exists after @retry_ms is returned again. */
+ * A lease that still exists after @retry_ms is returned again. Those beyond their owner's share are
+ * returned later. */
 size_t sr_leases_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t retry_ms,
                               struct sr_lease *out, size_t max);
 /* Returns all lease IDs, ordered by expiry as known to this node. Free the result with sr_free. */

@@ -71,6 +71,11 @@ struct sr_memtable {
     struct sr_plain_arena audit_arena;
     size_t audit_bytes; /* counted likewise */
 
+    /* Estimates of what a flush will add to the database (storage/state/usage.h). */
+    size_t version_bytes; /* apply thread */
+    _Atomic int64_t charged_bytes;
+    _Atomic int64_t charged_audit_bytes; /* a part of those */
+
     struct sr_state state;                                      /* set by the freeze */
     struct sr_system_record *system_records[SR_SYSTEM_RECORDS]; /* likewise: references */
 };

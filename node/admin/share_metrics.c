@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Exports the shares of identities. There can be thousands, so only those that are near a limit or
+ * have reached one get a series.
+ */
+#include "node/admin/exposition.h"
+#include "node/admin/metrics_page.h"
+#include "storage/mvcc/shares/shares.h"
+
+#define RATIO_MIN 0.1
+
+typedef double share_value(const struct sr_share *share, enum sr_resource resource);
+
+static double used_ratio(const struct sr_share *share, enum sr_resource resource)
+{
+    int64_t limit = share->quotas[resource].limit;
+    double ratio = limit > 0 ? (double)share->quotas[resource].used / (double)limit : 1;
+    return resource < SR_SPACE_RESOURCES && ratio >= RATIO_MIN ? ratio : 0;
+}
+
+static double limited_count(const struct sr_share *share, enum sr_resource resource)
+{
+    return (double)sr_counter_read(&share->limited[resource]);
+}
+
+static void put_series(const struct sr_shares *shares, const char *name, share_value *value_of,
+                       struct sr_buf *page)
+{
+    for (size_t i = 0; i < shares->count; i++) {
+        for (enum sr_resource resource = 0; resource < SR_RESOURCES; resource++) {
+            double value = value_of(shares->list[i], resource);
+            if (value > 0) {
+                struct sr_buf labels = {0};
+                sr_labels_add(&labels, "identity", shares->list[i]->name);
+                sr_labels_add(&labels, "resource", sr_resource_name(resource));
+                sr_exposition_real(page, name, (const char *)labels.data, value);
+                sr_buf_close(&labels);
+            }
+        }
+    }
+}
+
+void sr_share_metrics(const struct sr_admin_options *node, struct sr_buf *page)
+{
+    const struct sr_shares *shares = sr_store_shares(node->store);
+    sr_exposition_header(page, "share_used_ratio",
+                         "How much of its share of a resource an identity uses, if at least 0.1.",
+                         SR_FAMILY_GAUGE);
+    put_series(shares, "share_used_ratio", used_ratio, page);
+    sr_exposition_header(
+        page, "share_limited_total",
+        "Delays and rejections because an identity exceeded its share of a resource.",
+        SR_FAMILY_COUNTER);
+    put_series(shares, "share_limited_total", limited_count, page);
+}

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Charges a loop's time to identities, and determines what a call needs of their shares.
+ */
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "node/api/core/shares.h"
+#include "proto/erasure.pb-c.h"
+#include "proto/validate.h"
+
+/* ---- Identities ---- */
+
+/* A bijection, so equal hashes mean equal shares. */
+static uint64_t hash_of(const struct sr_share *share)
+{
+    return __builtin_bswap64((uint64_t)(uintptr_t)share * UINT64_C(0x9e3779b97f4a7c15));
+}
+
+struct api_identity *api_identity_get(struct sr_api *api, struct sr_share *share)
+{
+    struct sr_hashmap_item *item = sr_hashmap_first(&api->identities, hash_of(share));
+    if (item != NULL) {
+        return sr_container(item, struct api_identity, by_share);
+    }
+    struct api_identity *identity = sr_alloc(sizeof(*identity));
+    *identity = (struct api_identity){
+        .by_share.hash = hash_of(share), .share = share, .api = api, .next = api->last_identity};
+    api->last_identity = identity;
+    sr_list_init(&identity->delayed);
+    sr_list_init(&identity->delayed_link);
+    sr_list_init(&identity->turn);
+    sr_list_init(&identity->stalled);
+    sr_list_init(&identity->stalled_link);
+    sr_hashmap_add(&api->identities, &identity->by_share);
+    return identity;
+}
+
+void api_identities_close(struct sr_api *api)
+{
+    while (api->last_identity != NULL) {
+        struct api_identity *identity = api->last_identity;
+        api->last_identity = identity->next;
+        sr_hashmap_remove(&api->identities, &identity->by_share);
+        sr_free(identity);
+    }
+    sr_hashmap_close(&api->identities);
+}
+
+/* ---- Time ---- */
+
+struct api_identity *api_work_for(struct sr_api *api, struct api_identity *identity)
+{
+    struct api_identity *previous = api->payer;
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    if (previous != NULL) {
+        sr_share_charge(previous->share, SR_RESOURCE_LOOP_TIME,
+                        (int64_t)(now_ns - api->payer_since_ns));
+    }
+    api->payer = identity;
+    api->payer_since_ns = now_ns;
+    return previous;
+}
+
+void api_charge_work(struct sr_api *api, uint64_t elapsed_ns)
+{
+    double total = 0;
+    for (const struct api_identity *at = api->working; at != NULL; at = at->next_working) {
+        total += (double)at->work;
+    }
+    for (struct api_identity *at = api->working; at != NULL; at = at->next_working) {
+        sr_share_charge(at->share, SR_RESOURCE_LOOP_TIME,
+                        (int64_t)((double)elapsed_ns * (double)at->work / total));
+        at->work = 0;
+    }
+    api->working = NULL;
+}
+
+/* ---- Rejections ---- */
+
+bool api_exceeds(struct api_identity *identity, enum sr_resource resource)
+{
+    bool exceeds = sr_share_exceeds(identity->share, resource);
+    if (exceeds) {
+        sr_share_report(identity->share, resource);
+    }
+    return exceeds;
+}
+
+const char *api_share_message(struct api_identity *identity, enum sr_api_error error,
+                              enum sr_resource resource)
+{
+    struct sr_api *api = identity->api;
+    (void)snprintf(api->share_message, sizeof(api->share_message), "%s: %s of \"%s\"",
+                   sr_api_error_text(error), sr_resource_name(resource), identity->share->name);
+    return api->share_message;
+}
+
+void api_fail_share(struct sr_call *call, enum sr_api_error error, enum sr_resource resource)
+{
+    sr_call_fail(call, sr_api_error_code(error),
+                 api_share_message(call->identity, error, resource));
+}
+
+#define HIDDEN_COPY_BYTES_MAX (INT64_C(128) << 20)
+
+/* Hiding copies the records of a subject, and so does a cancellation, which must stay possible. */
+static bool can_hide(const struct sr_share *share)
+{
+    const struct sr_quota *quota = &share->quotas[SR_RESOURCE_DATABASE];
+    return quota->used <= quota->limit / 3 ||
+           quota->used <= quota->limit - 2 * HIDDEN_COPY_BYTES_MAX;
+}
+
+enum sr_resource api_lacking_resource(struct api_identity *identity,
+                                      const Strongroom__Command *command)
+{
+    Strongroom__Command__OperationCase operation = command->operation_case;
+    bool is_erasure = operation == STRONGROOM__COMMAND__OPERATION_ERASURE;
+    bool erases =
+        is_erasure && command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE;
+    bool hides = erases && command->erasure->erase->grace_period_ms > 0;
+    bool grants = operation == STRONGROOM__COMMAND__OPERATION_LEASE &&
+                  command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT;
+    bool puts = operation == STRONGROOM__COMMAND__OPERATION_PUT ||
+                (operation == STRONGROOM__COMMAND__OPERATION_TXN && sr_txn_has_put(command->txn));
+    /* Administration must work even if no administrator is configured. */
+    if (operation == STRONGROOM__COMMAND__OPERATION_AUTH ||
+        operation == STRONGROOM__COMMAND__OPERATION_AUDIT ||
+        operation == STRONGROOM__COMMAND__OPERATION_BACKUP ||
+        operation == STRONGROOM__COMMAND__OPERATION_CLUSTER) {
+        return SR_RESOURCES;
+    }
+    const bool needs[SR_STORED_RESOURCES] = {
+        [SR_RESOURCE_DATABASE] = puts || grants,
+        [SR_RESOURCE_AUDIT] = true,
+        [SR_RESOURCE_SUBJECTS] = command->key_epoch != 0 && !command->subjects_known,
+        [SR_RESOURCE_REQUEST_IDS] = command->request_id.len > 0,
+        [SR_RESOURCE_LEASES] = grants,
+        [SR_RESOURCE_HIDDEN] = hides};
+    for (enum sr_resource i = 0; i < SR_STORED_RESOURCES; i++) {
+        if (needs[i] && api_exceeds(identity, i)) {
+            return i;
+        }
+    }
+    if (hides && !can_hide(identity->share)) {
+        sr_share_report(identity->share, SR_RESOURCE_DATABASE);
+        return SR_RESOURCE_DATABASE;
+    }
+    return SR_RESOURCES;
+}
+
+/* ---- The weight of a write ----
+ *
+ * Apply time is known only afterward, and earlier calls say nothing about the next. So a write
+ * counts as the worst that its request permits. */
+
+/* Of a request that does not bound its cost. Three of them exceed the limit. */
+#define UNBOUNDED_WEIGHT (SR_SHARE_WRITE_WEIGHT_MAX / 3 + 1)
+#define BYTES_PER_UNIT   4096
+
+static size_t range_weight(ProtobufCBinaryData range_end)
+{
+    return range_end.len > 0 ? UNBOUNDED_WEIGHT : 1;
+}
+
+/* The decoder bounds the nesting. */
+static size_t txn_weight(const Etcdserverpb__TxnRequest *txn)
+{
+    size_t weight = 0;
+    for (size_t i = 0; i < txn->n_compare; i++) {
+        weight += range_weight(txn->compare[i]->range_end);
+    }
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        const Etcdserverpb__RequestOp *op =
+            i < txn->n_success ? txn->success[i] : txn->failure[i - txn->n_success];
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            weight += txn_weight(op->request_txn);
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            weight += 1;
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE) {
+            weight += range_weight(op->request_range->range_end);
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+            weight += range_weight(op->request_delete_range->range_end);
+        }
+    }
+    return weight;
+}
+
+unsigned api_write_weight(const ProtobufCMessage *message, size_t size)
+{
+    const ProtobufCMessageDescriptor *type = message->descriptor;
+    const void *request = message;
+    size_t weight = size / BYTES_PER_UNIT; /* even a read can write its keys to the audit log */
+    if (type == &etcdserverpb__put_request__descriptor) {
+        weight += 1;
+    } else if (type == &etcdserverpb__delete_range_request__descriptor) {
+        weight += range_weight(((const Etcdserverpb__DeleteRangeRequest *)request)->range_end);
+    } else if (type == &etcdserverpb__txn_request__descriptor && !sr_txn_is_read_only(request)) {
+        weight += txn_weight(request);
+    } else if (type == &etcdserverpb__lease_revoke_request__descriptor) {
+        weight += UNBOUNDED_WEIGHT;
+    } else if (type == &strongroom__v1__erase_request__descriptor) {
+        return SR_SHARE_WRITE_WEIGHT_MAX + 1; /* one at a time: see can_hide */
+    }
+    return weight < UNBOUNDED_WEIGHT ? (unsigned)weight : UNBOUNDED_WEIGHT;
+}

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Computes the limits of all accounts (decisions 0127 and 0128).
+ *
+ *    space   a percentage of what the other identities leave
+ *    time    what the others use, plus a part of the elapsed time that shrinks as they get busier
+ *    calls   fewer at once while the others are busy and yet make fewer calls
+ */
+#include "storage/mvcc/shares/shares.h"
+
+#define MS_NS INT64_C(1000000)
+/* Several loops request refreshes, each every 100 ms. */
+#define REFRESH_NS (90 * MS_NS)
+/* Totals can be too low for a moment, so accounts are compared with their peak in this time. */
+#define RECONCILE_NS (1000 * MS_NS)
+/* Losing this fraction every hour halves an amount in a day. */
+#define DECAY_NS      (3600000 * MS_NS)
+#define DECAY_DIVISOR 35
+
+/* An identity with this many recent calls is an application, whatever its roles. */
+#define ACTIVE_CALLS 1000
+/* Time is limited if others had calls in this many of the last 64 refreshes. */
+#define CONTENDED_REFRESHES 3
+/* The part of the elapsed time that is earned. Each call of the others takes RESERVED_NS of it. */
+#define EARNED_PERCENT_MAX   75
+#define EARNED_PERCENT_MIN   8
+#define RESERVED_NS          (5 * MS_NS)
+#define WITHOUT_ROLE_DIVISOR 64
+
+/* The activity of one or more identities since the last refresh. */
+struct activity {
+    int64_t calls;
+    int64_t time_ns[2];
+    int active_count;
+    uint64_t any;     /* the bits that are in some sr_share.activity */
+    uint64_t several; /* and in more than one */
+};
+
+static int64_t larger(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+static int64_t smaller(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Subtracts up to @amount, and leaves at least 0. Concurrent additions are kept. */
+static void reduce(_Atomic int64_t *value, int64_t amount)
+{
+    *value -= smaller(*value, amount);
+}
+
+/* ---- Space ---- */
+
+static int64_t sum_of(const struct sr_shares *shares, size_t resource)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; i < shares->count; i++) {
+        sum += larger(shares->list[i]->quotas[resource].used, 0);
+    }
+    return sum;
+}
+
+/* Returns what was freed, as by a compaction, to all accounts in proportion to their use. */
+static void reconcile(struct sr_shares *shares, size_t resource, int64_t total)
+{
+    int64_t sum = sum_of(shares, resource);
+    double freed = sum > total ? (double)(sum - total) / (double)sum : 0;
+    for (size_t i = 0; i < shares->count; i++) {
+        _Atomic int64_t *used = &shares->list[i]->quotas[resource].used;
+        reduce(used, (int64_t)((double)*used * freed));
+    }
+}
+
+/* Old records count for no one. Otherwise the largest application would be limited first, and not
+ * the one that grows fastest. */
+static void decay(struct sr_share *share)
+{
+    for (size_t i = SR_RESOURCE_DATABASE; i <= SR_RESOURCE_SUBJECTS; i++) {
+        reduce(&share->quotas[i].used, share->quotas[i].used / DECAY_DIVISOR + 1);
+    }
+    reduce(&share->recent_calls, share->recent_calls / DECAY_DIVISOR + 1);
+}
+
+static void update_use(struct sr_shares *shares, struct sr_space *space, uint64_t now_ns)
+{
+    bool reconciles = now_ns - shares->reconciled_ns >= RECONCILE_NS;
+    for (size_t i = 0; i < SR_STORED_RESOURCES; i++) {
+        shares->peaks[i] = larger(shares->peaks[i], space->totals[i]);
+        if (reconciles) {
+            reconcile(shares, i, shares->peaks[i]);
+            shares->peaks[i] = space->totals[i];
+            shares->reconciled_ns = now_ns;
+        }
+    }
+    for (size_t i = SR_STORED_RESOURCES; i < SR_SPACE_RESOURCES; i++) {
+        space->totals[i] = sum_of(shares, i);
+    }
+    if (now_ns - shares->decayed_ns >= DECAY_NS) {
+        shares->decayed_ns = now_ns;
+        for (size_t i = 0; i < shares->count; i++) {
+            decay(shares->list[i]);
+        }
+    }
+}
+
+static int64_t space_limit(const struct sr_share *share, const struct sr_space *space,
+                           size_t resource)
+{
+    /* The audit log may outgrow its budget. What it can exhaust is the database. */
+    size_t pool = resource == SR_RESOURCE_AUDIT ? SR_RESOURCE_DATABASE : resource;
+    int64_t left =
+        space->capacities[pool] - larger(space->totals[pool] - share->quotas[resource].used, 0);
+    if (!sr_share_is_limited(share)) {
+        /* Nothing else keeps these within the memory of a small node. */
+        bool takes_memory = resource >= SR_RESOURCE_SUBJECTS && resource <= SR_RESOURCE_LEASES;
+        bool is_exempt = share->shares->percent == 0 || share->kind == SR_IDENTITY_ADMINISTRATOR;
+        return takes_memory && !is_exempt ? left : INT64_MAX;
+    }
+    if (pool == SR_RESOURCE_DATABASE && space->totals[pool] > space->capacities[pool]) {
+        return INT64_MAX; /* the space alarm takes over, and permits deletes */
+    }
+    if (resource == SR_RESOURCE_RESPONSES) {
+        left = space->capacities[pool]; /* others that do not read must not stop its calls */
+    }
+    int64_t limit = smaller(left * share->shares->percent / 100, space->capacities[resource]);
+    return share->kind == SR_IDENTITY_WITHOUT_ROLE ? limit / WITHOUT_ROLE_DIVISOR : limit;
+}
+
+/* ---- Time and calls ---- */
+
+static void add_activity(struct activity *all, struct sr_share *share)
+{
+    int64_t calls = share->calls;
+    share->recent_calls += calls;
+    share->activity = share->activity << 1 | (calls > 0);
+    all->calls += calls;
+    all->time_ns[0] += share->time_ns[0];
+    all->time_ns[1] += share->time_ns[1];
+    all->active_count += share->recent_calls >= ACTIVE_CALLS;
+    all->several |= all->any & share->activity;
+    all->any |= share->activity;
+}
+
+static void limit_rates(struct sr_share *share, const struct activity *all, int64_t elapsed_ns)
+{
+    int64_t calls = atomic_exchange(&share->calls, 0);
+    int64_t other_calls = larger(all->calls - calls, 0);
+    uint64_t others = all->several | (all->any & ~share->activity);
+    share->has_active_neighbor = all->active_count > (share->recent_calls >= ACTIVE_CALLS);
+    bool is_contended =
+        sr_share_is_limited(share) && __builtin_popcountll(others) >= CONTENDED_REFRESHES;
+    int64_t least_ns = elapsed_ns / 100 * EARNED_PERCENT_MIN;
+    int64_t earned_ns =
+        larger(elapsed_ns / 100 * EARNED_PERCENT_MAX - other_calls * RESERVED_NS, least_ns);
+    for (size_t i = 0; i < 2; i++) {
+        struct sr_quota *quota = &share->quotas[SR_RESOURCE_APPLY_TIME + i];
+        int64_t others_ns = larger(all->time_ns[i] - atomic_exchange(&share->time_ns[i], 0), 0);
+        /* Without contention, the limit only makes it pause until the next refresh, so that a
+         * burst cannot keep a loop from noticing the first call of another identity. */
+        reduce(&quota->used, is_contended ? earned_ns + others_ns : INT64_MAX);
+        quota->limit = is_contended                 ? SR_SHARE_BURST_NS
+                       : sr_share_is_limited(share) ? SR_SHARE_DEBT_NS_MAX
+                                                    : INT64_MAX;
+    }
+    struct sr_quota *window = &share->quotas[SR_RESOURCE_CALLS];
+    window->limit = is_contended && earned_ns == least_ns && calls > other_calls
+                        ? larger(window->limit * 3 / 4, SR_SHARE_CALLS_MIN)
+                        : smaller(window->limit * 9 / 8, SR_SHARE_CALLS_MAX);
+    /* Expiry never stops, or an identity could keep its locks by staying over its limit. */
+    reduce(&share->expiring_keys,
+           SR_SHARE_EXPIRING_KEYS_MAX / (sr_share_exceeds(share, SR_RESOURCE_APPLY_TIME) ? 16 : 1));
+}
+
+void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t now_ns)
+{
+    pthread_mutex_lock(&shares->mutex);
+    if (shares->refreshed_ns == 0) {
+        shares->reconciled_ns = now_ns;
+        shares->decayed_ns = now_ns;
+    }
+    int64_t elapsed_ns = (int64_t)(now_ns - shares->refreshed_ns);
+    if (elapsed_ns >= REFRESH_NS) {
+        struct activity all = {0};
+        shares->refreshed_ns = now_ns;
+        update_use(shares, &space, now_ns);
+        for (size_t i = 1; i < shares->count; i++) {
+            add_activity(&all, shares->list[i]);
+        }
+        for (size_t i = 1; i < shares->count; i++) {
+            struct sr_share *share = shares->list[i];
+            limit_rates(share, &all, elapsed_ns);
+            for (size_t resource = 0; resource < SR_SPACE_RESOURCES; resource++) {
+                share->quotas[resource].limit = space_limit(share, &space, resource);
+            }
+        }
+    }
+    pthread_mutex_unlock(&shares->mutex);
+}

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Measures the resources of a store, and keeps the large accounts across restarts.
+ *
+ *    meta   "shares" -> encrypted, for each account: name size u8, name, and the use of each
+ *                       stored resource u64; absent until an account is large
+ */
+#include <string.h>
+
+#include "proto/budgets.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/lease/leases.h"
+#include "storage/mvcc/shares/shares.h"
+#include "storage/mvcc/store_internal.h"
+
+#define META_NAME "shares"
+/* An account is large from this fraction of one of its limits. */
+#define LARGE_DIVISOR 16
+/* An entry of the list of hidden subjects, without the subject, at most. */
+#define HIDDEN_ENTRY_BYTES (SR_ACTOR_BYTES_MAX + 64)
+
+struct sr_shares *sr_store_shares(const struct sr_store *store)
+{
+    return store->shares;
+}
+
+int64_t sr_hidden_list_bytes(const struct sr_system_record *erasure)
+{
+    if (erasure == NULL || erasure->hidden == NULL) {
+        return 0;
+    }
+    size_t bytes = 0;
+    for (size_t i = 0; i < erasure->hidden->count; i++) {
+        bytes += erasure->hidden->list[i].prefix.size + HIDDEN_ENTRY_BYTES;
+    }
+    return (int64_t)(bytes < erasure->size ? bytes : erasure->size);
+}
+
+static void add_unflushed(struct sr_space *space, const struct sr_memtable *memtable)
+{
+    if (memtable != NULL) {
+        space->totals[SR_RESOURCE_DATABASE] += memtable->charged_bytes;
+        space->totals[SR_RESOURCE_AUDIT] += memtable->charged_audit_bytes;
+    }
+}
+
+struct sr_space sr_store_space(struct sr_store *store)
+{
+    const struct sr_store_metrics *metrics = &store->metrics;
+    struct sr_system_record *erasure = sr_system_record_published(store, SR_SYSTEM_ERASURE);
+    struct sr_space space = {
+        .totals = {[SR_RESOURCE_DATABASE] = sr_gauge_read(&metrics->in_use_bytes),
+                   [SR_RESOURCE_AUDIT] = sr_gauge_read(&metrics->audit_bytes),
+                   [SR_RESOURCE_REQUEST_IDS] = store->request_count,
+                   [SR_RESOURCE_LEASES] = (int64_t)sr_lease_count(store),
+                   [SR_RESOURCE_HIDDEN] = sr_hidden_list_bytes(erasure)},
+        .capacities = {[SR_RESOURCE_DATABASE] = sr_gauge_read(&metrics->limit_bytes),
+                       [SR_RESOURCE_AUDIT] = sr_gauge_read(&metrics->audit_budget_bytes),
+                       [SR_RESOURCE_SUBJECTS] = (int64_t)sr_budget(SR_BUDGET_SUBJECTS),
+                       [SR_RESOURCE_REQUEST_IDS] = (int64_t)sr_budget(SR_BUDGET_REQUEST_IDS),
+                       [SR_RESOURCE_LEASES] = (int64_t)sr_budget(SR_BUDGET_LEASES),
+                       [SR_RESOURCE_HIDDEN] = SR_HIDDEN_LIST_BYTES_MAX,
+                       [SR_RESOURCE_WATCHERS] = (int64_t)sr_budget(SR_BUDGET_WATCHERS),
+                       [SR_RESOURCE_WATCHED_KEYS] = (int64_t)sr_budget(SR_BUDGET_WATCHED_KEYS),
+                       /* The other half is for responses that have started. */
+                       [SR_RESOURCE_RESPONSES] = (int64_t)sr_budget(SR_BUDGET_RESPONSES) / 2}};
+    sr_system_record_unref(erasure);
+    pthread_mutex_lock(&store->mutex);
+    space.totals[SR_RESOURCE_SUBJECTS] = store->published.subjects.rows;
+    add_unflushed(&space, store->active);
+    add_unflushed(&space, store->frozen);
+    pthread_mutex_unlock(&store->mutex);
+    return space;
+}
+
+static bool is_large(const struct sr_share *share)
+{
+    for (size_t i = 0; i < SR_STORED_RESOURCES; i++) {
+        if (share->quotas[i].used > 0 &&
+            share->quotas[i].used > share->quotas[i].limit / LARGE_DIVISOR) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int sr_shares_write(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+{
+    struct sr_shares *shares = store->shares;
+    struct sr_buf packed = {0};
+    size_t size = 0;
+    pthread_mutex_lock(&shares->mutex);
+    bool has_limits = shares->refreshed_ns != 0;
+    pthread_mutex_unlock(&shares->mutex);
+    for (size_t i = 1; i < shares->count; i++) {
+        const struct sr_share *share = shares->list[i];
+        if (!is_large(share)) {
+            continue;
+        }
+        size = strnlen(share->name, UINT8_MAX);
+        sr_buf_append_u8(&packed, (uint8_t)size);
+        sr_buf_append(&packed, share->name, size);
+        for (size_t resource = 0; resource < SR_STORED_RESOURCES; resource++) {
+            sr_buf_append_u64(&packed, (uint64_t)share->quotas[resource].used);
+        }
+    }
+    int status = !has_limits ? SR_NOT_FOUND
+                 : packed.size > 0
+                     ? SR_OK
+                     : sr_meta_plaintext_size(&store->lmdb, txn, META_NAME, &size, err);
+    if (status == SR_OK) {
+        sr_buf_append_u8(&packed, 0); /* ends the list */
+        status = sr_meta_put_encrypted(&store->lmdb, txn, META_NAME,
+                                       (struct sr_bytes){packed.data, packed.size}, err);
+    }
+    sr_buf_close(&packed);
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+int sr_shares_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+{
+    struct sr_buf packed = {0};
+    size_t size = 0;
+    int status = sr_meta_plaintext_size(&store->lmdb, txn, META_NAME, &size, err);
+    if (status != SR_OK) {
+        return status == SR_NOT_FOUND ? SR_OK : status;
+    }
+    status = sr_meta_get_decrypted(&store->decryptor, txn, META_NAME, sr_buf_extend(&packed, size),
+                                   size, err);
+    struct sr_reader reader = sr_reader_of(packed.data, packed.size);
+    while (status == SR_OK && (size = sr_read_u8(&reader)) > 0) {
+        char name[UINT8_MAX + 1] = {0};
+        sr_read_copy(&reader, name, size);
+        struct sr_share *share = sr_shares_get(store->shares, name);
+        for (size_t resource = 0; resource < SR_STORED_RESOURCES; resource++) {
+            share->quotas[resource].used = (int64_t)sr_read_u64(&reader);
+        }
+    }
+    sr_buf_close(&packed);
+    return status;
+}
