@@ -414,6 +414,14 @@ groups:
           summary: The audit log is close to its size budget.
           description: "The audit log on {{ $labels.member }} of {{ $labels.cluster }} takes {{ $value | humanizePercentage }} of its budget."
           runbook_url: "docs/operations/alerts.md#strongroomauditbudget"
+      - alert: StrongroomShareExhausted
+        expr: strongroom_share_used_ratio * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: An identity has almost used up its share of a resource.
+          description: "{{ $labels.identity }} uses {{ $value | humanizePercentage }} of its share of {{ $labels.resource }} on {{ $labels.member }} of {{ $labels.cluster }}."
+          runbook_url: "docs/operations/alerts.md#strongroomshareexhausted"
       - alert: StrongroomFileDescriptorsLow
         expr: process_open_fds / process_max_fds * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.9
         for: 5m

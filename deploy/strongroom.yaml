@@ -261,8 +261,8 @@ audit:
   read_prefixes: []
   # How long entries are kept. The default is six years.
   retention: 2192d
-  # Above three quarters of this size, the oldest entries are moved to the backup targets. Above the
-  # full size, each client's audited reads are throttled. No entry is deleted to meet the budget.
+  # Above three quarters of this size, the oldest entries are moved to the backup targets. The full
+  # size is the largest share of one identity. No entry is deleted to meet the budget.
   # 0: half of the size that the disk or storage.quota_bytes allows the database.
   budget_bytes: 0
 

@@ -63,6 +63,7 @@ nav:
           - Renew certificates: docs/operations/certificates.md
           - Replace the CA: docs/operations/change-ca.md
           - Manage disk space: docs/operations/space.md
+          - Shares of identities: docs/operations/shares.md
       - Incident runbooks:
           - Troubleshooting: docs/operations/troubleshooting.md
           - Alerts: docs/operations/alerts.md

@@ -50,7 +50,7 @@ static void classify(struct sr_api *api, struct sr_shares *shares)
     }
     while (auth->classified.count < shares->count) {
         struct sr_share *share = shares->list[auth->classified.count++];
-        share->kind = kind_of(api, share->name);
+        sr_share_set_kind(share, kind_of(api, share->name));
     }
 }
 

@@ -129,6 +129,23 @@ static int64_t space_limit(const struct sr_share *share, const struct sr_space *
     return share->kind == SR_IDENTITY_WITHOUT_ROLE ? limit / WITHOUT_ROLE_DIVISOR : limit;
 }
 
+static void limit_space(struct sr_share *share)
+{
+    for (size_t resource = 0; resource < SR_SPACE_RESOURCES; resource++) {
+        share->quotas[resource].limit = space_limit(share, &share->shares->space, resource);
+    }
+}
+
+void sr_share_set_kind(struct sr_share *share, enum sr_identity_kind kind)
+{
+    pthread_mutex_lock(&share->shares->mutex);
+    share->kind = kind;
+    if (share->shares->refreshed_ns != 0 && share->name[0] != 0) {
+        limit_space(share);
+    }
+    pthread_mutex_unlock(&share->shares->mutex);
+}
+
 /* ---- Time and calls ---- */
 
 static void add_activity(struct activity *all, struct sr_share *share)
@@ -186,15 +203,14 @@ void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t
         struct activity all = {0};
         shares->refreshed_ns = now_ns;
         update_use(shares, &space, now_ns);
+        shares->space = space;
         for (size_t i = 1; i < shares->count; i++) {
             add_activity(&all, shares->list[i]);
         }
         for (size_t i = 1; i < shares->count; i++) {
             struct sr_share *share = shares->list[i];
             limit_rates(share, &all, elapsed_ns);
-            for (size_t resource = 0; resource < SR_SPACE_RESOURCES; resource++) {
-                share->quotas[resource].limit = space_limit(share, &space, resource);
-            }
+            limit_space(share);
         }
     }
     pthread_mutex_unlock(&shares->mutex);

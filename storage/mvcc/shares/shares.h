@@ -72,10 +72,16 @@ struct sr_share {
     char name[];
 };
 
+struct sr_space {
+    int64_t totals[SR_SPACE_RESOURCES]; /* only those of stored resources need to be set */
+    int64_t capacities[SR_SPACE_RESOURCES];
+};
+
 struct sr_shares {
     pthread_mutex_t mutex;
     atomic_uint percent;      /* client.share_percent; 0: nothing is limited */
     atomic_uint applications; /* users of that kind, with or without an account */
+    struct sr_space space;    /* at the last refresh */
     uint64_t refreshed_ns;
     uint64_t reconciled_ns;
     uint64_t decayed_ns;
@@ -109,11 +115,8 @@ bool sr_share_admit_expiry(struct sr_share *share, uint32_t keys);
 
 /* ---- share_limits.c ---- */
 
-struct sr_space {
-    int64_t totals[SR_SPACE_RESOURCES]; /* only those of stored resources need to be set */
-    int64_t capacities[SR_SPACE_RESOURCES];
-};
-
+/* Sets the kind of @share, and its limits on space, which must not wait for the next refresh. */
+void sr_share_set_kind(struct sr_share *share, enum sr_identity_kind kind);
 /* Recomputes all limits, unless that was just done. Call it about ten times a second. */
 void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t now_ns);
 

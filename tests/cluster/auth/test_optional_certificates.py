@@ -201,10 +201,10 @@ def test_the_audit_budget_throttles_each_user_separately(node):
 
     node.cluster.etcdctl("user", "add", "flood:secret")
     node.cluster.etcdctl("user", "grant-role", "flood", "care")
-    client = web(node)  # one connection, because each client loop has its own allowances
+    client = web(node)
     flood, nurse = login(client, "flood"), login(client)
     reload(node, {**SETTINGS, "audit.budget_bytes": 1 << 20}, client="root")
-    wait_for(lambda: any("space exceeded" in read(flood, 30000) for _ in range(50)), "the reader to be throttled")
+    wait_for(lambda: any("used up its share: audit_bytes" in read(flood, 30000) for _ in range(50)), "the reader to be throttled")
     assert "header" in read(nurse, 30000)
     reload(node, SETTINGS, client="root")
 

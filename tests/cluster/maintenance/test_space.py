@@ -156,6 +156,9 @@ def test_an_audit_log_over_its_budget_throttles_only_its_heavy_readers(one_node)
     audited.configure([node], budget_bytes=MIB)
     start_alone(one_node)
     one_node.pki.client("flood")
+    with node.channel() as channel:  # without users, only its calls show that there is another application
+        for _ in range(1100):
+            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"kept", serializable=True), timeout=WAIT_TIMEOUT_S)
     request = rpc_pb2.TxnRequest(success=[
         rpc_pb2.RequestOp(request_range=rpc_pb2.RangeRequest(key=b"person/" + os.urandom(400))) for _ in range(128)])
 
@@ -165,7 +168,7 @@ def test_an_audit_log_over_its_budget_throttles_only_its_heavy_readers(one_node)
                 for _ in range(count):
                     rpc_pb2_grpc.KVStub(channel).Txn(request, timeout=WAIT_TIMEOUT_S)
             except grpc.RpcError as error:
-                assert error.details() == EXCEEDED
+                assert error.details().endswith('share: audit_bytes of "flood"')
                 return True
         return False
 
@@ -178,13 +181,13 @@ def test_an_audit_log_over_its_budget_throttles_only_its_heavy_readers(one_node)
     assert audited.status(one_node)["log"]["first"] == 1
     reload(budget_bytes=1 << 30)
     wait_for(lambda: metric(node, "audit_budget_bytes") == 1 << 30, "the larger budget")
-    assert not flood_is_rejected(10)
+    wait_for(lambda: not flood_is_rejected(10), "the larger share")
     reload(budget_bytes=MIB)
     wait_for(lambda: flood_is_rejected(10), "the reader to be throttled again")
     reload(budget_bytes=MIB, retention="1s")
     one_node.strongroom("audit", "apply-policy")
     wait_for(lambda: metric(node, "audit_bytes") < MIB // 4, "pruning")
-    assert not flood_is_rejected(10)
+    wait_for(lambda: not flood_is_rejected(10), "the share to be returned")
 
 
 def test_history_retention_survives_a_restart(one_node):
