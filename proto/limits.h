@@ -144,7 +144,7 @@
 /* Watchers that cost this much while they are paused lose their streams. */
 #define SR_SHARE_DEBT_NS_MAX 1000000000
 /* Calls of one identity in progress on a node. The maximum is too low to overload a client loop,
- * and the minimum is enough for group commit. */
+ * and the minimum is enough for group commit. A flood gets less. */
 #define SR_SHARE_CALLS_MIN 64
 #define SR_SHARE_CALLS_MAX 768
 /* The weight of one identity's writes in progress on a node: at worst, a second of apply time. */

@@ -10,6 +10,9 @@
 #include "storage/mvcc/lease/leases.h"
 #include "storage/state/apply_internal.h"
 
+/* Replicating, logging, and flushing a byte takes other threads about this long. */
+#define BYTE_NS 6
+
 static const Strongroom__V1__AuditEvent *event_of(const Strongroom__Command *command)
 {
     return command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT &&
@@ -27,6 +30,13 @@ static const char *identity_of(const Strongroom__Command *command)
                        : event != NULL && event->keys.len > 0 ? event->user
                                                               : NULL;
     return user == NULL ? "" : user[0] != 0 ? user : command->actor;
+}
+
+static int64_t size_of(const Strongroom__Command *command)
+{
+    return (int64_t)(command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT
+                         ? command->put->key.len + command->put->value.len
+                         : strongroom__command__get_packed_size(command));
 }
 
 /* Only differences between the results have a meaning. */
@@ -87,8 +97,10 @@ void sr_usage_end(struct sr_store *store, const Strongroom__Command *command,
     if (added[SR_RESOURCE_LEASES] > 0) {
         sr_lease_set_owner(store, command->lease->grant->id, usage->payer);
     }
+    int64_t bytes = size_of(command);
+    bytes = bytes > added[SR_RESOURCE_DATABASE] ? bytes : added[SR_RESOURCE_DATABASE];
     sr_share_charge(usage->payer, SR_RESOURCE_APPLY_TIME,
-                    (int64_t)(sr_clock_monotonic_ns() - usage->started_ns));
+                    (int64_t)(sr_clock_monotonic_ns() - usage->started_ns) + bytes * BYTE_NS);
     if (command->user == NULL && event_of(command) == NULL) {
         return;
     }

@@ -29,7 +29,7 @@ def under_attack(cluster, options):
         print(f"  {name}: {rate:,.0f}/s, and {alone:,.0f}/s without", file=sys.stderr)
         return rate / alone, rate, alone
 
-    for name, prefix in (("care", "/bench/"), ("twin", "/bench/"), ("jobs", "jobs/")):
+    for name, prefix in (("care", "/bench/"), ("flood", "/bench/"), ("jobs", "jobs/")):
         add_user(cluster, name, prefix)
     puts(options.seconds)
     results = {}
@@ -46,7 +46,7 @@ def under_attack(cluster, options):
                 attacker.kill()
         time.sleep(options.settle / 2)
     alone = puts(1.5 * options.seconds)
-    with Load(cluster, "put", user="twin", clients=4000, keys=50_000, milliseconds=600_000):
+    with Load(cluster, "put", user="flood", clients=4000, keys=50_000, milliseconds=600_000):
         results["small-puts"] = measure("small-puts", alone)
     _, rate, alone = min(results.values())
     return {"value": rate, "note": f"{alone:,.0f}/s without it; 0 failed; kept " +

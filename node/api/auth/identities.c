@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Assigns each call to a share, and tells the shares what the users and roles imply. Those are
+ * Assigns each call to a share, and classifies identities by the users and roles. Those are
  * replicated, so a node knows that an application has neighbors before it has seen their calls.
  */
 #include <stdlib.h>

@@ -152,7 +152,7 @@ enum sr_resource api_lacking_resource(struct api_identity *identity,
 
 /* ---- The weight of a write ----
  *
- * Apply time is known only afterward, and earlier calls say nothing about the next. So a write
+ * Apply time is known only afterward, and earlier calls do not predict the next. So a write
  * counts as the worst that its request permits. */
 
 /* Of a request that does not bound its cost. Three of them exceed the limit. */

@@ -26,6 +26,10 @@
 #define EARNED_PERCENT_MIN   8
 #define RESERVED_NS          (5 * MS_NS)
 #define WITHOUT_ROLE_DIVISOR 64
+/* An identity with this many delayed calls gets half as many through as the others, if they make at
+ * least FLOODED_CALLS between refreshes. */
+#define FLOOD_CALLS   512
+#define FLOODED_CALLS 100
 
 /* The activity of one or more identities since the last refresh. */
 struct activity {
@@ -161,6 +165,20 @@ static void add_activity(struct activity *all, struct sr_share *share)
     all->any |= share->activity;
 }
 
+/* @other_calls is 0 unless the others are busy. */
+static void limit_calls(struct sr_share *share, int64_t calls, int64_t other_calls)
+{
+    struct sr_quota *quota = &share->quotas[SR_RESOURCE_CALLS];
+    bool floods = share->delayed_count > FLOOD_CALLS && other_calls >= FLOODED_CALLS;
+    if (floods && 2 * calls > other_calls) {
+        quota->limit = larger(quota->limit / 2, SR_SHARE_CALLS_MIN / 8);
+    } else if (other_calls > 0 && calls > other_calls) {
+        quota->limit = larger(quota->limit / 2, SR_SHARE_CALLS_MIN);
+    } else {
+        quota->limit = smaller(quota->limit * 9 / 8, SR_SHARE_CALLS_MAX);
+    }
+}
+
 static void limit_rates(struct sr_share *share, const struct activity *all, int64_t elapsed_ns)
 {
     int64_t calls = atomic_exchange(&share->calls, 0);
@@ -182,10 +200,7 @@ static void limit_rates(struct sr_share *share, const struct activity *all, int6
                        : sr_share_is_limited(share) ? SR_SHARE_DEBT_NS_MAX
                                                     : INT64_MAX;
     }
-    struct sr_quota *window = &share->quotas[SR_RESOURCE_CALLS];
-    window->limit = is_contended && earned_ns == least_ns && calls > other_calls
-                        ? larger(window->limit * 3 / 4, SR_SHARE_CALLS_MIN)
-                        : smaller(window->limit * 9 / 8, SR_SHARE_CALLS_MAX);
+    limit_calls(share, calls, is_contended && earned_ns == least_ns ? other_calls : 0);
     /* Expiry never stops, or an identity could keep its locks by staying over its limit. */
     reduce(&share->expiring_keys,
            SR_SHARE_EXPIRING_KEYS_MAX / (sr_share_exceeds(share, SR_RESOURCE_APPLY_TIME) ? 16 : 1));

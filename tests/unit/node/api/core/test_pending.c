@@ -21,6 +21,7 @@ static unsigned accepted_results(struct world *world, enum api_source source, bo
 {
     const struct api_pending_ops ops = {.source = source, .resume = count_result};
     struct test_call *test = call_new_raw("/test/Test", "", 0);
+    api_assign_identity(world->api, &test->call);
     struct api_pending *pending = api_suspend(world->api, &test->call, &ops);
     resumed = 0;
     for (int i = 0; i < 2; i++) {
