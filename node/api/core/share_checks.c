@@ -112,6 +112,20 @@ static bool can_hide(const struct sr_share *share)
            quota->used <= quota->limit - 2 * HIDDEN_COPY_BYTES_MAX;
 }
 
+/* Request IDs expire by the timestamps of commands, so one command a second must get through. */
+static bool passes_request_id(struct api_identity *identity)
+{
+    if (!sr_share_exceeds(identity->share, SR_RESOURCE_REQUEST_IDS)) {
+        return true;
+    }
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    if (now_ns < identity->unchecked_id_ns) {
+        return false;
+    }
+    identity->unchecked_id_ns = now_ns + UINT64_C(1000000000);
+    return true;
+}
+
 enum sr_resource api_lacking_resource(struct api_identity *identity,
                                       const Strongroom__Command *command)
 {
@@ -128,6 +142,7 @@ enum sr_resource api_lacking_resource(struct api_identity *identity,
     if (operation == STRONGROOM__COMMAND__OPERATION_AUTH ||
         operation == STRONGROOM__COMMAND__OPERATION_AUDIT ||
         operation == STRONGROOM__COMMAND__OPERATION_BACKUP ||
+        operation == STRONGROOM__COMMAND__OPERATION_COMPACTION ||
         operation == STRONGROOM__COMMAND__OPERATION_CLUSTER) {
         return SR_RESOURCES;
     }
@@ -135,7 +150,7 @@ enum sr_resource api_lacking_resource(struct api_identity *identity,
         [SR_RESOURCE_DATABASE] = puts || grants,
         [SR_RESOURCE_AUDIT] = true,
         [SR_RESOURCE_SUBJECTS] = command->key_epoch != 0 && !command->subjects_known,
-        [SR_RESOURCE_REQUEST_IDS] = command->request_id.len > 0,
+        [SR_RESOURCE_REQUEST_IDS] = command->request_id.len > 0 && !passes_request_id(identity),
         [SR_RESOURCE_LEASES] = grants,
         [SR_RESOURCE_HIDDEN] = hides};
     for (enum sr_resource i = 0; i < SR_STORED_RESOURCES; i++) {

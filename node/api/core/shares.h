@@ -26,6 +26,7 @@ struct api_identity {
     size_t stream_reads;         /* in this iteration */
     uint64_t work;               /* see api_add_work */
     struct api_identity *next_working;
+    uint64_t unchecked_id_ns; /* when it may next add a request ID beyond its share */
 };
 
 /* Makes the next api_pacing_poll consider the delayed calls of @identity, on all loops. */
