@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <libgen.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -58,13 +59,10 @@ static int check_tls(struct sr_err *first, const struct sr_config *config, enum 
 }
 
 /* It binds and does not listen, so a node that starts at this moment still gets the port. */
-static int check_port(struct sr_err *first, const char *field, const char *text)
+static int check_port(struct sr_err *first, const char *field, const char *text,
+                      struct sockaddr_storage address)
 {
     struct sr_err err = {0};
-    struct sockaddr_storage address;
-    if (sr_address_resolve(text, &address, &err) != SR_OK) {
-        return report(first, field, err.text);
-    }
     int found = 0;
     int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0 ||
@@ -74,6 +72,37 @@ static int check_port(struct sr_err *first, const char *field, const char *text)
     }
     if (fd >= 0) {
         close(fd);
+    }
+    return found;
+}
+
+/* A running node holds its ports, and its periodic check must not wait for the resolver. */
+static int check_listeners(struct sr_err *first, const struct sr_config *config)
+{
+    enum { COUNT = 4 };
+    static const char *const fields[COUNT] = {"client.listen", "peer.listen", "admin.listen",
+                                              "admin.loopback_listen"};
+    const char *texts[COUNT] = {config->client.listen, config->peer.listen, config->admin.listen,
+                                config->admin.loopback_listen};
+    struct sockaddr_storage addresses[COUNT] = {0};
+    bool is_running = sr_datadir_is_locked(config->data_dir);
+    int found = 0;
+    for (size_t i = 0; i < COUNT && texts[i] != NULL; i++) {
+        struct sr_err err = {0};
+        if (is_running) {
+            (void)sr_address_numeric(texts[i], &addresses[i], &err);
+        } else if (sr_address_resolve(texts[i], &addresses[i], &err) == SR_OK) {
+            found += check_port(first, fields[i], texts[i], addresses[i]);
+        } else {
+            found += report(first, fields[i], err.text);
+        }
+        for (size_t k = 0; k < i; k++) {
+            if (strcmp(texts[i], texts[k]) == 0 ||
+                sr_addresses_conflict(&addresses[i], &addresses[k])) {
+                sr_err_set(&err, SR_INVALID, "%s uses the same port", fields[k]);
+                found += report(first, fields[i], err.text);
+            }
+        }
     }
     return found;
 }
@@ -213,13 +242,5 @@ int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct
     if (config->backup != NULL) {
         found += check_backup(first, config->backup);
     }
-    if (!sr_datadir_is_locked(config->data_dir)) {
-        found += check_port(first, "client.listen", config->client.listen);
-        found += check_port(first, "peer.listen", config->peer.listen);
-        found += check_port(first, "admin.listen", config->admin.listen);
-        if (config->admin.loopback_listen != NULL) {
-            found += check_port(first, "admin.loopback_listen", config->admin.loopback_listen);
-        }
-    }
-    return found;
+    return found + check_listeners(first, config);
 }

@@ -14,6 +14,7 @@
 #include "node/datadir/needs_check.h"
 #include "node/datadir/scrub_file.h"
 #include "node/failover/startup.h"
+#include "node/removal_check.h"
 #include "proto/budgets.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -110,6 +111,7 @@ int sr_storage_check(const struct sr_config *config, const struct sr_datadir *di
             err);
     }
     status = status == SR_OK && needs_check ? sr_scrub_all(storage.store, err) : status;
+    status = status == SR_OK ? sr_removal_check(config, dir, storage.store, err) : status;
     sr_raftlog_close(storage.log);
     sr_store_close(storage.store);
     return status;

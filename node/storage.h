@@ -23,7 +23,7 @@ struct sr_storage {
 int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, struct sr_storage *ret,
                     struct sr_err *err);
 /* Runs the startup checks on the state and log of a stopped node, without changing them. @dir needs
- * its keyring, but no lock. Errors as above. */
+ * its keyring, but no lock. Errors as above, and as for sr_removal_check. */
 int sr_storage_check(const struct sr_config *config, const struct sr_datadir *dir,
                      struct sr_err *err);
 

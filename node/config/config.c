@@ -19,6 +19,7 @@
 #include "base/check.h"
 #include "node/config/load.h"
 #include "node/config/validate.h"
+#include "storage/encryption/algorithms.h"
 #include "storage/encryption/name_cipher.h"
 
 /* ---- IDs ---- */
@@ -73,14 +74,31 @@ static void derive_ids(struct sr_config *config)
 
 /* ---- Loading ---- */
 
+static int check_backup_algorithms(const struct sr_config_backup *backup, struct sr_err *err)
+{
+    int status = sr_algorithms_check(SR_ALGORITHMS_BACKUP, err);
+    for (unsigned i = 0; status == SR_OK && i < backup->targets_count; i++) {
+        const char *keys_url = backup->targets[i].subject_keys_url;
+        if (strncmp(backup->targets[i].url, "s3:", 3) == 0 ||
+            (keys_url != NULL && strncmp(keys_url, "s3:", 3) == 0)) {
+            status = sr_algorithms_check(SR_ALGORITHMS_S3, err);
+        }
+    }
+    return status;
+}
+
 static int load_source(const struct sr_config_source *source, struct sr_config **ret,
                        struct sr_err *err)
 {
     struct sr_config *config = sr_zalloc(sizeof(*config));
     int status = sr_config_fill(source, config, err);
+    status = status == SR_OK ? sr_algorithms_check(SR_ALGORITHMS_NODE, err) : status;
     if (status == SR_OK) {
         derive_ids(config);
         status = sr_config_validate(source, config, err);
+    }
+    if (status == SR_OK && config->backup != NULL) {
+        status = check_backup_algorithms(config->backup, err);
     }
     if (status != SR_OK) {
         sr_config_free(config);

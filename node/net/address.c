@@ -113,3 +113,33 @@ socklen_t sr_address_size(const struct sockaddr_storage *address)
     return address->ss_family == AF_INET6 ? sizeof(struct sockaddr_in6)
                                           : sizeof(struct sockaddr_in);
 }
+
+/* Maps an IPv4 address into IPv6. */
+static struct sockaddr_in6 as_ipv6(const struct sockaddr_storage *address)
+{
+    struct sockaddr_in6 six = {.sin6_addr.s6_addr = {[10] = 0xff, [11] = 0xff}};
+    struct sockaddr_in four;
+    if (address->ss_family == AF_INET6) {
+        memcpy(&six, address, sizeof(six));
+    } else {
+        memcpy(&four, address, sizeof(four));
+        memcpy(six.sin6_addr.s6_addr + 12, &four.sin_addr, sizeof(four.sin_addr));
+        six.sin6_port = four.sin_port;
+    }
+    return six;
+}
+
+static bool covers(const struct in6_addr *wide, const struct in6_addr *other)
+{
+    static const struct in6_addr any_ipv4 = {.s6_addr = {[10] = 0xff, [11] = 0xff}};
+    return IN6_IS_ADDR_UNSPECIFIED(wide) || IN6_ARE_ADDR_EQUAL(wide, other) ||
+           (IN6_ARE_ADDR_EQUAL(wide, &any_ipv4) && IN6_IS_ADDR_V4MAPPED(other));
+}
+
+bool sr_addresses_conflict(const struct sockaddr_storage *a, const struct sockaddr_storage *b)
+{
+    struct sockaddr_in6 one = as_ipv6(a);
+    struct sockaddr_in6 other = as_ipv6(b);
+    return one.sin6_port != 0 && one.sin6_port == other.sin6_port &&
+           (covers(&one.sin6_addr, &other.sin6_addr) || covers(&other.sin6_addr, &one.sin6_addr));
+}

@@ -6,6 +6,7 @@
 #define SR_NODE_NET_ADDRESS_H
 
 #include <netinet/in.h>
+#include <stdbool.h>
 #include <sys/socket.h>
 
 #include "base/err.h"
@@ -28,6 +29,9 @@ int sr_address_split(const char *text, char ret_host[SR_HOST_TEXT_MAX], char ret
 
 /* Formats @address for logs; "?" for a family other than IP. */
 void sr_address_format(const struct sockaddr *address, char out[SR_ADDRESS_TEXT_MAX]);
+
+/* Whether two sockets cannot listen on @a and @b at the same time. */
+bool sr_addresses_conflict(const struct sockaddr_storage *a, const struct sockaddr_storage *b);
 
 /* Returns the size of the address structure for the family of @address. */
 socklen_t sr_address_size(const struct sockaddr_storage *address);

@@ -10,7 +10,10 @@ from contextlib import closing, suppress
 import pytest
 
 from harness.admin import metric
+from harness.backup.restore import BackedUpCluster
 from harness.cluster import Cluster, wait_for
+from harness.faults.inject import preload
+from harness.settings import configure
 
 
 @pytest.fixture(scope="module")
@@ -139,3 +142,35 @@ def test_check_needs_the_join_token(one_node):
     node.write_config()
     for result in node.run_once("--check"), node.run_once():
         assert result.returncode != 0 and "token_file" in result.stderr
+
+
+@pytest.mark.parametrize("setting", ["peer.listen", "admin.listen"])
+def test_check_rejects_two_listeners_on_one_port(one_node, setting):
+    node = one_node.nodes[0]
+    configure(node, {setting: f"127.0.0.1:{node.client_port}"})
+    assert "client.listen uses the same port" in node.run_once("--check").stderr
+    assert node.run_once().returncode != 0
+    for host, code in ("0.0.0.0", 2), ("127.0.0.2", 0):
+        configure(node, {setting: f"127.0.0.1:{node.client_port}", "client.listen": f"{host}:{node.client_port}"})
+        assert node.run_once("--check").returncode == code
+
+
+def test_check_detects_a_removal_while_the_node_was_stopped(cluster):
+    *others, node = cluster.nodes
+    node.stop()
+    assert node.run_once("--check").returncode == 0
+    cluster.strongroom("member", "remove", node.name, "--force", nodes=others)
+    assert node.run_once().returncode == 3
+    result = node.run_once("--check")
+    assert result.returncode == 2 and "was removed" in result.stderr
+
+
+def test_check_and_start_name_a_missing_algorithm(tmp_path, monkeypatch):
+    node = BackedUpCluster(tmp_path).nodes[0]
+    node.write_config()
+    (tmp_path / "openssl.cnf").write_text("openssl_conf = a\n[a]\nalg_section = b\n[b]\ndefault_properties = provider=none\n")
+    for algorithm, environment in ("X25519", preload("no_x25519")), ("SHA-256", {"OPENSSL_CONF": tmp_path / "openssl.cnf"}):
+        for name, value in environment.items():
+            monkeypatch.setenv(name, str(value))
+        for result in node.run_once("--check"), node.run_once():
+            assert result.returncode == 2 and f"does not provide {algorithm}" in result.stderr
