@@ -52,7 +52,7 @@ static int check_usable(struct sr_blocking *blocking, struct sr_err *err)
         return sr_err_set(err, SR_CLOSED, "the node is stopping");
     }
     if (blocking->tls != NULL &&
-        sr_tls_revalidate(blocking->ssl, &blocking->validation) >= SR_TLS_CA_DROPPED) {
+        sr_tls_revalidate(blocking->ssl, &blocking->validation) >= SR_TLS_ENDING) {
         blocking->is_broken = true;
         return sr_err_set(err, SR_NETWORK, "the peer's certificate is no longer trusted");
     }

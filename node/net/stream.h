@@ -120,7 +120,8 @@ bool sr_stream_found_port_closed(const struct sr_stream *stream);
 void sr_stream_redirect(struct sr_stream *stream, const struct sr_stream_events *events);
 
 /* Revalidates the peer against the port's current CAs and revocation lists. Cheap enough to call on
- * every tick. A stream with a revoked certificate is closed here, or before its next read. */
+ * every tick. A stream with a revoked or expired certificate is closed here, or before its next
+ * read. */
 enum sr_tls_status sr_stream_tls_status(struct sr_stream *stream);
 
 #endif

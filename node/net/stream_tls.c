@@ -192,8 +192,11 @@ bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32])
 enum sr_tls_status sr_stream_tls_status(struct sr_stream *stream)
 {
     if (stream->state == STREAM_OPEN && !stream->is_plaintext &&
-        sr_tls_revalidate(stream->ssl, &stream->validation) == SR_TLS_REVOKED) {
-        stream_abort(stream, SR_REJECTED, "TLS: the peer's certificate was revoked");
+        sr_tls_revalidate(stream->ssl, &stream->validation) >= SR_TLS_EXPIRED) {
+        stream_abort(stream, SR_REJECTED,
+                     stream->validation.status == SR_TLS_EXPIRED
+                         ? "TLS: the peer's certificate has expired"
+                         : "TLS: the peer's certificate was revoked");
     }
     return stream->validation.status;
 }

@@ -35,8 +35,9 @@ struct sr_tls_files {
 enum sr_tls_status {
     SR_TLS_GOOD,
     SR_TLS_OWN_REPLACED, /* the local certificate has changed */
-    SR_TLS_CA_DROPPED,   /* these two concern the peer's certificate */
-    SR_TLS_REVOKED,
+    SR_TLS_ENDING,       /* the peer's CA was removed, or its certificate expires within seconds */
+    SR_TLS_EXPIRED,      /* the peer's certificate, or one of its issuers */
+    SR_TLS_REVOKED,      /* likewise */
 };
 
 /* Creates a server context. @alpn is a comma-separated list of protocols in order of preference;

@@ -6,6 +6,7 @@
 #include <openssl/x509v3.h>
 #include <time.h>
 
+#include "base/check.h"
 #include "node/net/tls_internal.h"
 
 int64_t sr_tls_seconds(const ASN1_TIME *time)
@@ -63,4 +64,25 @@ struct sr_tls_expiry sr_tls_bundle_expiry(const struct sr_tls_bundle *bundle)
         }
     }
     return expiry;
+}
+
+int64_t sr_tls_peer_expiry(const SSL *ssl)
+{
+    const struct sr_tls *tls = SSL_get_app_data(ssl);
+    X509 *peer = SSL_get0_peer_certificate(ssl);
+    if (peer == NULL || sr_tls_accepts_as_own(tls, peer)) {
+        return INT64_MAX;
+    }
+    if (SSL_get0_verified_chain(ssl) != NULL) {
+        return earliest_validity(SSL_get0_verified_chain(ssl)).not_after;
+    }
+    /* A resumed session has only the certificate, which a CA has issued directly. */
+    STACK_OF(X509) *chain = sk_X509_new_null();
+    sr_check(chain != NULL && sk_X509_push(chain, peer) > 0);
+    struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
+    int64_t issuer_s = issuer_validity(bundle->cas, chain).not_after;
+    int64_t own_s = validity_of(peer).not_after;
+    sr_tls_bundle_free(bundle);
+    sk_X509_free(chain);
+    return issuer_s < own_s ? issuer_s : own_s;
 }

@@ -46,6 +46,7 @@ struct sr_tls_port {
 struct tls_validation {
     unsigned changes;
     enum sr_tls_status status;
+    int64_t expires_s; /* since 1970; 0: not computed yet */
 };
 
 struct sr_tls {
@@ -87,6 +88,9 @@ bool sr_tls_accepts_as_own(const struct sr_tls *tls, const X509 *certificate);
 enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *validation);
 
 /* tls_expiry.c */
+/* Returns when the peer's certificate or an issuer expires, in seconds since 1970. INT64_MAX: the
+ * handshake did not depend on that. */
+int64_t sr_tls_peer_expiry(const SSL *ssl);
 /* Returns seconds since 1970, or 0 for NULL or an invalid time. */
 int64_t sr_tls_seconds(const ASN1_TIME *time);
 

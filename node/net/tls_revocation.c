@@ -314,7 +314,19 @@ static bool is_own_replaced(const SSL *ssl, const struct sr_tls *tls)
     return differs;
 }
 
-/* An expired list, like an expired certificate, does not close open connections. */
+/* How long before its certificate expires a connection starts to drain. */
+#define EXPIRY_NOTICE_S 3
+
+static enum sr_tls_status check_expiry(const SSL *ssl, struct tls_validation *validation)
+{
+    if (validation->expires_s == 0) {
+        validation->expires_s = sr_tls_peer_expiry(ssl);
+    }
+    int64_t left_s = validation->expires_s - (int64_t)(sr_clock_wall_ms() / 1000);
+    return left_s < 0 ? SR_TLS_EXPIRED : left_s < EXPIRY_NOTICE_S ? SR_TLS_ENDING : SR_TLS_GOOD;
+}
+
+/* An expired list does not close open connections. */
 enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *validation)
 {
     const struct sr_tls *tls = SSL_get_app_data(ssl);
@@ -323,9 +335,11 @@ enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *vali
         int result = sr_tls_verify_peer(ssl);
         validation->changes = changes;
         validation->status = result == X509_V_ERR_CERT_REVOKED     ? SR_TLS_REVOKED
-                             : result == X509_V_ERR_CERT_UNTRUSTED ? SR_TLS_CA_DROPPED
+                             : result == X509_V_ERR_CERT_UNTRUSTED ? SR_TLS_ENDING
                              : is_own_replaced(ssl, tls)           ? SR_TLS_OWN_REPLACED
                                                                    : SR_TLS_GOOD;
     }
+    enum sr_tls_status by_time = check_expiry(ssl, validation);
+    validation->status = by_time > validation->status ? by_time : validation->status;
     return validation->status;
 }

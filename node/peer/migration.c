@@ -154,7 +154,7 @@ void migration_tick(struct outgoing *outgoing)
         migration->state == MIGRATION_HELLO_SENT ? HELLO_TICKS_MAX : DRAINING_TICKS_MAX;
     if (migration->state >= MIGRATION_DRAINING && ++migration->ticks >= ticks_max) {
         abort_migration(outgoing, "timed out waiting for a response");
-    } else if (migration->backoff_ticks > 0 && tls_status != SR_TLS_CA_DROPPED) {
+    } else if (migration->backoff_ticks > 0 && tls_status != SR_TLS_ENDING) {
         migration->backoff_ticks--;
     } else if (migration->state == MIGRATION_NONE && tls_status != SR_TLS_GOOD) {
         start_migration(outgoing);
@@ -164,6 +164,6 @@ void migration_tick(struct outgoing *outgoing)
 bool migration_is_overdue(struct sr_stream *stream, unsigned *ticks)
 {
     enum sr_tls_status tls_status = sr_stream_tls_status(stream);
-    *ticks = tls_status == SR_TLS_CA_DROPPED ? *ticks + 1 : 0;
-    return tls_status == SR_TLS_REVOKED || *ticks > DROPPED_CA_TICKS_MAX;
+    *ticks = tls_status == SR_TLS_ENDING ? *ticks + 1 : 0;
+    return tls_status >= SR_TLS_EXPIRED || *ticks > DROPPED_CA_TICKS_MAX;
 }

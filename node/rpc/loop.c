@@ -382,19 +382,21 @@ void rpc_loop_arm(struct rpc_loop *loop)
     uv_timer_start(&loop->deadline_timer, on_deadline, left_ns / 1000000 + 1, 0);
 }
 
-/* A client whose CA was removed may already have a new certificate, so its connection is drained
- * with a short grace period. A revoked client gets none: its stream closes itself. */
+/* A client whose CA was removed, or whose certificate is about to expire, may already have a new
+ * certificate, so its connection is drained with a short grace period. A revoked client gets none:
+ * its stream closes itself. */
 static void check_certificate(struct rpc_connection *connection, uint64_t now_ns)
 {
-    if (connection->closing || sr_stream_tls_status(connection->stream) != SR_TLS_CA_DROPPED) {
+    if (connection->closing || sr_stream_tls_status(connection->stream) != SR_TLS_ENDING) {
         return;
     }
     if (connection->has_preface && connection->drain == RPC_DRAIN_NONE) {
         rpc_connection_drain(connection);
     } else if (!connection->has_preface || now_ns > connection->drain_ns + DROPPED_CA_GRACE_NS) {
-        rpc_connection_reject(connection, connection->is_anonymous
-                                              ? "client certificates are now required"
-                                              : "the client's CA is no longer trusted");
+        rpc_connection_reject(
+            connection, connection->is_anonymous
+                            ? "client certificates are now required"
+                            : "the client's certificate expires, or its CA is no longer trusted");
     }
 }
 

@@ -12,7 +12,7 @@ import pytest
 
 from harness.admin import admin
 from harness.audit.report import Report
-from harness.auth.tls import can_call
+from harness.auth.tls import can_call, connect, is_served
 from harness.cluster import STRONGROOM, Cluster, wait_for
 from harness.faults import inject as faults
 from harness.runbook import Runbook
@@ -110,6 +110,19 @@ def test_new_certificates_are_loaded_without_a_restart(with_clocks):
     with_clocks.still_serves()
 
 
+def test_connections_end_when_their_certificate_expires(with_clocks):
+    with_clocks.pki.make("create-client", "brief", "--days", "1")
+    brief, lasting = (with_clocks.tls_context(name, alpn=()) for name in ("brief", "app"))
+    port = with_clocks.nodes[0].client_port
+    first, unaffected = connect(brief, port), connect(lasting, port)
+    resumed = connect(brief, port, first.session)
+    assert resumed.session_reused
+    with_clocks.go_to(2)
+    assert not is_served(first) and not is_served(resumed) and is_served(unaffected)
+    with_clocks.go_to(VALID_DAYS + 1)
+    wait_for(lambda: all(admin(node, "/readyz")[0] != 200 for node in with_clocks.nodes), "the peer links to close")
+
+
 def test_recovery_after_all_certificates_have_expired(with_clocks):
     """Follows the runbook on nodes that have lost their peer links and that clients cannot reach."""
     with_clocks.put("before", "1")
@@ -127,5 +140,6 @@ def test_recovery_after_all_certificates_have_expired(with_clocks):
     with_clocks.wait_ready()
     assert with_clocks.get("before") == "1"
     with_clocks.still_serves()
-    assert all(days_left(node, "client") > 0 for node in with_clocks.nodes)
+    # Each port polls its own files, and the old certificates are still valid by the test's clock.
+    wait_for(lambda: all(days_left(node, "client") > 0 for node in with_clocks.nodes), "the client ports to load the files")
     assert all(node.process.poll() is None for node in others)
