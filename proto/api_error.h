@@ -142,6 +142,12 @@ enum sr_grpc_code {
     X(AUTH_PENDING, UNAVAILABLE,                                                                   \
       "strongroom: auth.required is set on this node, but the leader has not enabled "             \
       "authentication yet: try again")                                                             \
+    X(PERMISSIONS_STALE, UNAVAILABLE,                                                              \
+      "strongroom: this node's permissions are older than auth.max_staleness: use another node")   \
+    X(LOG_IN_AGAIN, UNAVAILABLE,                                                                   \
+      "strongroom: the auth token of this call is no longer valid: log in again")                  \
+    X(READ_ERASED, ABORTED,                                                                        \
+      "strongroom: an erasure changed the records during the read: read again")                    \
     X(AUTH_REQUIRED, FAILED_PRECONDITION,                                                          \
       "strongroom: authentication cannot be disabled while auth.required is set")                  \
     X(USERS_FULL, RESOURCE_EXHAUSTED,                                                              \

@@ -230,6 +230,22 @@ bool sr_subjects_find_erased(const struct sr_subjects *table, const struct sr_su
     return false;
 }
 
+uint32_t sr_subjects_erased_in(struct sr_subjects *table, const struct sr_subject *subject,
+                               uint32_t as_of)
+{
+    uint8_t key[SR_KEY_BYTES];
+    uint32_t epoch = 0;
+    pthread_rwlock_rdlock(&table->lock);
+    if (sr_subjects_find_locked(table, subject, NULL) == SR_SUBJECT_ERASED &&
+        !sr_subjects_find_erased(table, subject, as_of, key)) {
+        const struct sr_subject_row *row = row_of(table, subject->id);
+        epoch = subject->epoch < row->subject.epoch ? row->subject.epoch : row->erased;
+    }
+    pthread_rwlock_unlock(&table->lock);
+    sr_secret_wipe(key, sizeof(key));
+    return epoch;
+}
+
 enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct sr_subject *subject,
                                        uint8_t *ret_key)
 {

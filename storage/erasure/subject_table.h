@@ -70,6 +70,10 @@ uint32_t sr_subjects_epoch(struct sr_subjects *table);
  * If there is a key, copies it to @ret_key (may be NULL), which the caller wipes. */
 enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct sr_subject *subject,
                                        uint8_t *ret_key);
+/* Returns the first epoch without the key of @subject, or a later one if the subject was written
+ * again. 0: it is not erased, or a cipher as of the epoch @as_of can still use it. */
+uint32_t sr_subjects_erased_in(struct sr_subjects *table, const struct sr_subject *subject,
+                               uint32_t as_of);
 /* Appends a chunk of the table as of @point to @out, which the caller wipes: the epoch key if
  * @first is 0, and up to SR_SUBJECT_CHUNK_ROWS rows from @first. SR_REJECTED: keys of that point
  * have been destroyed. */

@@ -26,8 +26,8 @@ struct export
     struct sr_bolt_writer *writer;
     struct sr_snapshot_header header; /* its system records are valid only until the next chunk */
     EVP_MD_CTX *digest;
-    struct sr_subject_cipher *cipher;
-    struct sr_system_record *erasure; /* one version for both passes; may be NULL */
+    struct sr_store *store;
+    struct sr_view *view; /* shows erasures; NULL between chunks, and while the sink may block */
     struct etcd_decoder decoder;
     struct sr_buf value;  /* of the pair that is being written */
     struct sr_buf leases; /* struct sr_lease of each: the snapshot has them before the keys */
@@ -35,13 +35,20 @@ struct export
 
 /* ---- Pairs ---- */
 
+static void close_view(struct export *export)
+{
+    sr_view_close(export->view);
+    export->view = NULL;
+}
+
 static int add_version(struct export *export, struct sr_snapshot_version *version,
                        struct sr_err *err)
 {
-    if (sr_hidden_find(export->erasure, version->key) != NULL) {
-        return SR_OK;
+    int status = export->view == NULL ? sr_view_open(export->store, &export->view, err) : SR_OK;
+    if (status == SR_OK) {
+        sr_view_guard(export->view, &export->decoder.guard);
+        status = etcd_pair_decode(&export->decoder, export->view, version, err);
     }
-    int status = etcd_pair_decode(&export->decoder, export->cipher, version, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
     }
@@ -105,6 +112,7 @@ static int add_versions(struct export *export, struct sr_bytes chunk, struct sr_
             status = add_version(export, &version, err);
         }
     }
+    close_view(export);
     return status;
 }
 
@@ -229,6 +237,7 @@ static int write_database(struct export *export, const struct sr_bolt_shape *sha
 static int put_page(void *arg, struct sr_bytes data, struct sr_err *err)
 {
     struct export *export = arg;
+    close_view(export);
     if (EVP_DigestUpdate(export->digest, data.data, data.size) != 1) {
         return sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
     }
@@ -262,10 +271,9 @@ static int write_file(struct export *export, struct sr_err *err)
 int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
               const atomic_bool *stopping, struct sr_err *err)
 {
-    struct export export = {.sink = sink, .stopping = stopping, .digest = EVP_MD_CTX_new()};
+    struct export export = {
+        .store = store, .sink = sink, .stopping = stopping, .digest = EVP_MD_CTX_new()};
     sr_check(export.digest != NULL);
-    export.cipher = sr_subject_cipher_new(sr_store_subjects(store));
-    export.erasure = sr_system_record_published(store, SR_SYSTEM_ERASURE);
     int status = EVP_DigestInit_ex(export.digest, EVP_sha256(), NULL) == 1
                      ? sr_snapshot_reader_open_backup(store, 0, &export.reader, err)
                      : sr_err_set(err, SR_CRYPTO, "SHA-256 failed");
@@ -276,8 +284,6 @@ int sr_export(struct sr_store *store, const struct sr_export_sink *sink,
     EVP_MD_CTX_free(export.digest);
     sr_buf_wipe(&export.value);
     etcd_decoder_close(&export.decoder);
-    sr_subject_cipher_free(export.cipher);
-    sr_system_record_unref(export.erasure);
     sr_buf_close(&export.leases);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "export to etcd");
 }

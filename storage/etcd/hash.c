@@ -34,6 +34,9 @@ static int renew_view(struct hasher *hasher, struct sr_err *err)
     if (status == SR_OK && sr_view_compact_revision(hasher->view) > hasher->result->revision) {
         return sr_err_set(err, SR_INVALID, "the revision has been compacted");
     }
+    if (status == SR_OK) {
+        sr_view_guard(hasher->view, &hasher->decoder.guard);
+    }
     return status;
 }
 
@@ -75,17 +78,16 @@ static int check_included(struct hasher *hasher, const struct sr_snapshot_versio
 static int add_version(struct hasher *hasher, struct sr_snapshot_version *item, struct sr_err *err)
 {
     struct sr_etcd_hash *result = hasher->result;
-    if (item->version.mod_revision > result->revision ||
-        sr_view_hides(hasher->view, item->key) != NULL) {
+    if (item->version.mod_revision > result->revision) {
         return SR_OK;
     }
     if (item->version.mod_revision <= result->compact_revision) {
         int status = check_included(hasher, item, err);
-        if (status != SR_OK) {
+        if (status != SR_OK && !hasher->decoder.guard.is_disturbed) { /* else decoding fails */
             return status == SR_NOT_FOUND ? SR_OK : status;
         }
     }
-    int status = etcd_pair_decode(&hasher->decoder, sr_view_cipher(hasher->view), item, err);
+    int status = etcd_pair_decode(&hasher->decoder, hasher->view, item, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status; /* erased */
     }

@@ -37,8 +37,8 @@ size_t etcd_pair_pack(const struct sr_snapshot_version *item, uint8_t name[ETCD_
     return version->tombstone ? ETCD_TOMBSTONE_BYTES : ETCD_REVISION_BYTES;
 }
 
-int etcd_pair_decode(struct etcd_decoder *decoder, struct sr_subject_cipher *cipher,
-                     struct sr_snapshot_version *item, struct sr_err *err)
+static int decode(struct etcd_decoder *decoder, struct sr_subject_cipher *cipher,
+                  struct sr_snapshot_version *item, struct sr_err *err)
 {
     if (item->version.encrypted) {
         struct sr_buf *out = &decoder->decrypted;
@@ -60,8 +60,24 @@ int etcd_pair_decode(struct etcd_decoder *decoder, struct sr_subject_cipher *cip
     return status;
 }
 
+int etcd_pair_decode(struct etcd_decoder *decoder, struct sr_view *view,
+                     struct sr_snapshot_version *item, struct sr_err *err)
+{
+    int status = SR_NOT_FOUND;
+    if (sr_view_hides(view, item->key) == NULL) {
+        status = decode(decoder, sr_view_cipher(view), item, err);
+        if (status == SR_NOT_FOUND) {
+            (void)sr_view_is_erased(view, item->key, item->value);
+        }
+    }
+    return decoder->guard.is_disturbed
+               ? sr_err_set(err, SR_REJECTED, "%s", sr_api_error_text(SR_API_READ_ERASED))
+               : status;
+}
+
 void etcd_decoder_close(struct etcd_decoder *decoder)
 {
+    sr_read_guard_reset(&decoder->guard);
     sr_decompressor_close(&decoder->decompressor);
     sr_buf_wipe(&decoder->decrypted);
     sr_buf_wipe(&decoder->decompressed);

@@ -197,8 +197,9 @@ struct sr_view {
     struct sr_subject_cipher *cipher; /* NULL: none was needed yet */
     struct sr_decompressor decompressor;
     struct sr_system_record
-        *erasure;      /* a reference, for hidden.h; NULL: no subject was ever hidden */
-    bool shows_hidden; /* set briefly by code that must read hidden records */
+        *erasure;                /* a reference, for hidden.h; NULL: no subject was ever hidden */
+    struct sr_read_guard *guard; /* optional (hidden.h) */
+    bool shows_hidden;           /* set briefly by code that must read hidden records */
     struct sr_buf *response_subjects; /* optional; collects the struct sr_subject of each value in a
                                          response */
     struct sr_err err;

@@ -136,6 +136,7 @@ static void release_tables(struct sr_view *view)
     }
     sr_system_record_unref(view->erasure);
     view->erasure = NULL;
+    view->guard = NULL;
 }
 
 int sr_view_begin(struct sr_view *view, bool writer, struct sr_err *err)

@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "proto/api_error.h"
+
 #define PAGE_RECORDS 128 /* this many maximum-size values fit in one response */
 
 static const struct method method_range_stream = {"/etcdserverpb.KV/RangeStream",
@@ -101,6 +103,11 @@ static bool on_page(struct strongroom_stream *stream, struct call *reader, struc
         reader->result.count = range->left;
         call_finish(reader);
         return false;
+    }
+    /* Only an erasure changes the number of records at a revision. */
+    if (range->is_streaming ? (int64_t)page->n_kvs > range->left : page->count != range->left) {
+        stream_end(stream, STRONGROOM_REJECTED, sr_api_error_text(SR_API_READ_ERASED));
+        return true;
     }
     return deliver_page(range, reader, page);
 }

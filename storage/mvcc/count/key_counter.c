@@ -124,7 +124,7 @@ static void record_piece(const struct sr_key_counter *counter, struct sr_view *v
 
 /* Counts the keys that @scan, which shows hidden ones, returns. Errors as for sr_scan_step. */
 static int count_keys(struct sr_key_counter *counter, struct sr_view *view, struct sr_scan *scan,
-                      struct sr_work *work, int64_t *count, bool *found_erased, struct sr_err *err)
+                      struct sr_work *work, int64_t *count, struct sr_err *err)
 {
     for (;;) {
         struct sr_bytes key;
@@ -134,7 +134,7 @@ static int count_keys(struct sr_key_counter *counter, struct sr_view *view, stru
             return status;
         }
         counter->piece.stored++;
-        if (sr_hidden_find(view->erasure, key) != NULL) {
+        if (sr_view_find_hidden(view, key) != NULL) {
             continue;
         }
         status = sr_view_check_erased(view, key, &version, counter->revision, work, err);
@@ -142,13 +142,12 @@ static int count_keys(struct sr_key_counter *counter, struct sr_view *view, stru
             return status;
         }
         *count += status == SR_OK;
-        *found_erased |= status == SR_NOT_FOUND;
     }
 }
 
 /* Scans until the piece ends or @work is exhausted. */
 static int scan_piece(struct sr_key_counter *counter, struct sr_view *view, struct sr_work *work,
-                      int64_t *count, bool *found_erased, struct sr_err *err)
+                      int64_t *count, struct sr_err *err)
 {
     struct sr_bytes block_end = bytes_of(&counter->piece.block_end);
     bool ends_block = !ends_before(counter->end, block_end);
@@ -163,7 +162,7 @@ static int scan_piece(struct sr_key_counter *counter, struct sr_view *view, stru
         return status;
     }
     view->shows_hidden = true;
-    status = count_keys(counter, view, scan, &part, count, found_erased, err);
+    status = count_keys(counter, view, scan, &part, count, err);
     view->shows_hidden = false;
     sr_work_spend(work, 1 + budget - part.left);
     counter->piece.work_left -= budget - part.left;
@@ -187,7 +186,7 @@ static int scan_piece(struct sr_key_counter *counter, struct sr_view *view, stru
 }
 
 int sr_key_counter_step(struct sr_key_counter *counter, struct sr_view *view, struct sr_work *work,
-                        int64_t *count, bool *found_erased, struct sr_err *err)
+                        int64_t *count, struct sr_err *err)
 {
     sr_check(!sr_view_is_writer(view));
     while (!counter->is_done) {
@@ -200,7 +199,7 @@ int sr_key_counter_step(struct sr_key_counter *counter, struct sr_view *view, st
             }
             begin_piece(counter, view);
         }
-        int status = scan_piece(counter, view, work, count, found_erased, err);
+        int status = scan_piece(counter, view, work, count, err);
         if (status != SR_OK) {
             return status;
         }

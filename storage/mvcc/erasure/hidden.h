@@ -18,7 +18,6 @@ struct sr_hidden_subject {
 
 /* One allocation, which includes the bytes of the prefixes. */
 struct sr_hidden {
-    uint32_t epoch; /* grows with each request and each cancellation */
     size_t count;
     struct sr_hidden_subject list[]; /* sorted; no prefix begins with another */
 };
@@ -31,7 +30,25 @@ const struct sr_hidden_subject *sr_view_hides(const struct sr_view *view, struct
 /* The hidden subject of @key, or else the first one after @key, or NULL. Valid as long. */
 const struct sr_hidden_subject *sr_view_next_hidden(const struct sr_view *view,
                                                     struct sr_bytes key);
-/* The epoch of the list that @view uses; 0: no subject was ever hidden. */
-uint32_t sr_view_hidden_epoch(const struct sr_view *view);
+/* Like sr_view_hides, also while the view shows hidden records. */
+const struct sr_hidden_subject *sr_view_find_hidden(const struct sr_view *view,
+                                                    struct sr_bytes key);
+
+/* An erasure changes all revisions, so a read that spans several views needs a guard (decision
+ * 0130). Subjects that were hidden at its start stay hidden to it. It is disturbed when it omits a
+ * record that was hidden or erased later, and must then restart or fail. Zero it at first. */
+struct sr_read_guard {
+    struct sr_system_record *erasure; /* a reference to the version at the start; may be NULL */
+    uint32_t key_epoch;               /* of the subjects' keys at the start */
+    int64_t first_page; /* optional: the revision at which an earlier request began this read */
+    bool is_started;
+    bool is_disturbed;
+};
+
+/* Applies @guard to the reads through @view, until that is closed or gets the guard NULL. The first
+ * view starts the guard. */
+void sr_view_guard(struct sr_view *view, struct sr_read_guard *guard);
+/* Releases and zeroes @guard. */
+void sr_read_guard_reset(struct sr_read_guard *guard);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/store_internal.h"
 
 struct sr_subjects *sr_store_subjects(const struct sr_store *store)
@@ -34,11 +35,25 @@ static int check_decoded(struct sr_view *view, int status)
     return view == view->store->writer ? SR_NOT_FOUND : status;
 }
 
+bool sr_view_is_erased(struct sr_view *view, struct sr_bytes key, struct sr_bytes ciphertext)
+{
+    struct sr_subject subject = sr_subject_of(sr_view_cipher(view), key, ciphertext);
+    uint32_t as_of = view->guard != NULL ? view->state.subjects.epoch : UINT32_MAX;
+    uint32_t epoch = sr_subjects_erased_in(view->store->subjects, &subject, as_of);
+    if (view->guard != NULL && epoch > view->guard->key_epoch) {
+        view->guard->is_disturbed = true;
+    }
+    return epoch != 0;
+}
+
 int sr_view_decrypt(struct sr_view *view, struct sr_bytes key, struct sr_buf *value,
                     struct sr_err *err)
 {
     int status = sr_subject_decrypt(sr_view_cipher(view), key,
                                     (struct sr_bytes){value->data, value->size}, value->data, err);
+    if (status == SR_NOT_FOUND) {
+        (void)sr_view_is_erased(view, key, (struct sr_bytes){value->data, value->size});
+    }
     value->size = status == SR_OK ? value->size - SR_SUBJECT_OVERHEAD_BYTES : 0;
     return check_decoded(view, status);
 }
@@ -123,12 +138,9 @@ int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,
     sr_work_spend_value(work, version);
     struct sr_buf value = {0};
     int status = sr_view_value(view, key, version, &value, err);
-    if (status == SR_OK) {
-        struct sr_subject subject =
-            sr_subject_of(sr_view_cipher(view), key, (struct sr_bytes){value.data, value.size});
-        status = sr_subjects_find(view->store->subjects, &subject, NULL) == SR_SUBJECT_ERASED
-                     ? SR_NOT_FOUND
-                     : SR_OK;
+    if (status == SR_OK &&
+        sr_view_is_erased(view, key, (struct sr_bytes){value.data, value.size})) {
+        status = SR_NOT_FOUND;
     }
     sr_buf_close(&value);
     return status;

@@ -32,6 +32,9 @@ int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct 
 int sr_view_response_value(struct sr_view *view, struct sr_bytes key,
                            const struct sr_version *version, struct sr_buf *value,
                            struct sr_err *err);
+/* Whether the key that encrypts @ciphertext, a value of @key, is erased. If that happened during a
+ * guarded read (hidden.h), the read is disturbed. */
+bool sr_view_is_erased(struct sr_view *view, struct sr_bytes key, struct sr_bytes ciphertext);
 /* Returns SR_NOT_FOUND, without @err, if @version, live at @revision, has since been erased. The
  * value is read, and charged to @work, only if its subject was ever erased. */
 int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,

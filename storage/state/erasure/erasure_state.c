@@ -50,7 +50,6 @@ static struct sr_hidden *list_hidden(const Strongroom__ErasureState *state)
     }
     struct sr_hidden *hidden = sr_alloc(size);
     uint8_t *bytes = (uint8_t *)&hidden->list[state->n_hidden];
-    hidden->epoch = state->hidden_epoch;
     hidden->count = state->n_hidden;
     for (size_t i = 0; i < state->n_hidden; i++) {
         ProtobufCBinaryData subject = state->hidden[i]->subject;

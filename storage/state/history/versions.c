@@ -3,7 +3,8 @@
  * Scans the keys, including deleted ones, and looks up the versions of each from newest to oldest.
  * The cost is one lookup for each version, however long the history of other keys is.
  *
- *    page token: the revision of the first page u64, the highest revision to list next u64, key
+ *    page token: the revision of the first page u64, the highest revision to list next u64,
+ *                the key epoch of the first page u32, key
  *
  * A key's list ends with the version that was live at the compact revision, because older ones are
  * removed at different times on different nodes. It also ends at an erased version. A deletion is
@@ -33,6 +34,7 @@ struct page {
     struct sr_work work;
     int64_t left;     /* how many more versions fit */
     int64_t revision; /* of the first page */
+    struct sr_read_guard guard;
 };
 
 /* Ends the page, so that the next one continues with the versions of @key up to @revision. */
@@ -41,6 +43,7 @@ static int end_page(const struct page *page, struct sr_bytes key, int64_t revisi
     size_t token = sr_response_begin(page->body, SR_RESPONSE_BYTES(RESPONSE_NEXT_PAGE_TOKEN));
     sr_buf_append_u64(page->body, (uint64_t)page->revision);
     sr_buf_append_u64(page->body, (uint64_t)revision);
+    sr_buf_append_u32(page->body, page->guard.key_epoch);
     sr_buf_append(page->body, key.data, key.size);
     sr_response_end(page->body, token);
     return SR_AGAIN;
@@ -170,6 +173,7 @@ int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_vi
                         .revision =
                             resumes ? (int64_t)sr_read_u64(&token) : sr_view_revision(view)};
     int64_t revision = resumes ? (int64_t)sr_read_u64(&token) : page.revision;
+    uint32_t key_epoch = resumes ? sr_read_u32(&token) : 0;
     struct sr_bytes key = resumes ? sr_read_bytes(&token, sr_reader_left(&token)) : interval.begin;
     int status = SR_OK;
 
@@ -181,12 +185,20 @@ int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_vi
     if (sr_view_lacks_revision(view, page.revision)) {
         return reject(SR_API_COMPACTED, ret_error, err);
     }
+    sr_view_guard(view, &page.guard);
+    if (resumes) {
+        page.guard.key_epoch = key_epoch;
+        page.guard.first_page = page.revision;
+    }
     if (resumes || interval.end.size == 0) {
         status = list_key(&page, key, revision, err);
     }
     if (status == SR_OK && interval.end.size > 0 && !sr_interval_is_empty(&interval)) {
         status = list_keys(&page, &interval, resumes ? &key : NULL, err);
     }
+    status = page.guard.is_disturbed ? reject(SR_API_READ_ERASED, ret_error, err) : status;
+    sr_view_guard(view, NULL);
+    sr_read_guard_reset(&page.guard);
     if (sr_view_compact_revision(view) > 0) {
         sr_response_number(body, SR_RESPONSE_NUMBER(RESPONSE_COMPACT_REVISION),
                            sr_view_compact_revision(view));

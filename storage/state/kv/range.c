@@ -14,7 +14,8 @@
  * Once the limit is reached, the remaining keys only have to be counted (key_counter.h).
  *
  * If compaction removes the revision of a range that requested the latest one, the range restarts
- * at a newer revision. Nothing has been sent yet, so this is invisible to the client.
+ * at a newer revision. Nothing has been sent yet, so this is invisible to the client. It also
+ * restarts if an erasure takes records from it. After the first chunk, it fails instead.
  *
  * The response can also be consumed in chunks during the scan. A chunk is complete when the next
  * key does not fit, so the last one, which carries the count, is empty only if the entire result
@@ -47,9 +48,8 @@ struct sr_range {
     bool fixed; /* inside a transaction: the revision was given, and checked */
     enum phase phase;
     unsigned restarts;
-    bool must_restart;     /* after an erasure, as after a compaction */
-    uint32_t hidden_epoch; /* when it started */
-    int64_t revision;      /* to read at */
+    struct sr_read_guard guard; /* unused inside a transaction */
+    int64_t revision;           /* to read at */
     int64_t header_revision;
     int64_t count;                  /* candidates */
     int64_t matched;                /* those that pass the filters */
@@ -109,6 +109,7 @@ void sr_range_free(struct sr_range *range)
     }
     sr_range_sorter_free(range->sorter);
     sr_key_counter_free(range->counter);
+    sr_read_guard_reset(&range->guard);
     sr_buf_close(&range->last);
     sr_buf_close(&range->own);
     sr_buf_close(&range->chunk);
@@ -147,7 +148,6 @@ static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error
 {
     const Etcdserverpb__RangeRequest *request = range->request;
     range->phase = PHASE_SCAN;
-    range->hidden_epoch = sr_view_hidden_epoch(view);
     range->sorter = sr_range_sorter_new(request);
     if (range->fixed) {
         return SR_OK;
@@ -163,20 +163,16 @@ static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error
     return SR_OK;
 }
 
-static int resume(struct sr_range *range, struct sr_view *view, enum sr_api_error *ret_error,
-                  struct sr_err *err)
+/* Discards what was read, or fails with @cause. */
+static int restart(struct sr_range *range, enum sr_api_error cause, enum sr_api_error *ret_error,
+                   struct sr_err *err)
 {
-    range->must_restart |= range->hidden_epoch != sr_view_hidden_epoch(view) &&
-                           range->request->revision <= 0 && range->restarts < RESTARTS_MAX;
-    if (range->fixed ||
-        (range->revision >= sr_view_compact_revision(view) && !range->must_restart)) {
-        return SR_OK;
-    }
-    if (range->request->revision > 0 || range->restarts == RESTARTS_MAX) {
-        return reject_range(SR_API_COMPACTED, ret_error, err);
+    if (range->restarts == RESTARTS_MAX) {
+        return reject_range(cause, ret_error, err);
     }
     range->restarts++;
-    range->must_restart = false;
+    range->phase = PHASE_START;
+    sr_read_guard_reset(&range->guard);
     range->count = range->matched = 0;
     range->chunk_keys = 0;
     sr_buf_clear(&range->last);
@@ -185,7 +181,7 @@ static int resume(struct sr_range *range, struct sr_view *view, enum sr_api_erro
     range->sorter = NULL;
     sr_key_counter_free(range->counter);
     range->counter = NULL;
-    return start(range, view, ret_error, err);
+    return SR_OK;
 }
 
 /* Completes the chunk if the next key, of @size bytes, does not fit. The batch then stops after
@@ -230,12 +226,6 @@ static int pack_one(struct sr_range *range, struct sr_view *view, struct sr_byte
                                  with_value, err);
 }
 
-/* Whether the range can move to a newer revision when a key of its own revision has been erased. */
-static bool restarts_after_erasure(const struct sr_range *range)
-{
-    return !range->fixed && range->request->revision <= 0 && range->restarts < RESTARTS_MAX;
-}
-
 /* One candidate. */
 static int add_candidate(struct sr_range *range, struct sr_view *view, struct sr_bytes key,
                          const struct sr_version *version, struct sr_work *work,
@@ -243,10 +233,6 @@ static int add_candidate(struct sr_range *range, struct sr_view *view, struct sr
 {
     const Etcdserverpb__RangeRequest *request = range->request;
     int found = sr_view_check_erased(view, key, version, range->revision, work, err);
-    if (found == SR_NOT_FOUND && restarts_after_erasure(range)) {
-        range->must_restart = true;
-        return SR_AGAIN;
-    }
     if (found != SR_OK) {
         return found == SR_NOT_FOUND ? SR_OK : found;
     }
@@ -342,12 +328,7 @@ static int scan(struct sr_range *range, struct sr_view *view, struct sr_work *wo
 static int count_rest(struct sr_range *range, struct sr_view *view, struct sr_work *work,
                       struct sr_err *err)
 {
-    bool found_erased = false;
-    int status = sr_key_counter_step(range->counter, view, work, &range->count, &found_erased, err);
-    if ((status == SR_OK || status == SR_AGAIN) && found_erased && restarts_after_erasure(range)) {
-        range->must_restart = true;
-        return SR_AGAIN;
-    }
+    int status = sr_key_counter_step(range->counter, view, work, &range->count, err);
     range->phase = status == SR_OK ? PHASE_DONE : PHASE_COUNT;
     return status;
 }
@@ -363,7 +344,7 @@ static int fill(struct sr_range *range, struct sr_view *view, struct sr_work *wo
         }
         sr_work_spend(work, 1);
         if (sr_view_hides(view, key) != NULL) {
-            continue; /* since the scan */
+            return SR_AGAIN; /* since the scan, so the guard is disturbed */
         }
         struct sr_version version;
         /* The scan may have used another view, so look the version up again. */
@@ -393,8 +374,7 @@ int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_wo
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
     sr_check(work->left > 0 && range->phase != PHASE_DONE && range->chunk.size == 0);
-    int status = range->phase == PHASE_START ? start(range, view, ret_error, err)
-                                             : resume(range, view, ret_error, err);
+    int status = range->phase == PHASE_START ? start(range, view, ret_error, err) : SR_OK;
     if (status == SR_OK && range->phase == PHASE_SCAN) {
         status = scan(range, view, work, ret_error, err);
     }
@@ -414,7 +394,17 @@ int sr_range_step(struct sr_range *range, struct sr_view *view, size_t work_max,
                   enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_work work = {.left = work_max, .compacted = -1};
-    return sr_range_continue(range, view, &work, ret_error, err);
+    if (range->phase != PHASE_START && range->revision < sr_view_compact_revision(view) &&
+        restart(range, SR_API_COMPACTED, ret_error, err) != SR_OK) {
+        return SR_INVALID;
+    }
+    sr_view_guard(view, &range->guard);
+    int status = sr_range_continue(range, view, &work, ret_error, err);
+    sr_view_guard(view, NULL);
+    if (range->guard.is_disturbed && (status == SR_OK || status == SR_AGAIN)) {
+        return restart(range, SR_API_READ_ERASED, ret_error, err) == SR_OK ? SR_AGAIN : SR_INVALID;
+    }
+    return status;
 }
 
 void sr_range_pack(struct sr_range *range, struct sr_buf *body)

@@ -6,14 +6,15 @@
  *    sr_txn_cost   compares ──path──► count the keys examined ──► count memory ──► done
  *
  * A read uses one revision, although each batch may have a different view. If compaction removes
- * that revision, the read restarts at a newer one. Nothing has been sent yet, so this is invisible
- * to the client.
+ * that revision, or an erasure some of its records, the read restarts at a newer one. Nothing has
+ * been sent yet, so this is invisible to the client.
  */
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/budgets.h"
 #include "proto/limits.h"
 #include "proto/validate.h"
+#include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/kv/response.h"
 #include "storage/state/kv/txn_path.h"
 
@@ -27,6 +28,7 @@ struct sr_txn_read {
     int64_t revision; /* 0: not started */
     int64_t oldest;   /* the oldest revision that it reads */
     unsigned restarts;
+    struct sr_read_guard guard;
     struct sr_txn_path path;
     struct sr_txn_branch branch; /* once `decided` */
     bool decided;
@@ -57,6 +59,7 @@ static void reset(struct sr_txn_read *read)
     read->range = NULL;
     sr_txn_path_close(&read->path);
     sr_buf_close(&read->body);
+    sr_read_guard_reset(&read->guard);
     read->decided = false;
     read->done = 0;
     read->revision = 0;
@@ -70,13 +73,14 @@ void sr_txn_read_free(struct sr_txn_read *read)
     }
 }
 
-/* Start, or check that compaction has not removed what is read. */
+/* Start, or check that neither compaction nor an erasure has removed what is read. */
 static int start_or_restart(struct sr_txn_read *read, struct sr_view *view,
                             enum sr_api_error *ret_error, struct sr_err *err)
 {
-    if (read->revision != 0 && read->oldest < sr_view_compact_revision(view)) {
+    bool is_erased = read->guard.is_disturbed;
+    if (is_erased || (read->revision != 0 && read->oldest < sr_view_compact_revision(view))) {
         if (read->restarts == RESTARTS_MAX) {
-            return reject_read(SR_API_COMPACTED, ret_error, err);
+            return reject_read(is_erased ? SR_API_READ_ERASED : SR_API_COMPACTED, ret_error, err);
         }
         read->restarts++;
         reset(read);
@@ -159,10 +163,13 @@ int sr_txn_read_step(struct sr_txn_read *read, struct sr_view *view, size_t work
 {
     struct sr_work work = {.left = work_max, .compacted = -1};
     int status = start_or_restart(read, view, ret_error, err);
+    sr_view_guard(view, &read->guard);
     if (status == SR_OK && !read->decided) {
         status = decide(read, view, &work, ret_error, err);
     }
-    return status == SR_OK ? read_ranges(read, view, &work, ret_error, err) : status;
+    status = status == SR_OK ? read_ranges(read, view, &work, ret_error, err) : status;
+    sr_view_guard(view, NULL);
+    return status == SR_OK && read->guard.is_disturbed ? SR_AGAIN : status;
 }
 
 void sr_txn_read_pack(struct sr_txn_read *read, struct sr_buf *body)

@@ -137,10 +137,90 @@ static void test_a_sorted_read_survives_an_erasure_between_batches(void **state)
         Etcdserverpb__RangeResponse *got =
             unpack_response(&body, &etcdserverpb__range_response__descriptor);
         assert_int_equal(got->n_kvs, 1);
-        assert_true(revision > 0 || got->count == 1);
+        assert_int_equal(got->count, 1);
         sr_buf_close(&body);
         sr_range_free(range);
         applied(fixture, cancel("p/1/"));
+    }
+}
+
+/* Runs one batch of @range, or else of @txn, in a new view. */
+static int step(struct fixture *fixture, struct sr_range *range, struct sr_txn_read *txn,
+                enum sr_api_error *ret_error)
+{
+    struct sr_view *view = NULL;
+    struct sr_err err = {0};
+    fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
+    int status = range != NULL ? sr_range_step(range, view, 1, ret_error, &err)
+                               : sr_txn_read_step(txn, view, 1, ret_error, &err);
+    sr_view_close(view);
+    return status;
+}
+
+/* Streams all subjects, and applies @command after the first chunk. Returns the count, or -1 if the
+ * stream reports an erasure. */
+static int64_t stream_during(struct fixture *fixture, const Strongroom__Command *command)
+{
+    struct sr_range *range = sr_range_new_chunked(range_request("p", "q"));
+    enum sr_api_error error = SR_API_NONE;
+    struct sr_buf body = {0};
+    int64_t count = -1;
+    while (step(fixture, range, NULL, &error) == SR_AGAIN) {
+        if (sr_range_chunk(range)->size > 0 && command != NULL) {
+            applied(fixture, command);
+            command = NULL;
+        }
+        sr_buf_clear(sr_range_chunk(range));
+    }
+    if (error != SR_API_READ_ERASED) {
+        sr_range_pack(range, &body);
+        const Etcdserverpb__RangeResponse *last =
+            unpack_response(&body, &etcdserverpb__range_response__descriptor);
+        count = last->count;
+    }
+    sr_buf_close(&body);
+    sr_range_free(range);
+    return count;
+}
+
+static void test_a_stream_is_complete_or_reports_the_erasure(void **state)
+{
+    struct fixture *fixture = *state;
+    put_subjects(fixture, 1, 30);
+    assert_int_equal(stream_during(fixture, hide("p/9/")), -1);
+    assert_int_equal(stream_during(fixture, erase("p/8/")), -1);
+    assert_int_equal(stream_during(fixture, destroy("p/9/", 100)), 28);
+    assert_int_equal(stream_during(fixture, erase("p/1/")), 28); /* already sent */
+    assert_int_equal(stream_during(fixture, hide("p/7/")), -1);
+    assert_int_equal(stream_during(fixture, cancel("p/7/")), 26);
+}
+
+static void test_a_transaction_restarts_after_an_erasure(void **state)
+{
+    struct fixture *fixture = *state;
+    Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
+    Etcdserverpb__RequestOp get = ETCDSERVERPB__REQUEST_OP__INIT;
+    get.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    get.request_range = range_request("p", "q");
+    request.success = (Etcdserverpb__RequestOp *[]){&get, &get};
+    request.n_success = 2;
+    put_subjects(fixture, 1, 3);
+    for (size_t left = 2; left > 0; left--) {
+        struct sr_txn_read *read = sr_txn_read_new(&request);
+        enum sr_api_error error = SR_API_NONE;
+        struct sr_buf body = {0};
+        for (int batch = 0; step(fixture, NULL, read, &error) == SR_AGAIN; batch++) {
+            if (batch == 1) {
+                applied(fixture, left == 2 ? hide("p/2/") : erase("p/1/"));
+            }
+        }
+        sr_txn_read_pack(read, &body);
+        Etcdserverpb__TxnResponse *got =
+            unpack_response(&body, &etcdserverpb__txn_response__descriptor);
+        assert_int_equal(got->responses[0]->response_range->n_kvs, left);
+        assert_int_equal(got->responses[1]->response_range->n_kvs, left);
+        sr_buf_close(&body);
+        sr_txn_read_free(read);
     }
 }
 
@@ -257,6 +337,8 @@ int main(void)
         subjects_test(test_a_lease_does_not_list_hidden_records_but_deletes_them),
         subjects_test(test_a_key_is_not_destroyed_before_it_is_due),
         subjects_test(test_a_sorted_read_survives_an_erasure_between_batches),
+        subjects_test(test_a_stream_is_complete_or_reports_the_erasure),
+        subjects_test(test_a_transaction_restarts_after_an_erasure),
         subjects_test(test_only_a_subject_with_legacy_values_compacts_the_history),
         subjects_test(test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values),
         subjects_test(test_chunks_are_hidden_without_being_copied_or_counted),

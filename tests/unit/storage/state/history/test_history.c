@@ -213,7 +213,7 @@ static void test_a_fifth_restore_compacts_up_to_the_first(void **state)
 /* Both the key and the page token come from the client. */
 static void test_a_key_beyond_the_limit_has_no_versions(void **state)
 {
-    enum { TOKEN_HEAD = 16, SIZE = 1024 * 1024 };
+    enum { TOKEN_HEAD = 20, SIZE = 1024 * 1024 };
     struct fixture *fixture = *state;
     Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
     Strongroom__V1__HistoryResponse *page = NULL;
