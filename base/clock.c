@@ -63,6 +63,11 @@ uint64_t sr_clock_monotonic_ns(void)
     }
 }
 
+uint64_t sr_clock_boot_ms(void)
+{
+    return read_clock_ns(CLOCK_BOOTTIME) / 1000000;
+}
+
 static void *detect_pauses(void *arg)
 {
     const struct timespec pause = {.tv_nsec = TICK_NS};

@@ -14,6 +14,9 @@
 /* Returns monotonic nanoseconds, for durations and timeouts. After sr_clock_watch, it excludes time
  * during which the process was paused. */
 uint64_t sr_clock_monotonic_ns(void);
+/* Returns milliseconds since boot, including pauses and suspension. Use it for the age of something
+ * that other nodes can change meanwhile. */
+uint64_t sr_clock_boot_ms(void);
 /* Returns milliseconds since 1970 UTC. Use it for timestamps, never for ordering. */
 uint64_t sr_clock_wall_ms(void);
 

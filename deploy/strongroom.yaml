@@ -287,6 +287,9 @@ auth:
   token_idle_timeout: 15m
   # A token expires at this age even if it is in use, 1s to 365d.
   token_max_age: 1d
+  # How long this node serves users after it last confirmed with a quorum that its permissions are current,
+  # 1s to 365d. A node that is cut off serves stale reads, also to a revoked user, for at most this long.
+  max_staleness: 15s
 
 # The values below a subject are encrypted with that subject's own key, which `strongroom erase` destroys
 # (docs/operations/erasure.md).

@@ -143,6 +143,7 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
         .probes = node->probes,
         .passwords = node->passwords,
         .login_rules = sr_login_rules_of(config),
+        .max_staleness_ms = config->auth.max_staleness_ms,
         .audit = sr_audit_policy_of(config),
         .request_bytes_max = config->client.max_request_bytes,
         .request_timeout_ms = config->client.request_timeout_ms,

@@ -189,6 +189,7 @@ func (i *Interceptor) retry(ctx context.Context, send func(context.Context) erro
 
 var (
 	noEffect = []string{"etcdserver: no leader", "etcdserver: leader changed", "etcdserver: server stopped",
+		"older than auth.max_staleness",
 		"after a storage failure", "state differs from", "not initialized yet", "unhealthy cluster",
 		"not supported for learner", "subject key changed", "has not applied its pattern",
 		"has not enabled authentication", "has not applied the promotion",

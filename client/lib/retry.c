@@ -117,6 +117,7 @@ static unsigned classify_error(const struct call *call, enum sr_api_error error)
     case SR_API_NOT_FOR_LEARNER:
     case SR_API_UNHEALTHY:
     case SR_API_QUARANTINED:
+    case SR_API_PERMISSIONS_STALE:
     case SR_API_STORE_FAILED:
     case SR_API_PROMOTION_PENDING:
         return NO_EFFECT | RETRYABLE | AVOID_NODE;

@@ -129,6 +129,7 @@ struct sr_config {
         uint64_t lockout_duration_ms;
         uint64_t token_idle_timeout_ms;
         uint64_t token_max_age_ms;
+        uint64_t max_staleness_ms;
     } auth;
     struct {
         bool enabled;

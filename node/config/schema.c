@@ -266,6 +266,7 @@ static const struct sr_config_key config_keys[] = {
     NUMBER("auth.max_login_attempts", auth.max_login_attempts, 0, 1000, 10, RELOAD),
     DURATION("auth.lockout_duration", auth.lockout_duration_ms, SECOND, DAY, 15 * MINUTE, RELOAD),
     DURATION("auth.token_idle_timeout", auth.token_idle_timeout_ms, SECOND, 365 * DAY, 15 * MINUTE, RELOAD),
+    DURATION("auth.max_staleness", auth.max_staleness_ms, SECOND, 365 * DAY, 15 * SECOND, RELOAD),
     DURATION("auth.token_max_age", auth.token_max_age_ms, SECOND, 365 * DAY, DAY, RELOAD),
 
     OPTIONAL("backup", backup, OF_STRUCT(sr_config_backup, backup_keys), RELOAD),

@@ -41,6 +41,7 @@ struct sr_call {
     uint64_t started_ns;  /* monotonic */
     uint64_t deadline_ns; /* monotonic; UINT64_MAX when the client set none */
     bool has_leader;      /* metadata hasleader: true */
+    bool is_json;         /* it came through the JSON gateway */
     bool has_api_3_6;     /* metadata client-api-version: 3.6 or later */
     bool has_request_id;  /* metadata strongroom-request-id: 32 hex digits, or a UUID */
     bool has_request_tag; /* metadata strongroom-request-tag, of the same form */

@@ -382,6 +382,7 @@ bool rpc_web_begin(struct rpc_call *call)
         return true;
     }
     call->json = sr_gateway_find(sr_bytes_of(path));
+    call->call.is_json = true;
     if (call->has_origin) { /* any website could use the browser's certificate, or a local proxy */
         respond_text(call, "403", "requests from web pages are not allowed\n");
     } else if (call->json != NULL && call->method != RPC_POST) {

@@ -22,6 +22,7 @@
 #include "storage/state/kv/txn.h"
 #include "storage/state/lease/lease.h"
 #include "storage/state/lease/lease_access.h"
+#include "storage/state/lease/renewal.h"
 
 static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *request,
                      struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
@@ -175,8 +176,12 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
     }
     (void)sr_access_update(access, store->system_records[SR_SYSTEM_USERS], NULL);
     *ret_error = sr_access_authorize(access, command);
-    return *ret_error == SR_API_NONE ? sr_lease_access(store, access, command, ret_error, err)
-                                     : SR_OK;
+    int status =
+        *ret_error == SR_API_NONE ? sr_lease_access(store, access, command, ret_error, err) : SR_OK;
+    if (status == SR_OK && *ret_error == SR_API_NONE) {
+        sr_renewal_note_puts(store, access, command);
+    }
+    return status;
 }
 
 /* Looks up a stored result. A result may contain records, so it belongs to its user, but the first

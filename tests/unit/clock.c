@@ -86,7 +86,7 @@ static struct timespec timespec_of(uint64_t ms)
 
 int clock_gettime(clockid_t id, struct timespec *ret)
 {
-    if (id == CLOCK_MONOTONIC || id == CLOCK_MONOTONIC_COARSE) {
+    if (id == CLOCK_MONOTONIC || id == CLOCK_MONOTONIC_COARSE || id == CLOCK_BOOTTIME) {
         *ret = timespec_of(LOAD(&monotonic_ms));
     } else if (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE) {
         *ret = timespec_of(wall_ms());

@@ -5,7 +5,8 @@
  *
  * A denial is final only if this node is caught up, since it may not have applied a login or a
  * grant yet. Reads are authorized again for each batch, and commands when they are applied
- * (storage/state/execute.c). So nothing succeeds after its permission is revoked.
+ * (storage/state/execute.c). A node that lags or is cut off stops trusting its copy of the
+ * permissions after auth.max_staleness.
  *
  * If cluster.administrators is not empty, it alone decides which certificates may administer the
  * cluster. Otherwise that requires the role root once authentication is enabled (decision 0046).
@@ -38,6 +39,13 @@ const Strongroom__LoginPolicy *api_login_rules(const struct sr_api *api)
 void api_access_refresh(struct sr_api *api)
 {
     (void)sr_access_refresh(api_access(api), api->env->store);
+}
+
+bool api_access_is_stale(const struct sr_api *api)
+{
+    uint64_t max_ms = api->env->max_staleness_ms;
+    return max_ms > 0 && api_auth_is_enabled(api) &&
+           (api->confirmed_ms == 0 || sr_clock_boot_ms() - api->confirmed_ms > max_ms);
 }
 
 /* ---- Authentication ---- */
@@ -107,6 +115,11 @@ enum sr_api_error api_admit_anonymous(struct sr_api *api, const struct sr_call *
 
 /* ---- Permissions ---- */
 
+static enum sr_api_error permit_if_current(const struct sr_api *api)
+{
+    return api_access_is_stale(api) ? SR_API_PERMISSIONS_STALE : SR_API_NONE;
+}
+
 static enum sr_api_error denial(bool is_permitted_with_attribution)
 {
     return is_permitted_with_attribution ? SR_API_ATTRIBUTION_REQUIRED : SR_API_PERMISSION_DENIED;
@@ -121,7 +134,7 @@ enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, en
         return error;
     }
     if (sr_access_permits(api_access(api), &caller, right, key, range_end)) {
-        return SR_API_NONE;
+        return permit_if_current(api);
     }
     caller.is_attributed = true;
     return denial(sr_access_permits(api_access(api), &caller, right, key, range_end));
@@ -180,10 +193,17 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
         return error;
     }
     if (permits_keys(api_access(api), &caller, message)) {
-        return SR_API_NONE;
+        return accesses_keys(message) ? permit_if_current(api) : SR_API_NONE;
     }
     caller.is_attributed = true;
     return denial(permits_keys(api_access(api), &caller, message));
+}
+
+enum sr_api_error api_reidentify(struct sr_api *api, const struct sr_call *call)
+{
+    Strongroom__Caller caller;
+    api_access_refresh(api);
+    return api_is_listed_admin(api, call) ? SR_API_NONE : api_identify(api, call, &caller);
 }
 
 enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *call)
@@ -208,7 +228,7 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
     }
     return sr_access_needs_attribution(api_access(api), &caller, all_keys, all_keys)
                ? SR_API_ATTRIBUTION_REQUIRED
-               : SR_API_NONE;
+               : permit_if_current(api);
 }
 
 void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret)
@@ -318,6 +338,15 @@ enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call
     return is_administrator(api, call) ? authorize_admin(api, call) : SR_API_NOT_ADMINISTRATOR;
 }
 
+/* Whether a call that has passed its check may proceed only if the permissions are current. */
+static bool needs_current_users(const struct sr_api *api, const struct sr_call *call,
+                                const ProtobufCMessage *message, unsigned flags)
+{
+    return (flags & DIAGNOSTIC) == 0 &&
+           (!api_is_listed_admin(api, call) ||
+            message->descriptor == &etcdserverpb__snapshot_request__descriptor);
+}
+
 bool api_authorize_call(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
                         unsigned flags)
 {
@@ -337,7 +366,12 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
         : (flags & ADMIN_ONLY) != 0 ? authorize_admin(api, call)
         : (flags & ROOT) != 0       ? api_permits_root(api, call)
                                     : api_permits_request(api, call, message);
-    if (error != SR_API_NONE) {
+    if (error == SR_API_NONE && needs_current_users(api, call, message, flags)) {
+        error = permit_if_current(api);
+    }
+    if (error == SR_API_PERMISSIONS_STALE && (flags & ON_LEARNER) != 0 && !api_has_leader(api)) {
+        sr_call_fail_api(call, error); /* a stale read does not wait for an election */
+    } else if (error != SR_API_NONE) {
         api_reject_after_catch_up(api, call, error);
     }
     return error == SR_API_NONE;

@@ -17,6 +17,7 @@ struct api_auth {
     struct sr_access *access; /* this loop's copy of the users, roles, and sessions */
     struct api_logins *logins;
     uint64_t rules_checked_ns;
+    uint64_t confirmation_ns; /* of the last api_confirm_state */
     uint64_t uses_reported_ns;
     struct sr_log_rate denials;
     /* The first count shares have their kind as of these users and this configuration. */
@@ -57,6 +58,9 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
                         unsigned flags);
 /* Updates api_access from the store. This invalidates all pointers obtained from it. */
 void api_access_refresh(struct sr_api *api);
+/* Whether api_access may lack a change that is older than auth.max_staleness (decision 0129). A
+ * read index ends that. Meanwhile, checks of keys fail with SR_API_PERMISSIONS_STALE. */
+bool api_access_is_stale(const struct sr_api *api);
 /* Identifies the caller. @ret is empty after an error, and while authentication is disabled. Its
  * strings are valid until the next api_access_refresh. */
 enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
@@ -69,6 +73,8 @@ enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, en
                               struct sr_bytes key, struct sr_bytes range_end);
 enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *call,
                                       const ProtobufCMessage *message);
+/* Checks again that the caller is a user or an administrator, after a read index. */
+enum sr_api_error api_reidentify(struct sr_api *api, const struct sr_call *call);
 enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *call);
 /* Exporting the state unencrypted requires the role `export`, which root does not imply. */
 enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *call);

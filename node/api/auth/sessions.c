@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Periodically replicates which tokens are in use, so that they do not expire as idle, and on the
- * leader, the login policy.
+ * leader, the login policy. Also confirms that this node's permissions are current.
  */
 #include "base/alloc.h"
+#include "base/clock.h"
 #include "node/api/auth/auth.h"
 #include "storage/state/audit/audit.h"
 
@@ -81,12 +82,27 @@ static void report_uses(struct sr_api *api)
     sr_free(pointers);
 }
 
+/* Runs every second, or four times in auth.max_staleness if that is more often. */
+static void confirm_permissions(struct sr_api *api, uint64_t now_ns)
+{
+    uint64_t quarter_ns = api->env->max_staleness_ms * (SECOND_NS / 4000);
+    uint64_t due_ns =
+        api_auth(api)->confirmation_ns + (quarter_ns < SECOND_NS ? quarter_ns : SECOND_NS);
+    if (!api_auth_is_enabled(api) && !api->env->login_rules.required) {
+        api->confirmed_ms = sr_clock_boot_ms(); /* so that AuthEnable does not end all watches */
+    } else if (quarter_ns > 0 && now_ns >= due_ns && api_has_leader(api)) {
+        api_auth(api)->confirmation_ns = now_ns;
+        api_confirm_state(api);
+    }
+}
+
 void api_sessions_tick(struct sr_api *api, uint64_t now_ns)
 {
+    api_access_refresh(api);
+    confirm_permissions(api, now_ns);
     if (now_ns < api_auth(api)->rules_checked_ns + SECOND_NS) {
         return;
     }
-    api_access_refresh(api);
     api_auth(api)->rules_checked_ns = now_ns;
     propose_rules(api);
     if (now_ns >= api_auth(api)->uses_reported_ns + lag_max_ms(api) * (SECOND_NS / 1000)) {

@@ -199,7 +199,7 @@ static void handle_backup_adopt(struct sr_api *api, struct sr_call *call, Protob
 
 static const struct api_method methods[] = {
     {"/strongroom.v1.Backup/Status", &strongroom__v1__backup_status_request__descriptor,
-     handle_backup_status, .flags = ON_ANY},
+     handle_backup_status, .flags = ON_ANY | DIAGNOSTIC},
     {"/strongroom.v1.Backup/Create", &strongroom__v1__backup_create_request__descriptor,
      handle_backup_create, .flags = ADMIN_ONLY | AUDITED},
     {"/strongroom.v1.Backup/RemoveTarget",

@@ -473,7 +473,7 @@ static void close_admin(void *secret)
 
 static const struct api_method methods[] = {
     {"/strongroom.v1.Cluster/MemberStatus", &strongroom__v1__member_status_request__descriptor,
-     handle_member_status, .flags = ON_ANY},
+     handle_member_status, .flags = ON_ANY | DIAGNOSTIC},
     {"/strongroom.v1.Cluster/MemberAdd", &strongroom__v1__member_add_request__descriptor,
      handle_member_add, .flags = ADMIN_ONLY, .audit_name = "cluster.add"},
     {"/strongroom.v1.Cluster/MemberRemove", &strongroom__v1__member_remove_request__descriptor,

@@ -37,7 +37,7 @@ bool api_accepts_puts(const struct sr_api *api)
     return api_has_space(api->env) && (sr_store_alarms(api->env->store) & SR_ALARM_NO_PUTS) == 0;
 }
 
-static bool has_leader(const struct sr_api *api)
+bool api_has_leader(const struct sr_api *api)
 {
     struct sr_consensus_info info;
     sr_consensus_info(api->env->consensus, &info);
@@ -59,7 +59,7 @@ enum sr_api_error api_admit(struct sr_api *api, const struct sr_call *call, unsi
     if (api->env->sealing != NULL && atomic_load(api->env->sealing)) {
         return SR_API_STOPPED;
     }
-    if (call->has_leader && !has_leader(api)) {
+    if (call->has_leader && !api_has_leader(api)) {
         return SR_API_NO_LEADER;
     }
     if ((flags & STREAM) != 0 && api->is_draining) {

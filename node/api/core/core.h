@@ -64,6 +64,7 @@ enum api_method_flags {
     COMPACTS = 1 << 12,       /* with ADMIN_ONLY: the role SR_ROLE_COMPACT is sufficient */
     READS_AUDIT = 1 << 15,    /* likewise, the role SR_ROLE_AUDIT */
     ERASES = 1 << 16,         /* likewise, the right to erase the subject in the request */
+    DIAGNOSTIC = 1 << 21,     /* reports only status, so the permissions may be of any age */
     /* Auditing of methods that propose no command. Apply audits the others. */
     AUDITED = 1 << 13,       /* runs after its audit event is committed */
     AUDITED_ASYNC = 1 << 14, /* does not wait for the event, so it works without a quorum */
@@ -167,12 +168,13 @@ struct api_pending {
     bool is_proposed;              /* a command has its sequence number */
     const struct api_pending_ops *ops;
     uint64_t expires_ns;
-    unsigned tries;    /* sr_api.tries when it was suspended */
-    bool has_result;   /* further results are dropped */
-    bool is_reading;   /* counted in api_identity.running_count */
-    bool is_write;     /* counted in sr_api.write_count */
-    bool is_anonymous; /* for the hooks: it was proposed while authentication was disabled */
-    uint64_t tag;      /* for the service */
+    uint64_t read_index_ms; /* sr_clock_boot_ms when it requested a read index; 0: it did not */
+    unsigned tries;         /* sr_api.tries when it was suspended */
+    bool has_result;        /* further results are dropped */
+    bool is_reading;        /* counted in api_identity.running_count */
+    bool is_write;          /* counted in sr_api.write_count */
+    bool is_anonymous;      /* for the hooks: it was proposed while authentication was disabled */
+    uint64_t tag;           /* for the service */
     _Alignas(uint64_t) uint8_t state[272]; /* likewise; inline, so that a get allocates nothing */
 };
 
@@ -197,6 +199,12 @@ void api_pending_fail(struct sr_api *api, struct api_pending *pending, enum sr_a
 bool api_read_index(struct sr_api *api, struct api_pending *pending);
 bool api_read_index_with_leases(struct sr_api *api, struct api_pending *pending, const int64_t *ids,
                                 size_t count, bool renews);
+/* Like api_read_index. False: consensus is busy, and @pending is unchanged. */
+bool api_try_read_index(struct sr_api *api, struct api_pending *pending);
+/* Requests a read index without a call, only to advance sr_api.confirmed_ms. */
+void api_confirm_state(struct sr_api *api);
+/* Fails @call, which is neither pending nor an open stream, with the cause of a failed read. */
+void api_fail_read(struct sr_api *api, struct sr_call *call, const struct sr_err *err);
 /* Queues @pending for ops->read. It no longer times out. */
 void api_schedule_read(struct sr_api *api, struct api_pending *pending);
 /* Requests another iteration of the event loop. */
@@ -253,6 +261,8 @@ void api_stream_open(struct sr_api *api, struct api_stream *stream, struct sr_ca
 /* Free the stream, and complete its call with OK or with @error. */
 void api_stream_end(struct sr_api *api, struct api_stream *stream);
 void api_stream_fail(struct sr_api *api, struct api_stream *stream, enum sr_api_error error);
+/* Like api_stream_fail, with the error of api_fail_read. */
+void api_stream_fail_read(struct sr_api *api, struct api_stream *stream, const struct sr_err *err);
 /* Frees the stream without completing its call. */
 void api_stream_cancel(struct sr_api *api, struct api_stream *stream);
 
@@ -281,6 +291,8 @@ struct sr_api {
     uint64_t leaderless_ns; /* since when there has been no leader; 0: there is one */
     uint8_t identity[24];   /* the packed cluster ID and member ID of a response header */
     size_t identity_size;
+    /* This node has applied all that was committed before this sr_clock_boot_ms; 0: unknown. */
+    uint64_t confirmed_ms;
 
     /* The call that is being dispatched. */
     unsigned tries;        /* how many times it has run before */
@@ -357,6 +369,7 @@ ProtobufCMessage *api_unpack_request(struct sr_api *api, const struct sr_call *c
 
 /* ---- Node state (admission.c) ---- */
 
+bool api_has_leader(const struct sr_api *api);
 /* Whether a consistency check has found that this node's state has diverged. */
 bool api_is_quarantined(const struct sr_api *api);
 /* Whether the store has failed permanently. Logs the reason once. */

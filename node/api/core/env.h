@@ -33,6 +33,7 @@ struct sr_api_env {
     char *const *administrators;
     size_t administrator_count;
     struct sr_passwords *passwords;
+    uint64_t max_staleness_ms; /* of the permissions that authorize a call; 0: unlimited */
     /* From this node's configuration. The leader replicates its own. */
     Strongroom__LoginPolicy login_rules;
     Strongroom__V1__AuditPolicy audit; /* from this node's configuration */

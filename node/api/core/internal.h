@@ -7,6 +7,9 @@
 
 #include "node/api/core/core.h"
 
+/* Marks the sequence number of api_confirm_state. Its other bits are the time of the request. */
+#define API_CONFIRMATION (UINT64_C(1) << 63)
+
 /* Returns why this node cannot serve a method with @flags now, or SR_API_NONE. */
 enum sr_api_error api_admit(struct sr_api *api, const struct sr_call *call, unsigned flags);
 /* Passes a further message to a stream. False: the stream has deferred it. */

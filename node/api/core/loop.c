@@ -3,6 +3,7 @@
  * Connects the API to its event loop. Results are matched to pending calls by sequence number; then
  * subrequests, reads, and services run.
  */
+#include "base/clock.h"
 #include "node/api/core/internal.h"
 #include "node/api/core/prefetch.h"
 #include "node/api/core/shares.h"
@@ -14,8 +15,21 @@
  */
 #define STANDBY_PROGRESS_AGE_MS_MAX 4000
 
+/* Records the result of a read index that was requested at @requested_ms. */
+static void confirm(struct sr_api *api, const struct sr_result *result, uint64_t requested_ms)
+{
+    if (result->error == SR_API_NONE && requested_ms > api->confirmed_ms &&
+        requested_ms <= sr_clock_boot_ms()) {
+        api->confirmed_ms = requested_ms;
+    }
+}
+
 static void handle_result(struct sr_api *api, struct sr_result *result)
 {
+    if ((result->sequence & API_CONFIRMATION) != 0) {
+        confirm(api, result, result->sequence & ~API_CONFIRMATION);
+        return;
+    }
     struct api_pending *pending = api_pending_find(api, result->sequence);
     if (pending == NULL) {
         api_pending_settle(api, result->sequence);
@@ -28,6 +42,7 @@ static void handle_result(struct sr_api *api, struct sr_result *result)
         return;
     }
     pending->has_result = true;
+    confirm(api, result, pending->read_index_ms);
     if (result->error != SR_API_NONE && !pending->ops->handles_errors) {
         api_pending_fail(api, pending, result->error);
     } else if (pending->ops->resume != NULL) {

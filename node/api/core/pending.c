@@ -107,6 +107,7 @@ struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
     count_in_share(pending, 1);
     pending->tries = api->tries;
     pending->has_result = false;
+    pending->read_index_ms = 0;
     pending->expires_ns =
         sr_clock_monotonic_ns() + (uint64_t)api->env->request_timeout_ms * UINT64_C(1000000);
     call->state = pending;

@@ -33,12 +33,12 @@ void api_schedule_poll(struct sr_api *api)
     }
 }
 
-bool api_read_index_with_leases(struct sr_api *api, struct api_pending *pending, const int64_t *ids,
-                                size_t count, bool renews)
+static bool request_read_index(struct sr_api *api, uint64_t sequence, const int64_t *ids,
+                               size_t count, bool renews)
 {
     struct sr_read *read = sr_zalloc(sizeof(*read));
     read->origin = api->origin;
-    read->sequence = pending->sequence;
+    read->sequence = sequence;
     read->renews = renews;
     read->lease_count = count;
     read->leases = count > 0 ? sr_calloc(count, sizeof(*read->leases)) : NULL;
@@ -49,6 +49,27 @@ bool api_read_index_with_leases(struct sr_api *api, struct api_pending *pending,
         return true;
     }
     sr_read_free(read);
+    return false;
+}
+
+void api_confirm_state(struct sr_api *api)
+{
+    (void)request_read_index(api, API_CONFIRMATION | sr_clock_boot_ms(), NULL, 0, false);
+}
+
+bool api_try_read_index(struct sr_api *api, struct api_pending *pending)
+{
+    pending->read_index_ms = sr_clock_boot_ms();
+    return request_read_index(api, pending->sequence, NULL, 0, false);
+}
+
+bool api_read_index_with_leases(struct sr_api *api, struct api_pending *pending, const int64_t *ids,
+                                size_t count, bool renews)
+{
+    pending->read_index_ms = sr_clock_boot_ms();
+    if (request_read_index(api, pending->sequence, ids, count, renews)) {
+        return true;
+    }
     api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
     return false;
 }
@@ -96,6 +117,26 @@ void api_reads_resume_prefetched(struct sr_api *api)
     }
 }
 
+void api_fail_read(struct sr_api *api, struct sr_call *call, const struct sr_err *err)
+{
+    bool is_aborted = err->status == SR_REJECTED;
+    sr_log(is_aborted ? SR_LOG_WARN : SR_LOG_ERROR, "api", "read failed", "method=%s reason=\"%s\"",
+           call->path, err->text);
+    if (api_store_failed(api) || err->status == SR_CORRUPT || err->status == SR_IO) {
+        sr_call_fail_api(call, SR_API_STORE_FAILED);
+    } else if (err->status == SR_LIMIT) {
+        sr_call_fail_api(call, SR_API_TOO_MANY_REQUESTS);
+    } else if (err->status == SR_AGAIN) {
+        sr_call_fail_api(call, SR_API_TIMED_OUT_APPLY);
+    } else {
+        sr_call_fail(call,
+                     is_aborted              ? SR_GRPC_ABORTED
+                     : err->status == SR_KEY ? SR_GRPC_DATA_LOSS
+                                             : SR_GRPC_UNAVAILABLE,
+                     err->text);
+    }
+}
+
 /* Discards the progress of a read, and restarts it later. */
 static void stall_read(struct sr_api *api, struct api_pending *pending)
 {
@@ -120,8 +161,7 @@ static void read_batch(struct sr_api *api, struct api_pending *pending, struct s
     } else if (batch.exceeds_limit) {
         sr_call_fail(api_pending_drop(api, pending), SR_GRPC_RESOURCE_EXHAUSTED, batch.err.text);
     } else if (status != SR_OK && status != SR_AGAIN) {
-        sr_log(SR_LOG_ERROR, "api", "read failed", "reason=\"%s\"", batch.err.text);
-        api_pending_fail(api, pending, SR_API_STORE_FAILED);
+        api_fail_read(api, api_pending_drop(api, pending), &batch.err);
     } else if (held > sr_budget(SR_BUDGET_RESPONSES)) { /* it would stall forever */
         api_pending_fail(api, pending, SR_API_RESPONSE_TOO_LARGE);
     } else if (held > API_COPIED_BYTES_MAX && !sr_call_reserve(pending->call, held)) {

@@ -50,6 +50,13 @@ void api_stream_fail(struct sr_api *api, struct api_stream *stream, enum sr_api_
     sr_call_fail_api(call, error);
 }
 
+void api_stream_fail_read(struct sr_api *api, struct api_stream *stream, const struct sr_err *err)
+{
+    struct sr_call *call = stream->call;
+    api_stream_cancel(api, stream);
+    api_fail_read(api, call, err);
+}
+
 void api_streams_fail_all(struct sr_api *api, enum sr_api_error error)
 {
     struct sr_list *next = NULL;

@@ -56,13 +56,6 @@ bool api_worker_start(struct sr_api *api, struct api_worker *worker, struct sr_c
     return true;
 }
 
-enum sr_api_error api_worker_error(int status)
-{
-    return status == SR_LIMIT   ? SR_API_TOO_MANY_REQUESTS
-           : status == SR_AGAIN ? SR_API_TIMED_OUT_APPLY
-                                : SR_API_STORE_FAILED;
-}
-
 void api_workers_reap(struct sr_api *api, bool all)
 {
     struct sr_list *next = NULL;

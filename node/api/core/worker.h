@@ -37,8 +37,6 @@ bool api_worker_start(struct sr_api *api, struct api_worker *worker, struct sr_c
 /* On the thread: waits until all that was applied before the call is on disk, so that a client
  * finds its own writes. Returns SR_AGAIN on timeout, or if the call has finished. */
 int api_worker_wait_flushed(struct api_worker *worker, struct sr_err *err);
-/* Maps a worker's @status to the error for the client. */
-enum sr_api_error api_worker_error(int status);
 /* The default kind->stream.free: sets stopping. The worker is freed after its thread exits. */
 void api_worker_cancel(struct sr_api *api, struct api_stream *stream);
 

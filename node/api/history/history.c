@@ -36,7 +36,10 @@ static struct time_read *time_read_of(struct api_pending *pending)
 static int read_time(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
                      struct api_batch *batch)
 {
-    (void)api;
+    batch->error = api_reidentify(api, pending->call);
+    if (batch->error != SR_API_NONE) {
+        return SR_INVALID;
+    }
     struct time_read *read = time_read_of(pending);
     int status = sr_time_search_step(&read->search, view, SR_READ_BATCH_KEYS, &batch->err);
 

@@ -8,7 +8,6 @@
  * list only when it sends a message. So at most that many streams hold a partial message.
  */
 #include "base/check.h"
-#include "base/log.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/shares.h"
 #include "node/api/kv/kv.h"
@@ -75,15 +74,12 @@ static bool read_batch(struct sr_api *api, struct range_stream *range_stream, st
     int status = sr_range_step(range_stream->range, view, SR_READ_BATCH_KEYS, &error, &err);
     if (status == SR_OK) {
         pack_last(api, range_stream, term);
-    } else if (status != SR_AGAIN) {
-        if (status != SR_INVALID) {
-            sr_log(SR_LOG_ERROR, "api", "read failed", "reason=\"%s\"", err.text);
-            error = SR_API_STORE_FAILED;
-        }
+    } else if (status == SR_INVALID) {
         api_stream_fail(api, &range_stream->stream, error);
-        return false;
+    } else if (status != SR_AGAIN) {
+        api_stream_fail_read(api, &range_stream->stream, &err);
     }
-    return true;
+    return status == SR_OK || status == SR_AGAIN;
 }
 
 static void send_message(struct sr_api *api, struct range_stream *range_stream)

@@ -3,18 +3,27 @@
  * LeaseKeepAlive: a stream of renewals, each with a response, in order. One stream may renew
  * thousands of leases, so renewals that arrive during a request to the leader form the next batch.
  * The renewal of a lease that has expired, but is not revoked yet, is retried.
+ *
+ * A renewal is authorized before it goes to the leader, and again before its response. A denial
+ * fails the stream, after the responses to earlier renewals.
  */
+#include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
 #include "node/api/lease/lease.h"
 #include "storage/mvcc/lease/leases.h"
+#include "storage/state/lease/renewal.h"
 
 struct renewals {
     struct api_stream stream;
-    struct sr_buf ids;   /* int64_t lease IDs without a response, oldest first */
-    size_t in_flight;    /* how many of them are in the current or last batch */
-    bool is_full;        /* the client's next message was deferred */
-    bool is_closing;     /* the client has half-closed the stream */
-    uint64_t stalled_ns; /* since when the oldest has made no progress, or 0 */
+    struct sr_buf ids; /* int64_t lease IDs without a response, oldest first */
+    size_t in_flight;  /* how many of them are in the current or last batch */
+    size_t permitted;  /* how many of them the permissions of users_epoch allow */
+    uint64_t users_epoch;
+    struct sr_renewal_check *check; /* of the next one; may be NULL */
+    bool is_caught_up;              /* a read index has followed the denial of the oldest */
+    bool is_full;                   /* the client's next message was deferred */
+    bool is_closing;                /* the client has half-closed the stream */
+    uint64_t stalled_ns;            /* since when the oldest has made no progress, or 0 */
 };
 
 static void on_renewed(struct sr_api *api, struct api_pending *pending, struct sr_result *result);
@@ -24,35 +33,136 @@ static size_t count_of(const struct renewals *renewals)
     return renewals->ids.size / sizeof(int64_t);
 }
 
-/* Submits all queued renewals, unless a batch is in flight. False: the stream has failed. */
-static bool submit_renewals(struct sr_api *api, struct renewals *renewals)
+static const int64_t *ids_of(const struct renewals *renewals)
+{
+    return (const int64_t *)(void *)renewals->ids.data;
+}
+
+/* ---- Authorization ---- */
+
+static void end_check(struct renewals *renewals)
+{
+    sr_renewal_check_free(renewals->check);
+    renewals->check = NULL;
+}
+
+/* Identifies the caller, and updates renewals->permitted as far as is possible without reading
+ * keys. */
+static enum sr_api_error authorize(struct sr_api *api, struct renewals *renewals,
+                                   Strongroom__Caller *ret)
+{
+    api_access_refresh(api);
+    enum sr_api_error error = api_identify(api, renewals->stream.call, ret);
+    error = error == SR_API_NONE && api_access_is_stale(api) ? SR_API_PERMISSIONS_STALE : error;
+    ret->is_attributed = true; /* a renewal has no end user */
+    uint64_t epoch = sr_access_auth_state(api_access(api))->epoch;
+    if (error != SR_API_NONE || epoch != renewals->users_epoch) {
+        renewals->users_epoch = epoch;
+        renewals->permitted = 0;
+        end_check(renewals);
+    }
+    while (error == SR_API_NONE && renewals->permitted < count_of(renewals) &&
+           sr_renewal_is_permitted(api->env->store, api_access(api), ret,
+                                   ids_of(renewals)[renewals->permitted])) {
+        renewals->permitted++;
+        end_check(renewals);
+    }
+    return error;
+}
+
+static void fail_denied(struct sr_api *api, struct renewals *renewals, enum sr_api_error error)
 {
     struct sr_call *call = renewals->stream.call;
-    if (call->state != NULL || count_of(renewals) == 0) {
-        return true;
+    if (api_audit_is_on(api) && sr_api_error_code(error) != SR_GRPC_UNAVAILABLE) {
+        const char *user = api_audit_describe(api, call, NULL);
+        sr_audit_detail(&api_audit(api)->description, "lease", "%llx",
+                        (unsigned long long)ids_of(renewals)[0]);
+        api_audit_rejected(api, call, user, sr_audit_outcome(error));
+    }
+    call->on_fail = NULL;
+    /* Patroni gives up its lock unless it may retry. Meanwhile its watch makes it log in again. */
+    api_stream_fail(api, &renewals->stream,
+                    error == SR_API_INVALID_TOKEN && call->is_json ? SR_API_LOG_IN_AGAIN : error);
+}
+
+/* ---- Renewals ---- */
+
+/* Requests the renewal of the permitted leases. Without any, the oldest is denied with @denial,
+ * which is final only after a read index. False: the stream has failed. */
+static bool submit_permitted(struct sr_api *api, struct renewals *renewals,
+                             enum sr_api_error denial)
+{
+    struct sr_call *call = renewals->stream.call;
+    if (renewals->permitted == 0 && renewals->is_caught_up) {
+        fail_denied(api, renewals, denial);
+        return false;
     }
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_renewed};
     struct api_pending *pending = api_suspend(api, call, &ops);
     if (pending == NULL) {
         return false;
     }
-    renewals->in_flight = count_of(renewals);
-    return api_read_index_with_leases(api, pending, (const int64_t *)(void *)renewals->ids.data,
-                                      renewals->in_flight, true);
+    renewals->in_flight = renewals->permitted;
+    return api_read_index_with_leases(api, pending, ids_of(renewals), renewals->in_flight,
+                                      renewals->in_flight > 0);
+}
+
+/* Submits the queued renewals, unless a batch is in progress. False: the stream has failed. */
+static bool submit_renewals(struct sr_api *api, struct renewals *renewals)
+{
+    struct api_stream *stream = &renewals->stream;
+    Strongroom__Caller caller;
+    if (stream->call->state != NULL || !sr_list_is_empty(&stream->reader_link) ||
+        count_of(renewals) == 0) {
+        return true;
+    }
+    enum sr_api_error error = authorize(api, renewals, &caller);
+    if (error != SR_API_NONE || renewals->permitted > 0) {
+        return submit_permitted(api, renewals, error);
+    }
+    sr_list_append(&api->readers, &stream->reader_link);
+    api_schedule_poll(api);
+    return true;
+}
+
+/* Checks one batch of the keys of the queued leases. */
+static void check_keys(struct sr_api *api, struct api_stream *stream, struct sr_view *view,
+                       uint64_t term)
+{
+    struct renewals *renewals = sr_container(stream, struct renewals, stream);
+    Strongroom__Caller caller;
+    struct sr_err err = {0};
+    enum sr_api_error error = SR_API_NONE;
+    size_t work = SR_READ_BATCH_KEYS;
+    int status = SR_OK;
+    (void)term;
+    sr_list_remove(&stream->reader_link);
+    while (status == SR_OK && work > 0 &&
+           (error = authorize(api, renewals, &caller)) == SR_API_NONE &&
+           renewals->permitted < count_of(renewals)) {
+        if (renewals->check == NULL) {
+            renewals->check = sr_renewal_check_new(ids_of(renewals)[renewals->permitted]);
+        }
+        status =
+            sr_renewal_check_step(renewals->check, view, api_access(api), &caller, &work, &err);
+        renewals->permitted += status == SR_OK;
+        if (status != SR_AGAIN) {
+            end_check(renewals);
+        }
+    }
+    if (status == SR_AGAIN) {
+        (void)submit_renewals(api, renewals);
+    } else if (status == SR_OK || status == SR_REJECTED) {
+        (void)submit_permitted(api, renewals, status == SR_OK ? error : SR_API_PERMISSION_DENIED);
+    } else {
+        api_stream_fail_read(api, stream, &err);
+    }
 }
 
 static bool on_message(struct sr_api *api, struct api_stream *stream, ProtobufCMessage *message)
 {
     struct renewals *renewals = sr_container(stream, struct renewals, stream);
     int64_t id = ((const Etcdserverpb__LeaseKeepAliveRequest *)message)->id;
-    if (stream->call->is_anonymous) { /* its token may have expired */
-        api_access_refresh(api);
-        enum sr_api_error error = api_admit_anonymous(api, stream->call);
-        if (error != SR_API_NONE) {
-            api_stream_fail(api, stream, error);
-            return true;
-        }
-    }
     renewals->is_full = count_of(renewals) == SR_RENEWALS_WAITING_MAX;
     if (renewals->is_full) {
         return false;
@@ -105,9 +215,12 @@ static void on_renewed(struct sr_api *api, struct api_pending *pending, struct s
     api_pending_drop(api, pending);
     struct sr_consensus_info info;
     sr_consensus_info(api->env->consensus, &info);
-    const int64_t *ids = (const int64_t *)(void *)renewals->ids.data;
+    Strongroom__Caller caller;
+    (void)authorize(api, renewals, &caller); /* the retry reports a denial */
+    renewals->is_caught_up = renewals->in_flight == 0;
+    const int64_t *ids = ids_of(renewals);
     size_t done = 0;
-    for (; done < renewals->in_flight; done++) {
+    for (; done < renewals->in_flight && done < renewals->permitted; done++) {
         uint64_t remaining_ms =
             done < result->lease_count ? result->leases[done].left_ms : SR_LEASE_UNKNOWN;
         if (!send_response(api, renewals, ids[done], remaining_ms, info.term)) {
@@ -115,6 +228,7 @@ static void on_renewed(struct sr_api *api, struct api_pending *pending, struct s
         }
     }
     sr_buf_consume(&renewals->ids, done * sizeof(int64_t));
+    renewals->permitted -= done;
     if (done > 0) {
         renewals->stalled_ns = 0;
     }
@@ -151,14 +265,18 @@ static void free_renewals(struct sr_api *api, struct api_stream *stream)
 {
     struct renewals *renewals = sr_container(stream, struct renewals, stream);
     (void)api;
+    end_check(renewals);
     sr_buf_close(&renewals->ids);
     sr_free(renewals);
 }
 
 void api_lease_keep_alive(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    static const struct api_stream_kind kind = {
-        .message = on_message, .half_close = half_close, .tick = tick, .free = free_renewals};
+    static const struct api_stream_kind kind = {.message = on_message,
+                                                .half_close = half_close,
+                                                .tick = tick,
+                                                .read = check_keys,
+                                                .free = free_renewals};
     struct renewals *renewals = sr_zalloc(sizeof(*renewals));
     api_stream_open(api, &renewals->stream, call, &kind);
     (void)on_message(api, &renewals->stream, message);

@@ -92,8 +92,8 @@ static enum sr_api_error authorize_keys(struct sr_api *api, struct api_pending *
 
 static void finish_ttl(struct sr_api *api, struct api_pending *pending, uint64_t term)
 {
-    enum sr_api_error error =
-        ttl_of(pending)->with_keys ? authorize_keys(api, pending) : SR_API_NONE;
+    enum sr_api_error error = ttl_of(pending)->with_keys ? authorize_keys(api, pending)
+                                                         : api_reidentify(api, pending->call);
     if (error != SR_API_NONE) {
         api_pending_fail(api, pending, error);
         return;
@@ -153,9 +153,9 @@ static void handle_lease_leases(struct sr_api *api, struct sr_call *call, Protob
 }
 
 static const struct api_method methods[] = {
-    /* Patroni does not log in again for keepalives. */
+    /* Each renewal is authorized separately. */
     {"/etcdserverpb.Lease/LeaseKeepAlive", &etcdserverpb__lease_keep_alive_request__descriptor,
-     api_lease_keep_alive, .flags = STREAM | OPEN},
+     api_lease_keep_alive, .flags = STREAM | OPEN, .audit_name = "lease.keep_alive"},
     {"/etcdserverpb.Lease/LeaseGrant", &etcdserverpb__lease_grant_request__descriptor,
      handle_lease_grant, .flags = 0, .audit_name = "lease.grant"},
     {"/etcdserverpb.Lease/LeaseRevoke", &etcdserverpb__lease_revoke_request__descriptor,

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/api/auth/auth.h"
 #include "proto/lease.pb-c.h"
 #include "proto/watch.pb-c.h"
 
@@ -253,6 +254,20 @@ static void on_watch_response(struct api_subrequest *subrequest)
     api_queue_read_watch(subrequest, &reader);
 }
 
+/* Waiting takes only reads, so the permission that wrote the key is checked again. */
+static void grant_if_permitted(struct api_waiter *waiter, int64_t revision)
+{
+    struct api_subrequest *subrequest = &waiter->subrequest;
+    enum sr_api_error error =
+        api_permits(subrequest->api, &subrequest->call, SR_RIGHT_WRITE,
+                    (struct sr_bytes){waiter->key.data, waiter->key.size}, (struct sr_bytes){0});
+    if (error == SR_API_NONE) {
+        waiter->on_done(waiter, revision);
+    } else {
+        api_subrequest_fail_api(subrequest, error);
+    }
+}
+
 static void on_predecessor_read(struct api_subrequest *subrequest)
 {
     struct api_waiter *waiter = api_waiter_of(subrequest);
@@ -266,7 +281,7 @@ static void on_predecessor_read(struct api_subrequest *subrequest)
         waiter->is_new = false;
         api_subrequest_fail(subrequest, waiter->expired_text);
     } else if (response->n_kvs == 1) {
-        waiter->on_done(waiter, response->header->revision);
+        grant_if_permitted(waiter, response->header->revision);
     } else {
         const Mvccpb__KeyValue *predecessor = response->kvs[1];
         sr_buf_append(&waiter->predecessor, predecessor->key.data, predecessor->key.len);

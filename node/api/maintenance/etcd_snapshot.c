@@ -3,7 +3,6 @@
  * etcd's Maintenance/Snapshot: streams the state as a file that etcd can restore
  * (storage/etcd/export.h). A worker thread fills a bounded buffer, and waits while it is full.
  */
-#include "base/log.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/worker.h"
 #include "node/api/maintenance/maintenance.h"
@@ -20,12 +19,13 @@ struct export
 {
     struct api_worker worker;
     uint64_t remaining; /* bytes not sent yet */
+    int status;         /* this and err are valid once the thread has exited */
+    struct sr_err err;
 
     pthread_mutex_t mutex; /* guards the fields below */
     pthread_cond_t drained;
     struct sr_buf ready;
     uint64_t bytes; /* of the file; 0: not known yet */
-    int status;     /* once the thread has exited */
 };
 
 /* ---- The thread ---- */
@@ -63,17 +63,10 @@ static void run_export(struct api_worker *worker)
 {
     struct export *export = sr_container(worker, struct export, worker);
     struct sr_export_sink sink = {.begin = begin_file, .put = put_bytes, .arg = export};
-    struct sr_err err = {0};
-    int status = api_worker_wait_flushed(worker, &err);
-    if (status == SR_OK) {
-        status = sr_export(worker->store, &sink, &worker->stopping, &err);
+    export->status = api_worker_wait_flushed(worker, &export->err);
+    if (export->status == SR_OK) {
+        export->status = sr_export(worker->store, &sink, &worker->stopping, &export->err);
     }
-    if (status != SR_OK && !atomic_load(&export->worker.stopping)) {
-        sr_log(SR_LOG_WARN, "api", "failed to export an etcd snapshot", "reason=\"%s\"", err.text);
-    }
-    pthread_mutex_lock(&export->mutex);
-    export->status = status;
-    pthread_mutex_unlock(&export->mutex);
 }
 
 /* ---- The loop ---- */
@@ -135,7 +128,7 @@ static void poll_export(struct sr_api *api, struct api_stream *stream)
     } else if (send_blobs(api, export)) {
         api_stream_end(api, stream);
     } else if (exited && export->status != SR_OK) {
-        api_stream_fail(api, stream, api_worker_error(export->status));
+        api_stream_fail_read(api, stream, &export->err);
     }
 }
 

@@ -6,7 +6,6 @@
  * Both reveal values to a client that can guess them, so they count as reads of all keys.
  */
 #include "storage/etcd/hash.h"
-#include "base/log.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/worker.h"
 #include "node/api/maintenance/maintenance.h"
@@ -14,8 +13,9 @@
 struct hash_worker {
     struct api_worker worker;
     int64_t revision;           /* 0: the newest */
-    struct sr_etcd_hash result; /* this and status are valid once the thread has exited */
+    struct sr_etcd_hash result; /* this and the rest are valid once the thread has exited */
     int status;
+    struct sr_err err;
 };
 
 void api_hash(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
@@ -33,14 +33,10 @@ void api_hash(struct sr_api *api, struct sr_call *call, ProtobufCMessage *messag
 static void run_hash(struct api_worker *worker)
 {
     struct hash_worker *task = sr_container(worker, struct hash_worker, worker);
-    struct sr_err err = {0};
-    task->status = api_worker_wait_flushed(worker, &err);
+    task->status = api_worker_wait_flushed(worker, &task->err);
     if (task->status == SR_OK) {
-        task->status =
-            sr_etcd_hash(worker->store, task->revision, &worker->stopping, &task->result, &err);
-    }
-    if (task->status != SR_OK && !atomic_load(&worker->stopping)) {
-        sr_log(SR_LOG_WARN, "api", "failed to compute HashKV", "reason=\"%s\"", err.text);
+        task->status = sr_etcd_hash(worker->store, task->revision, &worker->stopping, &task->result,
+                                    &task->err);
     }
 }
 
@@ -50,10 +46,12 @@ static void poll_hash(struct sr_api *api, struct api_stream *stream)
     if (!atomic_load(&task->worker.exited)) {
         return;
     }
+    if (task->status == SR_INVALID) {
+        api_stream_fail(api, stream, SR_API_COMPACTED);
+        return;
+    }
     if (task->status != SR_OK) {
-        api_stream_fail(api, stream,
-                        task->status == SR_INVALID ? SR_API_COMPACTED
-                                                   : api_worker_error(task->status));
+        api_stream_fail_read(api, stream, &task->err);
         return;
     }
     struct sr_call *call = stream->call;

@@ -3,6 +3,7 @@
  * grpc.health.v1. A node that is quarantined, or whose store has failed, reports NOT_SERVING.
  */
 #include "base/alloc.h"
+#include "node/api/auth/auth.h"
 #include "node/api/maintenance/maintenance.h"
 #include "proto/health.pb-c.h"
 
@@ -56,6 +57,11 @@ static void health_tick(struct sr_api *api, struct api_stream *stream, uint64_t 
 {
     (void)now_ns;
     struct health_watch *watch = sr_container(stream, struct health_watch, stream);
+    enum sr_api_error error = api_admit_anonymous(api, stream->call);
+    if (error != SR_API_NONE) {
+        api_stream_fail(api, stream, error);
+        return;
+    }
     send_status(api, watch, watch->is_unknown ? SERVICE_UNKNOWN : status_now(api));
 }
 

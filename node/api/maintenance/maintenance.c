@@ -176,7 +176,7 @@ static unsigned alarm_flags(unsigned flags, const ProtobufCMessage *message)
 {
     return ((const Etcdserverpb__AlarmRequest *)message)->action ==
                    ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET
-               ? flags & ~(unsigned)ADMIN_ONLY
+               ? (flags & ~(unsigned)ADMIN_ONLY) | DIAGNOSTIC
                : flags;
 }
 
@@ -238,7 +238,7 @@ static void handle_status(struct sr_api *api, struct sr_call *call, ProtobufCMes
 
 static const struct api_method methods[] = {
     {"/etcdserverpb.Maintenance/Status", &etcdserverpb__status_request__descriptor, handle_status,
-     .flags = ON_ANY},
+     .flags = ON_ANY | DIAGNOSTIC},
     {"/etcdserverpb.Maintenance/Alarm", &etcdserverpb__alarm_request__descriptor, handle_alarm,
      .flags = ON_QUARANTINED | ADMIN_ONLY, .flags_for = alarm_flags},
     {"/etcdserverpb.Maintenance/Hash", &etcdserverpb__hash_request__descriptor, api_hash,

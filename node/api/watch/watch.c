@@ -57,11 +57,10 @@ static bool catch_up(struct sr_api *api, struct watch_stream *stream)
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
                                                .resume = resume_request};
     struct api_pending *pending = api_pending_add(api, call, &ops);
-    if (pending == NULL) {
-        return false;
+    if (pending != NULL && !api_try_read_index(api, pending)) {
+        api_pending_drop(api, pending);
     }
-    (void)api_read_index(api, pending);
-    return true;
+    return call->state != NULL;
 }
 
 /* Requires a valid token from a client without a certificate. False: the stream is denied, or waits
@@ -159,6 +158,10 @@ static enum watch_permission watch_authorize(struct api_watches *watches,
     if (error != SR_API_NONE && !is_final && catch_up(api, stream)) {
         return WATCH_DEFERRED;
     }
+    if (error == SR_API_PERMISSIONS_STALE) {
+        stream->denied = error;
+        return WATCH_DEFERRED;
+    }
     struct sr_call *call = stream->stream.call;
     if (error == SR_API_NONE && !is_recorded && api_audit_covers(api, interval)) {
         if (!api_audit_is_on(api)) {
@@ -179,7 +182,7 @@ static enum watch_permission watch_authorize(struct api_watches *watches,
     return WATCH_PERMITTED;
 }
 
-static void watch_check_token(struct api_watches *watches, struct watch_stream *stream)
+static void watch_check_credential(struct api_watches *watches, struct watch_stream *stream)
 {
     Strongroom__Caller caller;
     const struct sr_call *call = stream->stream.call;
@@ -187,6 +190,8 @@ static void watch_check_token(struct api_watches *watches, struct watch_stream *
     if (stream->was_admitted && call->token[0] != 0 &&
         api_identify(watches->api, call, &caller) == SR_API_INVALID_TOKEN) {
         stream->denied = SR_API_INVALID_TOKEN;
+    } else if (!sr_list_is_empty(&stream->watchers) && api_access_is_stale(watches->api)) {
+        stream->denied = SR_API_PERMISSIONS_STALE;
     }
 }
 
@@ -622,14 +627,8 @@ static bool is_finished(const struct watch_stream *stream)
 /* Go clients abort on UNAUTHENTICATED. On UNAVAILABLE they log in again and resume. */
 static void fail_denied(struct sr_api *api, struct watch_stream *watch)
 {
-    struct sr_call *call = watch->stream.call;
-    if (watch->denied != SR_API_INVALID_TOKEN) {
-        api_stream_fail(api, &watch->stream, watch->denied);
-        return;
-    }
-    api_stream_cancel(api, &watch->stream);
-    sr_call_fail(call, SR_GRPC_UNAVAILABLE,
-                 "strongroom: the auth token of this call is no longer valid: log in again");
+    api_stream_fail(api, &watch->stream,
+                    watch->denied == SR_API_INVALID_TOKEN ? SR_API_LOG_IN_AGAIN : watch->denied);
 }
 
 /* Pauses @watch while its identity exceeds its share. Its watchers then catch up from the history.
@@ -660,7 +659,7 @@ static void on_tick(struct sr_api *api, struct api_stream *stream, uint64_t now_
     if (watch_needs_audit(watches_of(api), watch)) {
         watch->denied = SR_API_LEADER_CHANGED; /* makes every client watch again */
     }
-    watch_check_token(watches_of(api), watch);
+    watch_check_credential(watches_of(api), watch);
     if (watch->denied != SR_API_NONE) {
         fail_denied(api, watch);
         return;

@@ -25,6 +25,8 @@ struct entry {
     struct sr_lease lease;
     uint64_t expiry_ms; /* 0: not known yet */
     struct sr_lease_use use;
+    uint64_t renewer; /* from hash_renewer */
+    uint64_t renewer_index;
     bool is_expired;
 };
 
@@ -229,6 +231,34 @@ bool sr_lease_find(const struct sr_store *store, int64_t id, struct sr_lease *re
     }
     pthread_mutex_unlock(&leases->mutex);
     return entry != NULL;
+}
+
+static uint64_t hash_renewer(const struct sr_leases *leases, const char *user, uint64_t epoch)
+{
+    return sr_siphash(leases->hash_key, sr_bytes_of(user)) ^ epoch;
+}
+
+void sr_lease_set_renewer(struct sr_store *store, int64_t id, const char *user, uint64_t epoch,
+                          uint64_t index)
+{
+    struct sr_leases *leases = store->leases;
+    pthread_mutex_lock(&leases->mutex);
+    struct entry *entry = find(leases, id);
+    if (entry != NULL && index >= entry->renewer_index) {
+        entry->renewer = hash_renewer(leases, user, epoch);
+        entry->renewer_index = index;
+    }
+    pthread_mutex_unlock(&leases->mutex);
+}
+
+bool sr_lease_has_renewer(struct sr_store *store, int64_t id, const char *user, uint64_t epoch)
+{
+    struct sr_leases *leases = store->leases;
+    pthread_mutex_lock(&leases->mutex);
+    const struct entry *entry = find(leases, id);
+    bool has = entry == NULL || entry->renewer == hash_renewer(leases, user, epoch);
+    pthread_mutex_unlock(&leases->mutex);
+    return has;
 }
 
 size_t sr_lease_count(const struct sr_store *store)

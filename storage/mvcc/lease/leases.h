@@ -42,6 +42,13 @@ void sr_lease_remove(struct sr_store *store, int64_t id);
 bool sr_lease_find(const struct sr_store *store, int64_t id, struct sr_lease *ret);
 size_t sr_lease_count(const struct sr_store *store);
 
+/* Caches that @user may write all keys that lease @id has at log @index, with the permissions of
+ * @epoch. A lease has one such user, that of the highest index. The cache is not replicated. */
+void sr_lease_set_renewer(struct sr_store *store, int64_t id, const char *user, uint64_t epoch,
+                          uint64_t index);
+/* Whether that is cached. Also true if the lease does not exist. */
+bool sr_lease_has_renewer(struct sr_store *store, int64_t id, const char *user, uint64_t epoch);
+
 /* ---- For shares (storage/mvcc/shares/shares.h); any thread ---- */
 
 /* What this node has seen of a lease since it started. It is not replicated. */

@@ -131,6 +131,8 @@ def test_json_authorization_matrix(with_auth):
         for name, client in clients.items():
             response = json.dumps(post(cluster, path, json_format.MessageToJson(request),
                                        [("Authorization", token) for _, token in client.metadata]))
+            if path.endswith("lease/keepalive"):  # it has its own error, which Patroni retries
+                response = response.replace("no longer valid: log in again", DENIALS["expired"][1])
             denials = {text for _, text in DENIALS.values() if f'{text}"' in response}
             if denials != (set() if name in allowed else {DENIALS[name][1]}):
                 wrong.append(f"{path} {request} {name}: {response:.300}")

@@ -128,6 +128,17 @@ def test_an_administrator_cannot_confirm_the_erasure_request_of_a_password_user(
     assert as_root("erase person/1/ --cancel --reason checked --yes").returncode == 0
 
 
+def test_a_health_watch_ends_with_its_token(node):
+    node.cluster.etcdctl("user", "add", "monitor:secret")
+    with channel(node) as client:
+        call = client.unary_stream("/grpc.health.v1.Health/Watch")(b"", timeout=WAIT_TIMEOUT_S,
+                                                                   metadata=[("token", login(web(node), "monitor"))])
+        next(call)
+        node.cluster.etcdctl("user", "delete", "monitor")
+        with pytest.raises(grpc.RpcError, match="invalid auth token"):
+            next(call)
+
+
 def test_lease_renewals_fail_once_the_token_is_invalid(node):
     node.cluster.etcdctl("user", "add", "leaver:secret")
     requests = queue.Queue()

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "node/api/auth/password_rules.h"
 #include "proto/auth.pb-c.h"
+#include "proto/lease.pb-c.h"
 #include "proto/level.h"
 #include "proto/strongroom.pb-c.h"
 #include "proto/watch.pb-c.h"
@@ -960,6 +961,136 @@ static void an_observer_ends_when_its_token_expires(void **state)
     expect_status(test, SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
 }
 
+static void revoke_care(struct world *world)
+{
+    Etcdserverpb__AuthRoleDeleteRequest removal = ETCDSERVERPB__AUTH_ROLE_DELETE_REQUEST__INIT;
+    removal.role = text("care");
+    struct test_call *test = call_new(AUTH "RoleDelete", &removal.base);
+    test->call.actor = "root";
+    call_make(world, test);
+    commit(world);
+    iterate_until_idle(world);
+    succeeds(test);
+}
+
+/* ---- Renewals ---- */
+
+static void grant_lease(struct world *world)
+{
+    Etcdserverpb__LeaseGrantRequest request = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    request.id = 1;
+    request.ttl = 600;
+    succeeds(call_as(world, "", "/etcdserverpb.Lease/LeaseGrant", &request.base));
+}
+
+static void attach(struct world *world, const char *token, const char *key)
+{
+    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
+    request.key = bytes(key);
+    request.lease = 1;
+    succeeds(call_as(world, token, "/etcdserverpb.KV/Put", &request.base));
+}
+
+static struct test_call *start_renewal(struct world *world)
+{
+    struct test_call *test = call_new_raw("/etcdserverpb.Lease/LeaseKeepAlive", "\10\1", 2);
+    test->call.actor = "anna";
+    call_make(world, test);
+    call_half_close(world, test);
+    return test;
+}
+
+static void a_renewal_reads_the_keys_of_its_lease_once(void **state)
+{
+    struct world *world = *state;
+    grant_lease(world);
+    attach(world, "", "a");
+    configure(world);
+    for (int i = 0; i < 3; i++) {
+        struct test_call *test = start_renewal(world);
+        assert_int_equal(consensus.reads != NULL, i > 0); /* reading takes an iteration */
+        succeeds(finished(world, test));
+        attach(world, token_of(log_in(world, "anna", "anna")), "b");
+    }
+    attach(world, token_of(log_in(world, "root", "root")), "c");
+    struct test_call *test = start_renewal(world);
+    iterate_until_idle(world);
+    assert_int_equal(sr_container(consensus.reads, struct sr_read, msg)->lease_count, 0);
+    expect_error(finished(world, test), SR_API_PERMISSION_DENIED);
+}
+
+static void a_renewal_is_authorized_after_its_read_index(void **state)
+{
+    struct world *world = *state;
+    grant_lease(world);
+    configure(world);
+    attach(world, token_of(log_in(world, "anna", "anna")), "a");
+    struct test_call *test = start_renewal(world);
+    revoke_care(world);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
+    advance(world, 0);
+    expect_no_message(finished(world, test));
+    expect_error(test, SR_API_PERMISSION_DENIED);
+}
+
+static void a_json_client_may_retry_a_renewal_with_a_new_token(void **state)
+{
+    struct world *world = *state;
+    configure(world);
+    struct test_call *test = call_new_raw("/etcdserverpb.Lease/LeaseKeepAlive", "", 0);
+    test->call.token = "expired";
+    test->call.is_json = true;
+    call_make(world, test);
+    expect_status(finished(world, test), SR_GRPC_UNAVAILABLE, LOG_IN_AGAIN);
+}
+
+/* ---- The age of permissions ---- */
+
+static void a_lagging_node_stops_trusting_its_permissions(void **state)
+{
+    struct world *world = *state;
+    char token[128];
+    put_many(world, "a", 500);
+    struct test_call *watch = open_watch(world, token);
+    struct test_call *range = open_range_stream(world, token);
+    world->env.max_staleness_ms = 3000;
+    for (int i = 0; i < 10; i++) {
+        advance(world, 1000);
+        complete_reads(world, SR_API_NONE);
+        iterate_until_idle(world);
+    }
+    advance(world, 1000);
+    expect_open(watch);
+    test_clock_advance(3001);
+    complete_reads(world, SR_API_NONE); /* it confirms only the time of its request */
+    iterate_until_idle(world);
+    range->is_full = false;
+    advance(world, 0);
+    expect_error(watch, SR_API_PERMISSIONS_STALE);
+    expect_no_message(range);
+    expect_error(range, SR_API_PERMISSIONS_STALE);
+
+    complete_reads(world, SR_API_TIMED_OUT);
+    iterate_until_idle(world);
+    watch = watch_as(world, token, "a", "c");
+    expect_no_message(watch);
+    complete_reads(world, SR_API_NONE);
+    iterate_until_idle(world);
+    expect_watch(watch, true, NULL, 0);
+    call_cancel(world, watch);
+}
+
+static void a_denied_watch_survives_a_busy_consensus(void **state)
+{
+    struct world *world = *state;
+    configure(world);
+    consensus.reject = true;
+    struct test_call *test = watch_as(world, "", "a", "");
+    expect_watch(test, true, GRPC_ERROR("InvalidArgument", "user name is empty"), 0);
+    call_cancel(world, test);
+}
+
 /* ---- Passwords ---- */
 
 static void passwords_follow_the_rules(void **state)
@@ -1045,6 +1176,11 @@ int main(void)
         TEST(a_long_read_is_authorized_for_each_batch),
         TEST(an_export_ends_with_its_role),
         TEST(an_observer_ends_when_its_token_expires),
+        TEST(a_renewal_reads_the_keys_of_its_lease_once),
+        TEST(a_renewal_is_authorized_after_its_read_index),
+        TEST(a_json_client_may_retry_a_renewal_with_a_new_token),
+        TEST(a_lagging_node_stops_trusting_its_permissions),
+        TEST(a_denied_watch_survives_a_busy_consensus),
         TEST(passwords_follow_the_rules),
         TEST(no_password_is_in_a_command),
     };

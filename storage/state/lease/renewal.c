@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Authorizes renewals from a cache of one user per lease. A user who attaches a key may write all
+ * keys of the lease, so apply keeps the cache current. The keys are read only after a restart,
+ * after a change of permissions, or for another user.
+ */
+#include "storage/state/lease/renewal.h"
+
+#include "base/alloc.h"
+#include "storage/mvcc/lease/lease_keys.h"
+#include "storage/mvcc/lease/leases.h"
+#include "storage/state/lease/lease_access.h"
+
+struct sr_renewal_check {
+    struct sr_lease_search search;
+    uint64_t index; /* of the first view */
+};
+
+bool sr_renewal_is_permitted(struct sr_store *store, struct sr_access *access,
+                             const Strongroom__Caller *caller, int64_t lease)
+{
+    static const struct sr_bytes all = {(const uint8_t *)"", 1};
+    const Strongroom__AuthState *state = sr_access_auth_state(access);
+    return !state->enabled || sr_lease_has_renewer(store, lease, caller->user, state->epoch) ||
+           sr_access_permits(access, caller, SR_RIGHT_WRITE, all, all);
+}
+
+struct sr_renewal_check *sr_renewal_check_new(int64_t lease)
+{
+    struct sr_renewal_check *check = sr_zalloc(sizeof(*check));
+    check->search.lease = lease;
+    return check;
+}
+
+void sr_renewal_check_free(struct sr_renewal_check *check)
+{
+    if (check != NULL) {
+        sr_lease_search_close(&check->search);
+        sr_free(check);
+    }
+}
+
+int sr_renewal_check_step(struct sr_renewal_check *check, struct sr_view *view,
+                          struct sr_access *access, const Strongroom__Caller *caller, size_t *work,
+                          struct sr_err *err)
+{
+    struct sr_lease_names *names = &check->search.names;
+    check->index = check->search.started ? check->index : view->state.applied_index;
+    int status = sr_lease_search_step(&check->search, view, *work, err);
+    if (status != SR_OK && status != SR_AGAIN) {
+        return status;
+    }
+    *work -= status == SR_OK && names->count < *work ? names->count + 1 : *work;
+    if (!sr_lease_keys_permitted(names, access, caller, SR_RIGHT_WRITE)) {
+        return SR_REJECTED;
+    }
+    sr_buf_wipe(&names->packed);
+    names->count = 0;
+    if (status == SR_OK) {
+        sr_lease_set_renewer(view->store, check->search.lease, caller->user,
+                             sr_access_auth_state(access)->epoch, check->index);
+    }
+    return status;
+}
+
+static void note_put(struct sr_store *store, const char *user, uint64_t epoch,
+                     const Etcdserverpb__PutRequest *put)
+{
+    if (put->lease != 0) {
+        sr_lease_set_renewer(store, put->lease, user, epoch, store->apply.applied_index + 1);
+    }
+}
+
+static void note_txn(struct sr_store *store, const char *user, uint64_t epoch,
+                     const Etcdserverpb__TxnRequest *txn)
+{
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        const Etcdserverpb__RequestOp *op =
+            i < txn->n_success ? txn->success[i] : txn->failure[i - txn->n_success];
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            note_put(store, user, epoch, op->request_put);
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            note_txn(store, user, epoch, op->request_txn);
+        }
+    }
+}
+
+void sr_renewal_note_puts(struct sr_store *store, const struct sr_access *access,
+                          const Strongroom__Command *command)
+{
+    uint64_t epoch = sr_access_auth_state(access)->epoch;
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
+        note_put(store, command->user->user, epoch, command->put);
+    } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {
+        note_txn(store, command->user->user, epoch, command->txn);
+    }
+}
