@@ -193,7 +193,7 @@ var (
 		"after a storage failure", "state differs from", "not initialized yet", "unhealthy cluster",
 		"not supported for learner", "subject key changed", "has not applied its pattern",
 		"has not enabled authentication", "has not applied the promotion",
-		"etcdserver: too many requests"}
+		"etcdserver: too many requests", "identity is throttled"}
 	staleToken = []string{"invalid auth token", "revision of auth store is old", "user name is empty"}
 )
 

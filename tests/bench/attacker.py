@@ -84,14 +84,13 @@ def expiry():
     """300,000 keys expire at once."""
     def renew():
         while not filled.wait(0.3):
-            yield from (messages.LeaseKeepAliveRequest(ID=lease).SerializeToString() for lease in range(1, 31))
+            yield from (messages.LeaseKeepAliveRequest(ID=lease).SerializeToString() for lease in range(1, 301))
 
     filled = threading.Event()
     renewals = CHANNELS[0].stream_stream("/etcdserverpb.Lease/LeaseKeepAlive")(renew())
-    for lease in range(1, 31):
+    for lease in range(1, 301):
         call("Lease/LeaseGrant", messages.LeaseGrantRequest(ID=lease, TTL=3))
-        for i in range(10):
-            put_thousand(b"jobs/e%d/%d" % (lease, i), lease)
+        put_thousand(b"jobs/e%d" % lease, lease)
     filled.set()
     renewals.cancel()
     time.sleep(2.5)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "storage/mvcc/lease/leases.h"
+#include "storage/mvcc/shares/shares.h"
 #include "storage/state/cluster/cluster.h"
 
 struct fake_node fake;
@@ -151,6 +152,13 @@ const struct sr_store_metrics *sr_store_metrics(const struct sr_store *store)
 {
     (void)store;
     return &fake.store;
+}
+
+struct sr_shares *sr_store_shares(const struct sr_store *store)
+{
+    static struct sr_shares none;
+    (void)store;
+    return &none;
 }
 
 size_t sr_lease_count(const struct sr_store *store)
