@@ -231,6 +231,21 @@ groups:
           summary: The audit log records less than is configured.
           description: "{{ $labels.member }} of {{ $labels.cluster }} serves calls that are not audited, although its configuration requires it."
           runbook_url: "docs/operations/alerts.md#strongroomauditpolicyincomplete"
+      - alert: StrongroomAuditEntriesMissing
+        expr: max by (cluster, cluster_id, target) (strongroom_audit_missing_entries * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Moved audit entries have disappeared.
+          description: "{{ $value }} audit entries are missing or corrupt at {{ $labels.target }}."
+          runbook_url: "docs/operations/alerts.md#strongroomauditentriesmissing"
+      - alert: StrongroomAuditSegmentCheckFailing
+        expr: strongroom_audit_segment_check_failed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Moved audit entries cannot be checked.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} cannot read the audit segments at {{ $labels.target }}."
+          runbook_url: "docs/operations/alerts.md#strongroomauditsegmentcheckfailing"
       - alert: StrongroomAuditDisabled
         expr: (max_over_time(strongroom_audit_enabled[1d]) - strongroom_audit_enabled) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
         for: 2m

@@ -16,7 +16,8 @@ static const char exit_codes[] =
     "2\tinvalid command line, setting, or input\n"
     "3\trecord, lease, or profile not found\n"
     "4\ta condition was not met, or the lock is held\n"
-    "5\toutcome unknown: the change may have been applied, or may still be\n"
+    "5\toutcome unknown: the change may have been applied, or may still be; or an audit search is "
+    "incomplete\n"
     "6\tthe lock or lease was lost\n"
     "7\tthe request was executed, but its response was lost or could not be printed";
 

@@ -180,6 +180,10 @@ enum scope { TARGET = 1, FULL = 2, INCREMENTAL = 4, BOTH = FULL | INCREMENTAL };
       "Full backups that have not passed a restore test.")                                         \
     X(MISSING, GAUGE, FULL, "backup_full_missing",                                                 \
       "Full backups that disappeared from the target in the last week.")                           \
+    X(AUDIT_MISSING, GAUGE, TARGET, "audit_missing_entries",                                       \
+      "Moved audit entries that are missing or corrupt at the target.")                            \
+    X(AUDIT_UNCHECKED, GAUGE, TARGET, "audit_segment_check_failed",                                \
+      "Whether the last check of the moved audit entries could not read the target.")              \
     X(PREFIX_CONFLICT, GAUGE, FULL, "backup_prefix_conflict",                                      \
       "Whether another cluster uses the default prefix, so that backups go to another one.")       \
     X(TEST_LAST_SUCCESS, GAUGE, FULL, "restore_test_last_success_timestamp_seconds",               \
@@ -251,6 +255,10 @@ static void compute(const struct view *backup, const struct sr_backup_target *ta
     ret[STORED] = counts.stored;
     ret[UNTESTED] = counts.untested;
     ret[MISSING] = counts.missing;
+    ret[AUDIT_MISSING] =
+        target->segments == NULL ? -1 : (double)sr_gauge_read(&target->segments->missing);
+    ret[AUDIT_UNCHECKED] =
+        target->segments == NULL ? -1 : (double)sr_gauge_read(&target->segments->failed);
     ret[PREFIX_CONFLICT] = sr_backup_prefix_id(backup->catalog, target->name, backup->cluster_id) !=
                            backup->cluster_id;
     ret[TEST_LAST_SUCCESS] = passed == NULL ? 0 : (double)passed->tested_ms / 1000;

@@ -8,7 +8,7 @@ strongroom_library(sr_backup_metrics
     LINK sr_base)
 # Backup jobs. They reach consensus only through a table of functions.
 strongroom_library(sr_backup_jobs
-    SOURCES audit_mover.c backup.c job.c job_due.c job_run.c prefix.c existence_check.c
+    SOURCES audit_mover.c segment_check.c backup.c job.c job_due.c job_run.c prefix.c existence_check.c
         prune.c scheduler.c prefix_select.c erasure/subject_keys.c
         related/marker.c related/objects.c related/related.c
     LINK sr_backup_policy sr_backup_metrics sr_restore)

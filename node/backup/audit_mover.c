@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "storage/audit/checkpoint.h"
@@ -132,6 +133,26 @@ static int read_segment(struct sr_store *store, uint64_t until, struct move *mov
     return sr_store_fail_if_corrupt(store, status, err);
 }
 
+/* Encrypts the blocks under the name of @segment, and sets its size. */
+static int encrypt_segment(const struct move *move, const struct sr_archive_keyring *ring,
+                           struct sr_audit_segment *segment, struct sr_buf *file,
+                           struct sr_err *err)
+{
+    char name[SR_TARGET_NAME_MAX];
+    int status = SR_OK;
+    sr_buf_reserve(file, move->blocks.size + SR_ARCHIVE_WRAPPED_BYTES_MAX);
+    /* The signed name contains the size, so the first pass only measures it. */
+    for (int pass = 0; status == SR_OK && pass < 2; pass++) {
+        segment->size = file->size;
+        sr_audit_segment_name(segment, name);
+        sr_buf_clear(file);
+        sr_buf_append(file, move->blocks.data, move->blocks.size);
+        status = sr_object_encrypt(name, ring, move->catalog, file, err);
+    }
+    sr_check(status != SR_OK || file->size == segment->size);
+    return status;
+}
+
 /* Upload the segment to the target at @index. Then download it, and verify and decrypt it. */
 static int upload(struct sr_audit_mover *mover, unsigned index, const struct move *move,
                   struct sr_err *err)
@@ -142,12 +163,13 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     const struct sr_archive_keyring ring = {.secret = move->secret,
                                             .recovery = context->recovery,
                                             .recovery_count = context->recovery_count};
-    const struct sr_audit_segment segment = {
+    struct sr_audit_segment segment = {
         .prefix_id = sr_backup_prefix_id(move->catalog, config->name, context->cluster_id),
         .last = move->span.head.number,
         .last_hash = sr_get_u64(move->span.head.hash),
         .after = move->span.base.number,
-        .after_hash = sr_get_u64(move->span.base.hash)};
+        .after_hash = sr_get_u64(move->span.base.hash),
+        .size = to->uploaded.size};
     struct sr_target_put_options options = {.replace = true};
     char name[SR_TARGET_NAME_MAX];
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
@@ -163,11 +185,10 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
         sr_buf_wipe(&file);
         return SR_OK;
     }
-    sr_buf_reserve(&file, move->blocks.size + SR_ARCHIVE_WRAPPED_BYTES_MAX);
-    sr_buf_append(&file, move->blocks.data, move->blocks.size);
     int status = to->probed ? SR_OK : sr_target_probe(to->target, false, err);
     to->probed = status == SR_OK;
-    status = status == SR_OK ? sr_object_encrypt(name, &ring, move->catalog, &file, err) : status;
+    status = status == SR_OK ? encrypt_segment(move, &ring, &segment, &file, err) : status;
+    sr_audit_segment_name(&segment, name);
     status = status == SR_OK
                  ? sr_target_put_bytes(to->target, name, file.data, file.size, &options, err)
                  : status;
@@ -292,35 +313,27 @@ int sr_audit_delete_segments(struct sr_target *target, uint64_t prefix_id, uint6
     return status;
 }
 
-static uint64_t expired_until(const Strongroom__V1__AuditState *state)
+uint64_t sr_audit_expired_until(const Strongroom__BackupCatalog *catalog, const char *target)
 {
-    struct sr_audit_prune_record expiry;
-    struct sr_err err = {0};
-    return state->expiry_record.len > 0 &&
-                   sr_audit_prune_record_open(state->expiry_record, &expiry, &err) == SR_OK
-               ? expiry.base.number
-               : 0;
-}
-
-uint64_t sr_audit_expired_until(struct sr_store *store)
-{
-    if (sr_store_audit_epoch(store) == 0) {
-        return 0;
+    uint64_t until = 0;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        const Strongroom__BackupChain *chain = catalog->chain[i];
+        if (strcmp(chain->target, target) == 0 && chain->audit_expired > until) {
+            until = chain->audit_expired;
+        }
     }
-    Strongroom__V1__AuditState *state = sr_store_audit(store);
-    uint64_t until = expired_until(state);
-    sr_audit_state_free(state);
     return until;
 }
 
-/* Delete one batch of this cluster's segments that end at or before the entry @until. */
+/* Delete one batch of this cluster's expired segments. */
 static void delete_expired(struct sr_audit_mover *mover, unsigned index,
-                           const Strongroom__BackupCatalog *catalog, uint64_t until)
+                           const Strongroom__BackupCatalog *catalog)
 {
     const char *target = mover->context->config->targets[index].name;
     struct sr_mover_target *at = &mover->targets[index];
     struct sr_err err = {0};
     bool is_done = false;
+    uint64_t until = sr_audit_expired_until(catalog, target);
     /* The first backup determines which prefix belongs to this cluster (prefix.h). */
     if (until <= at->deleted_until || sr_clock_monotonic_ns() < at->delete_ns ||
         sr_backup_newest(catalog, target, false) == NULL) {
@@ -344,17 +357,20 @@ void sr_audit_mover_step(struct sr_audit_mover *mover)
     Strongroom__BackupCatalog *catalog = NULL;
     struct sr_err err = {0};
     if (sr_store_audit_epoch(context->store) == 0 ||
-        context->env.rank(context->env.arg) == SR_RANK_NONE ||
         sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
         return;
     }
     Strongroom__V1__AuditState *state = sr_store_audit(context->store);
-    if (state->policy->enabled) {
+    bool is_active = context->env.rank(context->env.arg) != SR_RANK_NONE;
+    if (is_active && state->policy->enabled) {
         move_if_due(mover, catalog);
     }
-    uint64_t until = expired_until(state);
     for (unsigned i = 0; i < context->config->targets_count; i++) {
-        delete_expired(mover, i, catalog, until);
+        if (is_active) {
+            delete_expired(mover, i, catalog);
+        }
+        sr_segment_check_step(&mover->targets[i].check, context, catalog,
+                              context->config->targets[i].name, mover->targets[i].target);
     }
     sr_audit_state_free(state);
     strongroom__backup_catalog__free_unpacked(catalog, NULL);

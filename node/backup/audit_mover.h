@@ -12,6 +12,7 @@
 #define SR_NODE_BACKUP_AUDIT_MOVER_H
 
 #include "node/backup/context.h"
+#include "node/backup/segment_check.h"
 #include "proto/limits.h"
 #include "storage/backup/audit_segment.h"
 
@@ -20,6 +21,7 @@ struct sr_audit_mover {
     struct sr_mover_target {
         struct sr_target *target;
         bool probed;
+        struct sr_segment_check check;
         struct sr_audit_segment uploaded; /* the last one that this member stored there */
         uint64_t deleted_until;           /* all segments up to this entry are deleted */
         uint64_t delete_ns;               /* the earliest time for the next attempt to delete */
@@ -33,13 +35,15 @@ struct sr_audit_mover {
  */
 int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_context *context,
                         struct sr_err *err);
-/* Move one segment if that is due, and delete expired ones. A failure is logged and retried. */
+/* Move one segment if that is due, delete expired ones, and check the others. A failure is logged
+ * and retried. */
 void sr_audit_mover_step(struct sr_audit_mover *mover);
 void sr_audit_mover_cancel(struct sr_audit_mover *mover); /* thread-safe */
 void sr_audit_mover_close(struct sr_audit_mover *mover);  /* idempotent */
 
-/* Returns the last audit entry that has expired; 0: none has. */
-uint64_t sr_audit_expired_until(struct sr_store *store);
+/* Returns the last audit entry that has expired according to the manifests at @target; 0: none has.
+ * Later segments must stay, or `backup verify` would report them as lost. */
+uint64_t sr_audit_expired_until(const Strongroom__BackupCatalog *catalog, const char *target);
 /* Deletes one batch of the segments under @prefix_id that end at or before the entry @until.
  * @ret_done: none is left. Fails with the target's error. */
 int sr_audit_delete_segments(struct sr_target *target, uint64_t prefix_id, uint64_t until,

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "storage/backup/signers.h"
+#include "storage/state/audit/audit.h"
 #include "storage/state/backup/related.h"
 
 #define DAY_MS UINT64_C(86400000)
@@ -263,6 +264,10 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
     manifest->target = backup->config->name;
     manifest->region = unconst(sr_target_region(backup->target));
     fill_times(backup, manifest);
+    struct sr_audit_span moved = sr_store_audit_moved(context->store);
+    manifest->audit_expired = backup->audit_expired = moved.base.number;
+    manifest->audit_moved = moved.head.number;
+    manifest->audit_moved_hash = sr_get_u64(moved.head.hash);
     if (backup->kind == SR_ARCHIVE_FULL) {
         fill_kept(backup, has_previous ? chain->last_sequence : 0, links, pointers, manifest);
     } else {

@@ -36,8 +36,9 @@ struct sr_backup {
     uint64_t finished_ms;
     uint64_t newest_change_ms;
     uint64_t locked_until_ms;
-    bool is_uploaded;     /* the archive is at the target */
-    bool is_target_error; /* the target failed, not this node */
+    uint64_t audit_expired; /* as in the manifest */
+    bool is_uploaded;       /* the archive is at the target */
+    bool is_target_error;   /* the target failed, not this node */
 };
 
 /* Creates the backup. The result fields must be zeroed. On failure, uploaded objects are deleted if

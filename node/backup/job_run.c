@@ -108,6 +108,7 @@ static int job_complete(const struct sr_backup_job *job, struct sr_backup *backu
     done.state_hash = bytes_of(backup->info.keyed_state, sizeof(backup->info.keyed_state));
     done.keep_claim = keep_claim;
     done.audit_until = backup->info.audit.head.number;
+    done.audit_expired = backup->audit_expired;
     done.since_revision = backup->info.header.since;
     memcpy(keys, job->context->recovery_keys_id, sizeof(keys));
     done.keys = bytes_of(keys, sizeof(keys));

@@ -72,6 +72,13 @@ struct sr_backup_job_metrics {
     atomic_ullong progress_bytes;    /* of the backup that is running */
 };
 
+/* The result of this node's last check of the audit segments at a target. */
+struct sr_segment_metrics {
+    struct sr_gauge checked_ms; /* when a check last completed, since 1970; 0: none has */
+    struct sr_gauge missing;    /* moved entries that it found in no intact segment */
+    struct sr_gauge failed;     /* 1: a later check could not read the target */
+};
+
 struct sr_restore_test_metrics {
     struct sr_counter passed;   /* by this node */
     struct sr_counter imported; /* results that came from other machines */

@@ -349,6 +349,7 @@ void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
             .region = job->config->region == NULL ? "" : job->config->region,
             .full = &job->metrics,
             .incremental = &scheduler->jobs[i + 1].metrics,
+            .segments = &scheduler->mover.targets[i / 2].check.metrics,
         };
     }
     ret->next_ms = sr_schedule_next(&context->schedule, sr_clock_wall_ms());

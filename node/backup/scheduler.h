@@ -49,6 +49,7 @@ struct sr_backup_scheduler_view {
         const char *region; /* "": not configured */
         const struct sr_backup_job_metrics *full;
         const struct sr_backup_job_metrics *incremental;
+        const struct sr_segment_metrics *segments;
         const struct sr_restore_test_metrics *tests; /* NULL: this node runs no restore tests */
     } targets[SR_BACKUP_TARGETS_MAX];
     uint64_t next_ms; /* when the next full backup is scheduled */

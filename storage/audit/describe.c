@@ -54,8 +54,8 @@ void sr_audit_detail(struct sr_audit_description *description, const char *name,
     sr_buf_append(out, value, strlen(value));
 }
 
-/* Quotes @text and doubles embedded quotes, so that it cannot forge additional fields. */
-static void add_text(struct sr_audit_description *description, const char *name, const char *text)
+void sr_audit_detail_text(struct sr_audit_description *description, const char *name,
+                          const char *text)
 {
     char quoted[2 * TEXT_BYTES_MAX + 1];
     size_t size = 0;
@@ -101,7 +101,7 @@ static void add_value(struct sr_audit_description *description,
     } else if (field->type == PROTOBUF_C_TYPE_STRING) {
         const char *text = ((const char *const *)values)[i];
         if (text[0] != 0 || field->label == PROTOBUF_C_LABEL_REPEATED) {
-            add_text(description, name, text);
+            sr_audit_detail_text(description, name, text);
         }
     } else if (field->type == PROTOBUF_C_TYPE_BYTES) {
         ProtobufCBinaryData bytes = ((const ProtobufCBinaryData *)values)[i];

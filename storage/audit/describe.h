@@ -39,4 +39,9 @@ void sr_audit_detail(struct sr_audit_description *description, const char *name,
 /* "ok", or the name of @error: "PERMISSION_DENIED". */
 const char *sr_audit_outcome(enum sr_api_error error);
 
+/* Adds @text in quotes and doubles embedded quotes, so that it cannot forge additional fields. Adds
+ * nothing if @name suggests a secret. */
+void sr_audit_detail_text(struct sr_audit_description *description, const char *name,
+                          const char *text);
+
 #endif

@@ -112,12 +112,27 @@ static int check_ends(const struct sr_audit_check *check, const struct sr_audit_
     return SR_OK;
 }
 
+/* The hash before a block that follows a gap is unknown, so the chain starts again after it. */
+static int advance(const struct sr_audit_check *check, struct sr_audit_copy *copy,
+                   const struct sr_audit_block *block, struct sr_err *err)
+{
+    if (!copy->has_gaps || block->first <= copy->at.number + 1) {
+        return sr_audit_link_advance(&copy->at, block, err);
+    }
+    while (copy->anchor < check->anchor_count &&
+           check->anchors[copy->anchor].link.number < block->first) {
+        copy->anchor++;
+    }
+    copy->at = block->end;
+    return SR_OK;
+}
+
 static int step(const struct sr_audit_check *check, struct sr_audit_copy *copy, struct sr_err *err)
 {
     struct sr_audit_block block;
     int status = check_anchors(check, copy, err); /* those at its base */
     status = status == SR_OK ? copy->next(copy, &block, err) : status;
-    status = status == SR_OK ? sr_audit_link_advance(&copy->at, &block, err) : status;
+    status = status == SR_OK ? advance(check, copy, &block, err) : status;
     status = status == SR_OK ? check_other_copies(check, copy, block.first, err) : status;
     status = status == SR_OK ? check_checkpoint(copy, err) : status;
     status = status == SR_OK ? check_anchors(check, copy, err) : status;

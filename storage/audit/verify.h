@@ -13,7 +13,8 @@ struct sr_audit_copy {
     struct sr_audit_checkpoint checkpoint; /* opened */
     /* Gets the block after @at, valid until the next call. SR_CORRUPT includes the position. */
     int (*next)(struct sr_audit_copy *copy, struct sr_audit_block *ret, struct sr_err *err);
-    bool is_current;         /* it was fetched after the anchors, and must reach them all */
+    bool is_current; /* it was fetched after the anchors, and must reach them all */
+    bool has_gaps;   /* set by `next`: it may skip entries, and the caller then reports a failure */
     struct sr_audit_link at; /* verified up to here */
     size_t link;             /* index of the next checkpoint link */
     size_t anchor;           /* index of the next anchor */

@@ -18,15 +18,15 @@ void sr_audit_segment_name(const struct sr_audit_segment *segment, char out[SR_T
 {
     (void)snprintf(out, SR_TARGET_NAME_MAX,
                    SR_AUDIT_SEGMENT_PREFIX "%016" PRIx64 "/%016" PRIx64 "-%016" PRIx64
-                                           "-%016" PRIx64 "-%016" PRIx64 ".srl",
+                                           "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 ".srl",
                    segment->prefix_id, segment->last, segment->last_hash, segment->after,
-                   segment->after_hash);
+                   segment->after_hash, segment->size);
 }
 
 bool sr_audit_segment_parse(const char *name, struct sr_audit_segment *ret)
 {
-    uint64_t *fields[] = {&ret->prefix_id, &ret->last, &ret->last_hash, &ret->after,
-                          &ret->after_hash};
+    uint64_t *fields[] = {&ret->prefix_id, &ret->last,       &ret->last_hash,
+                          &ret->after,     &ret->after_hash, &ret->size};
     const char *at = name + strnlen(name, strlen(SR_AUDIT_SEGMENT_PREFIX));
     char expected[SR_TARGET_NAME_MAX];
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
@@ -38,6 +38,18 @@ bool sr_audit_segment_parse(const char *name, struct sr_audit_segment *ret)
     return strcmp(name, expected) == 0 && ret->after < ret->last;
 }
 
+static int report_gap(struct sr_audit_segment_reader *reader, uint64_t after, uint64_t last,
+                      int status, const char *cause)
+{
+    reader->missing += last - after;
+    (void)sr_err_set(&reader->gap, status, "audit entries %" PRIu64 " to %" PRIu64 ": %s",
+                     after + 1, last, cause);
+    if (reader->on_gap != NULL) {
+        reader->on_gap(reader->arg, reader->gap.text);
+    }
+    return status;
+}
+
 /* ---- Finding ---- */
 
 static int add_listed(void *arg, const struct sr_target_object *object, struct sr_err *err)
@@ -47,7 +59,7 @@ static int add_listed(void *arg, const struct sr_target_object *object, struct s
     if (listed->size == LISTED_MAX * sizeof(segment)) {
         return sr_err_set(err, SR_LIMIT, "more than %zu segments of audit logs", LISTED_MAX);
     }
-    if (sr_audit_segment_parse(object->name, &segment)) {
+    if (sr_audit_segment_parse(object->name, &segment) && object->size == segment.size) {
         sr_buf_append(listed, &segment, sizeof(segment));
     }
     return SR_OK;
@@ -60,92 +72,104 @@ static int newest_first(const void *a, const void *b)
     return (left < right) - (left > right);
 }
 
+/* Keeps the listed segments that are on the chain. No hash leads across a gap, so the chain resumes
+ * with the next segment of the same cluster. */
+static void follow_chain(struct sr_audit_segment_reader *reader, uint64_t after,
+                         const struct sr_audit_link *until)
+{
+    static const char cause[] = "deleted: their segment is missing, or has the wrong size";
+    struct sr_audit_segment *list = (void *)reader->queue.data;
+    size_t count = reader->queue.size / sizeof(*list);
+    size_t kept = 0;
+    struct sr_audit_segment next = {.prefix_id = reader->prefix_id,
+                                    .after = until->number,
+                                    .after_hash = sr_get_u64(until->hash)};
+    if (count > 0) {
+        qsort(list, count, sizeof(*list), newest_first);
+    }
+    for (size_t i = 0; i < count && list[i].last > after; i++) {
+        bool resumes = list[i].last < next.after && list[i].prefix_id == next.prefix_id;
+        if (resumes) {
+            (void)report_gap(reader, list[i].last, next.after, SR_CORRUPT, cause);
+        }
+        if (resumes || (list[i].last == next.after && list[i].last_hash == next.after_hash)) {
+            next = list[kept++] = list[i];
+        }
+    }
+    if (next.after > after) {
+        (void)report_gap(reader, after, next.after, SR_CORRUPT, cause);
+    }
+    reader->queue.size = kept * sizeof(*list);
+}
+
 int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t after,
                            const struct sr_audit_link *until, struct sr_err *err)
 {
-    struct sr_buf *queue = &reader->queue;
-    sr_buf_clear(queue);
-    for (size_t i = 0; i < reader->target_count; i++) {
-        int status =
-            sr_target_list(reader->targets[i], SR_AUDIT_SEGMENT_PREFIX, add_listed, queue, err);
+    sr_buf_clear(&reader->queue);
+    for (size_t i = 0; after < until->number && i < reader->target_count; i++) {
+        int status = sr_target_list(reader->targets[i], SR_AUDIT_SEGMENT_PREFIX, add_listed,
+                                    &reader->queue, err);
         if (status != SR_OK) {
             return status;
         }
     }
-    struct sr_audit_segment *list = (void *)queue->data;
-    size_t count = queue->size / sizeof(*list);
-    size_t kept = 0;
-    uint64_t number = until->number;
-    uint64_t hash = sr_get_u64(until->hash);
-    if (count > 0) {
-        qsort(list, count, sizeof(*list), newest_first);
-    }
-    for (size_t i = 0; i < count && number > after; i++) {
-        if (list[i].last == number && list[i].last_hash == hash) {
-            number = list[i].after;
-            hash = list[i].after_hash;
-            list[kept++] = list[i];
-        }
-    }
-    queue->size = kept * sizeof(*list);
+    follow_chain(reader, after, until);
     reader->rest = (struct sr_reader){0};
     reader->until = until->number;
-    return number <= after ? SR_OK
-                           : sr_audit_corrupt(err, number,
-                                              "deleted: it was moved, and no --from target has it");
+    return SR_OK;
 }
 
 /* ---- Reading ---- */
 
-/* Try each key, and each target until one has an intact copy. */
-static int download(struct sr_audit_segment_reader *reader, const struct sr_audit_segment *segment,
-                    struct sr_err *err)
+/* Tries each key, and each target until one has an intact copy. */
+int sr_audit_segment_download(struct sr_audit_segment_reader *reader,
+                              const struct sr_audit_segment *segment, struct sr_err *err)
 {
     char name[SR_TARGET_NAME_MAX];
     sr_audit_segment_name(segment, name);
-    int status = sr_err_set(err, SR_NOT_FOUND, "%s no longer exists", name);
+    int status = sr_err_set(err, SR_CORRUPT, "deleted: %s no longer exists", name);
     for (size_t i = 0; status != SR_OK && i < reader->target_count; i++) {
         struct sr_err why = {0};
         int got = SR_KEY;
-        for (size_t k = 0; got == SR_KEY && k < reader->key_count; k++) {
+        for (size_t k = 0; got == SR_KEY && (k == 0 || k < reader->key_count); k++) {
             struct sr_archive_keyring keyring = {.recovery_private = reader->keys[k]};
-            got = sr_object_get(reader->targets[i], name, SR_OBJECT_ANY_SIGNER, &keyring,
-                                &reader->plain, &why);
+            got = sr_object_get(reader->targets[i], name, SR_OBJECT_ANY_SIGNER,
+                                reader->key_count > 0 ? &keyring : NULL, &reader->plain, &why);
         }
         if (got != SR_NOT_FOUND) {
             status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", why.text);
         }
     }
     reader->rest = sr_reader_of(reader->plain.data, reader->plain.size);
-    return status;
+    return status == SR_CORRUPT || status == SR_KEY
+               ? report_gap(reader, segment->after, segment->last, status, err->text)
+               : status;
 }
 
 int sr_audit_segments_next(struct sr_audit_segment_reader *reader, uint64_t after,
                            struct sr_audit_block *ret, struct sr_err *err)
 {
     struct sr_buf *queue = &reader->queue;
-    if (sr_reader_left(&reader->rest) == 0 && queue->size > 0) {
+    for (;;) {
+        /* The first segment may start before @after. */
+        while (sr_reader_left(&reader->rest) > 0 && sr_audit_block_read(&reader->rest, ret)) {
+            if (ret->end.number > after) {
+                return SR_OK;
+            }
+        }
+        if (queue->size == 0) {
+            return sr_err_set(err, SR_NOT_FOUND, "no segment is left");
+        }
         queue->size -= sizeof(struct sr_audit_segment);
-        int status = download(reader, (void *)(queue->data + queue->size), err);
-        if (status != SR_OK) {
+        int status = sr_audit_segment_download(reader, (void *)(queue->data + queue->size), err);
+        if (status != SR_OK && status != SR_CORRUPT && status != SR_KEY) {
             return status;
         }
     }
-    /* The first segment may start before @after. */
-    while (sr_audit_block_read(&reader->rest, ret)) {
-        if (ret->end.number > after) {
-            return SR_OK;
-        }
-    }
-    return sr_audit_corrupt(err, after + 1, "truncated: its segment ends before it");
 }
 
 void sr_audit_segments_close(struct sr_audit_segment_reader *reader)
 {
-    for (size_t i = 0; i < SR_AUDIT_SOURCES_MAX; i++) {
-        sr_target_close(reader->targets[i]);
-        sr_recovery_private_free(reader->keys[i]);
-    }
     sr_buf_close(&reader->queue);
     sr_buf_wipe(&reader->plain);
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Reads audit segments: consecutive blocks of the audit log that were moved to a backup target
- * (decision 0093, docs/formats/audit.md). A segment's name identifies its chain and its range of
- * entries:
+ * (decision 0093, docs/formats/audit.md). A segment's name identifies its chain, its range of
+ * entries, and its size:
  *
- *   audit/CLUSTER/LAST-HASH-AFTER-HASH.srl      hexadecimal
+ *   audit/CLUSTER/LAST-HASH-AFTER-HASH-SIZE.srl      hexadecimal
  *
  * These functions block. Use a reader on one thread at a time.
  */
@@ -26,32 +26,44 @@ struct sr_audit_segment {
     uint64_t last_hash;
     uint64_t after;
     uint64_t after_hash;
+    uint64_t size; /* of the object, in bytes */
 };
 
 void sr_audit_segment_name(const struct sr_audit_segment *segment, char out[SR_TARGET_NAME_MAX]);
 /* False: @name is not that of a segment. */
 bool sr_audit_segment_parse(const char *name, struct sr_audit_segment *ret);
 
-/* Reads audit segments from backup targets. Initialize to zero. The caller adds targets and keys,
- * and the reader owns them. */
+/* Reads audit segments from backup targets. Initialize to zero. The caller sets the fields up to
+ * @arg, and keeps owning the targets and keys. A gap is a range of entries that cannot be read. */
 struct sr_audit_segment_reader {
     struct sr_target *targets[SR_AUDIT_SOURCES_MAX];
     size_t target_count;
     struct sr_recovery_private *keys[SR_AUDIT_SOURCES_MAX];
-    size_t key_count;
+    size_t key_count;   /* 0: signatures are verified, and nothing is decrypted */
+    uint64_t prefix_id; /* of the cluster's own segments */
+    void (*on_gap)(void *arg, const char *text); /* optional */
+    void *arg;
+
+    uint64_t missing;      /* the number of entries in all gaps so far */
+    struct sr_err gap;     /* describes the last one, as SR_CORRUPT or SR_KEY */
     uint64_t until;        /* the last entry that it is prepared to read */
     struct sr_buf queue;   /* struct sr_audit_segment: those to read, the newest first */
     struct sr_buf plain;   /* the current segment, */
     struct sr_reader rest; /* and what is left of it */
 };
 
-/* Find the segments with the entries after @after, up to the link @until. SR_CORRUPT: one is
- * missing. Any other status comes from a target. */
+/* Find the segments with the entries after @after, up to the link @until, and report the gaps
+ * between them. Fails with the status of a target. */
 int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t after,
                            const struct sr_audit_link *until, struct sr_err *err);
-/* Gets the block after the entry @after, which is below reader->until. It is valid until the next
+/* Downloads and verifies @segment. SR_CORRUPT, SR_KEY: it is reported as a gap. Any other status
+ * comes from a target. */
+int sr_audit_segment_download(struct sr_audit_segment_reader *reader,
+                              const struct sr_audit_segment *segment, struct sr_err *err);
+/* Gets the first readable block after the entry @after, skipping gaps. It is valid until the next
  * call. The caller must follow the chain up to a trusted link: that authenticates the blocks,
- * including those that a previous cluster signed. SR_CORRUPT, SR_KEY, or the status of a target. */
+ * including those that a previous cluster signed. SR_NOT_FOUND: none is left. Any other status
+ * comes from a target. */
 int sr_audit_segments_next(struct sr_audit_segment_reader *reader, uint64_t after,
                            struct sr_audit_block *ret, struct sr_err *err);
 void sr_audit_segments_close(struct sr_audit_segment_reader *reader); /* wipes */

@@ -218,7 +218,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
         if (status == SR_OK && outcome->error == SR_API_REQUEST_ID_REUSED) {
             outcome->revision = store->apply.revision; /* audited as any rejected command */
         } else if (status == SR_OK) {
-            sr_audit_duplicate(store, outcome);
+            sr_audit_duplicate(store, command, outcome);
             status = sr_subject_result_decrypt(store, outcome, err);
         }
         if (status != SR_NOT_FOUND) {

@@ -125,7 +125,7 @@ def test_a_person_is_found_by_number_until_erased(people, env):
     assert http_request(f"{people}/flo", "DELETE")[0] == 202
     assert http_request(search, "POST", b"943")[1]["people"] == []
     assert http_request(f"{people}/flo/letters/scan-1")[0] == 404
-    found = run(STRONGROOM, "audit", "search", "--prefix", "care/flo/", "-o", "json", env=env).stdout
+    found = run(STRONGROOM, "audit", "search", "--prefix", "care/flo/", "--writes", "-o", "json", env=env).stdout
     assert {json.loads(line)["on_behalf_of"] for line in found.splitlines()} == {"bo"}
 
 

@@ -12,6 +12,7 @@ import time
 
 import pytest
 
+from harness.audit import cluster as audited
 from harness.cluster import ROOT, wait_for
 from harness.runbook import blocks, blocks_of
 from systems.machines import Site, sh
@@ -221,7 +222,9 @@ def test_audit(site):
     wait_for(lambda: "ward/1" in enter("strongroom put ward/1 x >put; strongroom audit search --prefix ward/ || :", node),
              "the audit to begin")
     signer = re.search(r"SHA256:\w+", enter("strongroom backup create; strongroom backup status", node))[0]
-    follow("audit", node, PREFIX="ward/", MANIFESTS=TARGET, EXPORT="export", FINGERPRINT=signer)
+    audited_at = audited.now()
+    follow("audit", node, SINCE=audited_at, UNTIL=audited_at,
+           PREFIX="ward/", MANIFESTS=TARGET, EXPORT="export", FINGERPRINT=signer)
 
 
 def test_erasure(site):

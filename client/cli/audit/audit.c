@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/rfc3339.h"
-#include "client/cli/audit/audit_log.h"
+#include "client/cli/audit/coverage.h"
 #include "client/cli/backup/source.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
@@ -26,6 +26,8 @@ struct audit {
     bool with_nodes;
     struct source source; /* settings of the targets with moved entries */
     struct audit_log log;
+    uint64_t matches;
+    uint64_t earlier_watchers; /* matches from before --since */
     struct sr_err err;
 };
 
@@ -175,7 +177,7 @@ static int check_signers(struct audit *audit)
 
 /* ---- Moved entries ---- */
 
-/* Includes the entries at the --from targets, or warns that they are omitted. */
+/* Includes the entries at the --from targets, or warns that @action, if any, omits them. */
 static int cover_moved(struct audit *audit, const char *action)
 {
     struct audit_log *log = &audit->log;
@@ -191,7 +193,7 @@ static int cover_moved(struct audit *audit, const char *action)
     if (log->moved.target_count > 0) {
         return audit_log_add_moved(log, &audit->err);
     }
-    if (sr_audit_checkpoint_omits_moved(&last->checkpoint)) {
+    if (action != NULL && sr_audit_checkpoint_omits_moved(&last->checkpoint)) {
         output_warning("entries %" PRIu64 " to %" PRIu64
                        " were moved to the backup targets and are NOT included: run "
                        "`strongroom audit %s --from URL --recovery-key FILE` to include them",
@@ -241,6 +243,9 @@ static int search_after(struct audit *audit, const struct audit_follow *options)
     int status = audit_log_add_node(&audit->log, audit->remote, &audit->err);
     status = status == SR_OK ? check_signers(audit) : status;
     if (status == SR_OK) {
+        struct audit_coverage coverage = {.query = &audit->query};
+        audit_coverage_add_policy(&coverage, audit->log.copies[0]->checkpoint.message->policy);
+        (void)audit_coverage_warn(&coverage, false);
         status =
             audit_follow(audit->remote, &audit->log.copies[0]->checkpoint, options, &audit->err);
     }
@@ -254,6 +259,51 @@ static int search_after(struct audit *audit, const struct audit_follow *options)
     return status == SR_OK ? EXIT_DONE : audit_fail(audit);
 }
 
+static void print_match(void *arg, const struct sr_audit_entry *entry)
+{
+    struct audit *audit = arg;
+    audit->matches++;
+    audit->earlier_watchers += entry->time_ms < audit->query.since_ms;
+    audit_entry_print(NULL, entry);
+}
+
+static void warn_of_gap(void *arg, const char *text)
+{
+    (void)arg;
+    output_warning("skipped %s", text);
+}
+
+/* Explains what the printed entries do not prove, and returns the exit code. */
+static int finish_search(struct audit *audit, const struct audit_coverage *coverage)
+{
+    const struct audit_query *query = &audit->query;
+    const struct sr_audit_segment_reader *moved = &audit->log.moved;
+    bool is_complete = audit_coverage_warn(coverage, audit->matches == 0);
+    if (audit->earlier_watchers > 0) {
+        output_warning(
+            "%" PRIu64
+            " watchers from before --since are listed, because they may still have been open",
+            audit->earlier_watchers);
+    }
+    if (!query->reads && !query->writes && audit_operations_include_reads(query->operation)) {
+        output_warning("other operations read records too: --reads selects all of them");
+    }
+    if (moved->missing > 0) {
+        (void)sr_err_set(&audit->err, moved->gap.status,
+                         "%" PRIu64 " moved entries could not be read, and the hash chain does not "
+                         "authenticate those before them",
+                         moved->missing);
+        return audit_fail(audit);
+    }
+    return is_complete
+               ? EXIT_DONE
+               : output_failure(
+                     audit->command, EXIT_UNKNOWN,
+                     "see the warnings; --since, --until, --prefix, and --writes narrow the search",
+                     "the result may be incomplete: the audit log does not cover all of this "
+                     "search");
+}
+
 static int audit_search(struct audit *audit)
 {
     struct audit_follow options = {.query = &audit->query,
@@ -263,15 +313,19 @@ static int audit_search(struct audit *audit)
     if (options.waits || options.cursor_path != NULL || options.after > 0) {
         return search_after(audit, &options);
     }
+    struct audit_coverage coverage = {.query = &audit->query};
+    audit->log.skips_gaps = true;
+    audit->log.moved.on_gap = warn_of_gap;
     int status = audit->file_count > 0
                      ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
                      : audit_log_add_node(&audit->log, audit->remote, &audit->err);
-    status = status == SR_OK ? cover_moved(audit, "search") : status;
+    status = status == SR_OK ? cover_moved(audit, NULL) : status;
     status = status == SR_OK ? check_signers(audit) : status;
     if (status == SR_OK) {
-        status = audit_log_search(&audit->log, &audit->query, audit_entry_print, NULL, &audit->err);
+        status = audit_log_search(&audit->log, &audit->query, &coverage, print_match, audit,
+                                  &audit->err);
     }
-    return status == SR_OK ? EXIT_DONE : audit_fail(audit);
+    return status == SR_OK ? finish_search(audit, &coverage) : audit_fail(audit);
 }
 
 static int write_block(void *arg, const struct sr_audit_block *block, struct sr_err *err)
@@ -310,6 +364,28 @@ static int audit_export(struct audit *audit)
     return EXIT_DONE;
 }
 
+/* Reports what is wrong outside the verified copies, and returns the exit code. */
+static int report_unverified(const struct audit *audit)
+{
+    const struct audit_log *log = &audit->log;
+    int code = EXIT_DONE;
+    for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
+        code = output_failure(
+            audit->command, EXIT_FAILED, "check that member's log, start it, and verify again",
+            "not verified: %s", json_string_value(json_array_get(log->unreachable, i)));
+    }
+    for (size_t i = 0; i < json_array_size(log->lost); i++) {
+        code = output_failure(audit->command, EXIT_FAILED,
+                              "copy audit/ from another target: see docs/operations/audit.md", "%s",
+                              json_string_value(json_array_get(log->lost, i)));
+    }
+    if (audit_log_unchecked(log) != NULL) {
+        code = output_failure(audit->command, EXIT_FAILED, "try again, or add --from",
+                              "the moved entries are not verified: %s", audit_log_unchecked(log));
+    }
+    return code;
+}
+
 static int audit_verify(struct audit *audit)
 {
     struct audit_log *log = &audit->log;
@@ -334,18 +410,14 @@ static int audit_verify(struct audit *audit)
     for (size_t i = 0; i < log->count; i++) {
         json_array_append_new(copies, print_copy(log->copies[i]));
     }
-    output_result(json_pack("{sb so sO*}", "intact", json_array_size(log->unreachable) == 0,
-                            "copies", copies, "not_verified", log->unreachable),
-                  "the audit log is intact in %s\n",
+    bool is_intact = json_array_size(log->unreachable) + json_array_size(log->lost) == 0 &&
+                     audit_log_unchecked(log) == NULL;
+    output_result(json_pack("{sb so sO*}", "intact", is_intact, "copies", copies, "not_verified",
+                            log->unreachable),
+                  "the %s is intact in %s\n", is_intact ? "audit log" : "hash chain",
                   log->count == 1 ? "this copy"
                                   : "these copies, and they agree where they overlap");
-    int code = EXIT_DONE;
-    for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
-        code = output_failure(
-            audit->command, EXIT_FAILED, "check that member's log, start it, and verify again",
-            "not verified: %s", json_string_value(json_array_get(log->unreachable, i)));
-    }
-    return code;
+    return report_unverified(audit);
 }
 
 /* ---- The command line ---- */
@@ -421,10 +493,14 @@ static const struct command_option search_options[] = {
     OPTION("--user NAME", "only entries of this user or certificate", .key = "--actor"),
     OPTION("--key KEY", "only entries whose key or range includes this key", .key = "--record"),
     OPTION("--prefix PREFIX", "only entries about keys with this prefix"),
-    OPTION("--since TIME", "only entries from this time on: 2026-01-31T12:00:00Z, or a UTC date"),
+    OPTION("--reads", "only reads, by any operation, including watchers that may still be open"),
+    OPTION("--writes", "only puts, deletions, and erasures, by any operation"),
+    OPTION(
+        "--since TIME",
+        "only entries from this time on: 2026-01-31T12:00:00Z, a UTC date, or an age such as 7d"),
     OPTION("--until TIME", "only entries up to this time"),
-    OPTION("--operation NAME",
-           "only this operation, such as put or auth.login, or group, such as auth"),
+    OPTION("--operation NAME", "only this operation, such as put or auth.login, or group, such as "
+                               "auth; separate several with commas"),
     OPTION("--on-behalf-of NAME", "only entries for this end user", .key = "--end-user"),
     OPTION("--purpose TEXT", "only entries with this purpose", .key = "--with-purpose"),
     OPTION("--correlation-id ID", "only entries with this correlation ID or W3C trace ID"),
@@ -462,8 +538,9 @@ const struct command audit_commands[] = {
           "from `audit export`, search and verify need no node. If the log is not intact, they "
           "report where, and exit with 1."),
     COMMAND("audit search", "[FILE]", run_audit, "print matching entries",
-            "Prints the matching entries of the cluster or of an export, oldest first.\n"
-            "    strongroom audit search --prefix person/4711/ --since 2026-01-01",
+            "Prints the matching entries of the cluster or of an export, oldest first. Exits with "
+            "5 if the log does not cover the search, as for a key whose reads are not audited.\n"
+            "    strongroom audit search --prefix person/4711/ --reads --since 7d",
             search_options, trust_options, moved_options, s3_options, REMOTE_OPTIONS),
     COMMAND("audit export", "FILE", run_audit, "write all entries to a file",
             "Writes all entries and their signed checkpoint to FILE, which contains unencrypted "

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fts.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/list.h"
@@ -24,6 +25,7 @@ struct node_copy {
     struct sr_remote remote;               /* calls only this node */
     struct sr_reader page;                 /* allocated in the remote's arena */
     struct sr_audit_segment_reader *moved; /* NULL: the copy does not include moved entries */
+    bool skips_gaps;
 };
 
 static void *call_node(struct sr_remote *remote, const char *method,
@@ -50,10 +52,9 @@ static const Strongroom__V1__AuditStatusResponse *fetch_status(struct sr_remote 
 
 /* Finds the entries that were moved after the node returned its checkpoint. SR_AGAIN: there are
  * none. */
-static int find_newly_moved(struct node_copy *node, struct sr_err *err)
+static int find_newly_moved(struct node_copy *node, uint64_t at, struct sr_err *err)
 {
     const Strongroom__V1__AuditStatusResponse *response = fetch_status(&node->remote, err);
-    uint64_t at = node->copy.at.number;
     struct sr_audit_checkpoint now = {0};
     int status = response == NULL
                      ? err->status
@@ -69,12 +70,12 @@ static int find_newly_moved(struct node_copy *node, struct sr_err *err)
     return status;
 }
 
-static int next_in_database(struct node_copy *node, struct sr_audit_block *ret, struct sr_err *err)
+static int next_in_database(struct node_copy *node, uint64_t after, struct sr_audit_block *ret,
+                            struct sr_err *err)
 {
-    const struct sr_audit_copy *copy = &node->copy;
     if (sr_reader_left(&node->page) == 0) {
         Strongroom__V1__AuditReadRequest request = STRONGROOM__V1__AUDIT_READ_REQUEST__INIT;
-        request.after = copy->at.number;
+        request.after = after;
         sr_arena_reset(&node->remote.arena);
         const Strongroom__V1__AuditReadResponse *response =
             call_node(&node->remote, "/strongroom.v1.Audit/Read", &request.base,
@@ -86,24 +87,43 @@ static int next_in_database(struct node_copy *node, struct sr_audit_block *ret, 
     }
     return sr_audit_block_read(&node->page, ret)
                ? SR_OK
-               : sr_audit_corrupt(err, copy->at.number + 1,
-                                  "truncated: the node did not return it");
+               : sr_audit_corrupt(err, after + 1, "truncated: the node did not return it");
+}
+
+/* SR_NOT_FOUND: the remaining moved entries are in a gap, which is skipped. */
+static int next_in_segments(struct node_copy *node, uint64_t after, struct sr_audit_block *ret,
+                            struct sr_err *err)
+{
+    int status = sr_audit_segments_next(node->moved, after, ret, err);
+    node->copy.has_gaps = node->moved->missing > 0;
+    if (node->copy.has_gaps && !node->skips_gaps) {
+        *err = node->moved->gap;
+        return err->status;
+    }
+    return status == SR_NOT_FOUND && !node->copy.has_gaps
+               ? sr_audit_corrupt(err, after + 1, "truncated: its segment ends before it")
+               : status;
 }
 
 static int read_node_block(struct sr_audit_copy *copy, struct sr_audit_block *ret,
                            struct sr_err *err)
 {
     struct node_copy *node = sr_container(copy, struct node_copy, copy);
-    if (node->moved == NULL || copy->at.number >= node->moved->until) {
-        int status = next_in_database(node, ret, err);
-        if (status != SR_AGAIN || node->moved == NULL) {
+    for (uint64_t after = copy->at.number;; after = node->moved->until) {
+        if (node->moved == NULL || after >= node->moved->until) {
+            int status = next_in_database(node, after, ret, err);
+            if (status != SR_AGAIN || node->moved == NULL) {
+                return status;
+            }
+            if (find_newly_moved(node, after, err) != SR_OK) {
+                return err->status;
+            }
+        }
+        int status = next_in_segments(node, after, ret, err);
+        if (status != SR_NOT_FOUND) {
             return status;
         }
-        if (find_newly_moved(node, err) != SR_OK) {
-            return err->status;
-        }
     }
-    return sr_audit_segments_next(node->moved, copy->at.number, ret, err);
 }
 
 int audit_log_add_moved(struct audit_log *log, struct sr_err *err)
@@ -111,6 +131,8 @@ int audit_log_add_moved(struct audit_log *log, struct sr_err *err)
     struct sr_audit_copy *copy = log->copies[log->count - 1];
     struct sr_audit_link until = copy->checkpoint.prune_record.base;
     sr_container(copy, struct node_copy, copy)->moved = &log->moved;
+    sr_container(copy, struct node_copy, copy)->skips_gaps = log->skips_gaps;
+    log->moved.prefix_id = copy->checkpoint.message->cluster_id;
     copy->checkpoint.prune_record = copy->checkpoint.expiry;
     return sr_audit_segments_find(&log->moved, copy->checkpoint.prune_record.base.number, &until,
                                   err);
@@ -132,6 +154,40 @@ static int fail_too_many_copies(struct sr_err *err)
     return sr_err_set(err, SR_LIMIT, "more than %d copies", AUDIT_COPIES_MAX);
 }
 
+static void add_checks(struct audit_log *log, const char *node,
+                       const Strongroom__V1__AuditStatusResponse *response)
+{
+    uint64_t oldest_ms = 0;
+    for (size_t i = 0; i < response->n_targets; i++) {
+        const Strongroom__V1__AuditTargetCheck *check = response->targets[i];
+        if (check->missing > 0) {
+            json_array_append_new(
+                log->lost,
+                json_sprintf("%" PRIu64
+                             " moved entries are missing or corrupt at target %s, according to %s",
+                             check->missing, check->target, node));
+        }
+        if (check->failed) {
+            json_array_append_new(log->unchecked, json_sprintf("%s cannot read them at target %s",
+                                                               node, check->target));
+        }
+        oldest_ms = i == 0 || check->checked_ms < oldest_ms ? check->checked_ms : oldest_ms;
+    }
+    log->checked_ms = oldest_ms > log->checked_ms ? oldest_ms : log->checked_ms;
+}
+
+const char *audit_log_unchecked(const struct audit_log *log)
+{
+    const struct sr_audit_copy *last = log->copies[log->count - 1];
+    if (!last->is_current || !sr_audit_checkpoint_omits_moved(&last->checkpoint)) {
+        return NULL;
+    }
+    if (json_array_size(log->unchecked) > 0) {
+        return json_string_value(json_array_get(log->unchecked, 0));
+    }
+    return log->checked_ms == 0 ? "no member has checked them at a backup target" : NULL;
+}
+
 int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
 {
     const Strongroom__V1__AuditStatusResponse *response = fetch_status(remote, err);
@@ -141,6 +197,8 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
     if (log->policy == NULL) {
         log->policy = policy_json(response->policy);
         log->configured = policy_json(response->configured);
+        log->lost = json_array();
+        log->unchecked = json_array();
         sr_buf_append(&log->checkpoint, response->checkpoint.data, response->checkpoint.len);
     }
     if (response->checkpoint.len == 0) {
@@ -152,6 +210,7 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
     node->copy.name = node->remote.endpoints[0];
     node->copy.next = read_node_block;
     node->copy.is_current = true;
+    add_checks(log, node->copy.name, response);
     log->copies[log->count++] = &node->copy;
     return sr_audit_checkpoint_open(
         (struct sr_bytes){response->checkpoint.data, response->checkpoint.len},
@@ -284,6 +343,10 @@ void audit_log_close(struct audit_log *log)
         }
         sr_free(copy);
     }
+    for (size_t i = 0; i < SR_AUDIT_SOURCES_MAX; i++) {
+        sr_target_close(log->moved.targets[i]);
+        sr_recovery_private_free(log->moved.keys[i]);
+    }
     sr_audit_segments_close(&log->moved);
     sr_buf_close(&log->anchors);
     sr_buf_close(&log->signers);
@@ -291,4 +354,6 @@ void audit_log_close(struct audit_log *log)
     json_decref(log->policy);
     json_decref(log->configured);
     json_decref(log->unreachable);
+    json_decref(log->lost);
+    json_decref(log->unchecked);
 }

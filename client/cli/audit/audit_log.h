@@ -22,11 +22,17 @@ struct audit_log {
     struct sr_buf signers;  /* the public keys that signed the manifests */
     uint64_t newest_anchor; /* the newest manifest's anchor, and its signer */
     char newest_signer[SR_FINGERPRINT_CHARS + 1];
-    struct sr_audit_segment_reader moved; /* for audit_log_add_moved */
-    struct sr_buf checkpoint;             /* of the first node, as it was signed */
-    json_t *policy;      /* of the first node: enabled, read_prefixes, retention_ms */
-    json_t *configured;  /* the policy in that node's configuration */
-    json_t *unreachable; /* an error for each member without a copy */
+    struct sr_audit_segment_reader
+        moved;                /* for audit_log_add_moved; the log owns its targets and keys */
+    bool skips_gaps;          /* in the moved entries; the caller must then check moved.missing */
+    struct sr_buf checkpoint; /* of the first node, as it was signed */
+    json_t *policy;           /* of the first node: enabled, read_prefixes, retention_ms */
+    json_t *configured;       /* the policy in that node's configuration */
+    json_t *unreachable;      /* an error for each member without a copy */
+    /* The nodes' checks of the moved entries. */
+    json_t *lost;        /* a text for each node and target at which entries are missing */
+    json_t *unchecked;   /* likewise, if the node could not read the target */
+    uint64_t checked_ms; /* the newest time by which one node had checked all of its targets */
 };
 
 /* ---- audit_log.c ---- */
@@ -39,6 +45,8 @@ int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struc
 /* Extends the last copy, which must be a node's, with the entries that were moved to the targets of
  * log->moved. Errors as sr_audit_segments_find. */
 int audit_log_add_moved(struct audit_log *log, struct sr_err *err);
+/* Returns why it is unknown whether the nodes' moved entries exist, or NULL. Borrowed from @log. */
+const char *audit_log_unchecked(const struct audit_log *log);
 /* Adds the export at @path, which is borrowed. SR_IO, SR_CORRUPT. */
 int audit_log_add_file(struct audit_log *log, const char *path, struct sr_err *err);
 /* Adds the anchors of a manifest, or of all manifests under a directory. SR_INVALID: there is
@@ -52,6 +60,14 @@ int audit_log_verify(struct audit_log *log,
                      void *arg, struct sr_err *err);
 void audit_log_close(struct audit_log *log);
 
+/* ---- operations.c: @wanted is a comma-separated list of operations and their groups ---- */
+
+bool audit_operations_match(const char *wanted, struct sr_bytes operation);
+/* Whether each name can match an entry. Some can only match denials, and need @only_denied. */
+bool audit_operations_exist(const char *wanted, bool only_denied);
+/* Whether one of them is recorded only under audit.read_prefixes. */
+bool audit_operations_include_reads(const char *wanted);
+
 /* ---- audit_search.c ---- */
 
 /* Fields that are NULL or 0 match everything. */
@@ -62,7 +78,8 @@ struct audit_query {
     const char *correlation_id; /* or the trace ID of a traceparent */
     const char *key;
     bool is_prefix;
-    const char *operation; /* "auth.login", or all of "auth" */
+    const char *operation; /* as for audit_operations_match */
+    bool reads, writes;    /* how the key is used; both: either */
     bool only_denied;
     uint64_t since_ms;
     uint64_t until_ms;
@@ -71,11 +88,10 @@ struct audit_query {
 /* Fills @query from the options. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE. */
 int audit_query_parse(const struct command_context *ctx, struct audit_query *query);
 bool audit_query_matches(const struct audit_query *query, const struct sr_audit_entry *entry);
+/* Whether watchers from before the period match. The log does not show when a watcher ended. */
+bool audit_query_includes_watchers(const struct audit_query *query);
 
-/* Verifies like audit_log_verify, and calls @each for the matching entries, oldest first. */
-int audit_log_search(struct audit_log *log, const struct audit_query *query, sr_audit_each *each,
-                     void *arg, struct sr_err *err);
-
+bool audit_entry_is_denial(const struct sr_audit_entry *entry);
 /* Returns a new object, as `audit search -o json` prints it. */
 json_t *audit_entry_json(const struct sr_audit_entry *entry);
 /* Prints @entry as one line in the selected output format. @arg is unused. */

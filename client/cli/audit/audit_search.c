@@ -5,6 +5,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/clock.h"
+#include "base/duration.h"
 #include "base/rfc3339.h"
 #include "client/cli/audit/audit_log.h"
 #include "client/cli/util/output.h"
@@ -22,21 +24,48 @@ static bool field_equals(const struct sr_audit_entry *entry, enum sr_audit_field
     return sr_bytes_equal(entry->fields[field], sr_bytes_of(text));
 }
 
-static bool is_operation(struct sr_bytes operation, const char *wanted)
-{
-    size_t size = strlen(wanted);
-    if (operation.size > size && operation.data[size] == '.') {
-        operation.size = size;
-    }
-    return sr_bytes_equal(operation, sr_bytes_of(wanted));
-}
-
 /* A traceparent is "VV-", a trace ID of 32 digits, "-", and a part that differs for each call. */
 static bool is_correlated(struct sr_bytes id, const char *wanted)
 {
     return sr_bytes_equal(id, sr_bytes_of(wanted)) ||
            (id.size > 35 && id.data[2] == '-' && id.data[35] == '-' &&
             sr_bytes_equal((struct sr_bytes){id.data + 3, 32}, sr_bytes_of(wanted)));
+}
+
+/* Parses a time, a date, or a duration before now. Only a NULL @text leaves the bound 0. */
+static bool parse_bound(const char *text, bool is_end, uint64_t *ret_ms)
+{
+    uint64_t now_ms = sr_clock_wall_ms();
+    uint64_t age_ms = 0;
+    if (text == NULL) {
+        return true;
+    }
+    if (sr_duration_parse(text, &age_ms)) {
+        *ret_ms = age_ms < now_ms ? now_ms - age_ms : 0;
+    } else if (!sr_rfc3339_parse_bound(text, is_end, ret_ms)) {
+        return false;
+    }
+    *ret_ms += *ret_ms == 0;
+    return true;
+}
+
+/* Rejects filters that can never match. */
+static int check_query(const struct command_context *ctx, const struct audit_query *query)
+{
+    if (query->until_ms != 0 && query->since_ms > query->until_ms) {
+        return command_usage(ctx, "--since is later than --until");
+    }
+    if (query->key != NULL && *query->key == 0 && !query->is_prefix) {
+        return command_usage(ctx, "the key is empty");
+    }
+    if (query->operation == NULL || audit_operations_exist(query->operation, query->only_denied)) {
+        return EXIT_DONE;
+    }
+    return command_usage(ctx, "--operation %s: %s", query->operation,
+                         audit_operations_exist(query->operation, true)
+                             ? "only denials have this name: add --denied, or search by key"
+                             : "unknown operation: use --reads, --writes, or a name such as put, "
+                               "txn, or auth.login (see docs/operations/audit.md)");
 }
 
 int audit_query_parse(const struct command_context *ctx, struct audit_query *query)
@@ -51,23 +80,69 @@ int audit_query_parse(const struct command_context *ctx, struct audit_query *que
         .key = option_text(ctx, "--prefix", option_text(ctx, "--record", NULL)),
         .is_prefix = option_is_set(ctx, "--prefix"),
         .operation = option_text(ctx, "--operation", NULL),
+        .reads = option_is_set(ctx, "--reads"),
+        .writes = option_is_set(ctx, "--writes"),
         .only_denied = option_is_set(ctx, "--denied")};
     if (option_at(ctx, "--record", !query->is_prefix) != NULL ||
         option_at(ctx, "--prefix", 1) != NULL) {
         return command_usage(ctx, "specify only one key or prefix; in `audit search`, the client's "
                                   "private key is --tls-key");
     }
-    if ((since != NULL && !sr_rfc3339_parse_bound(since, false, &query->since_ms)) ||
-        (until != NULL && !sr_rfc3339_parse_bound(until, true, &query->until_ms))) {
-        return command_usage(
-            ctx, "--since and --until must be a time such as 2026-01-31T12:00:00Z, or a date");
+    if (!parse_bound(since, false, &query->since_ms) ||
+        !parse_bound(until, true, &query->until_ms)) {
+        return command_usage(ctx, "--since and --until must be a time such as "
+                                  "2026-01-31T12:00:00Z, a date, or a duration such as 7d");
     }
-    return EXIT_DONE;
+    return check_query(ctx, query);
+}
+
+bool audit_entry_is_denial(const struct sr_audit_entry *entry)
+{
+    return !field_equals(entry, SR_AUDIT_OUTCOME, "ok") &&
+           !field_equals(entry, SR_AUDIT_OUTCOME, "admitted");
+}
+
+bool audit_query_includes_watchers(const struct audit_query *query)
+{
+    return (query->reads || (query->key != NULL && !query->writes)) && !query->only_denied &&
+           (query->operation == NULL ||
+            audit_operations_match(query->operation, sr_bytes_of("watch")));
+}
+
+static bool use_matches(const struct audit_query *query, const struct sr_audit_entry *entry,
+                        enum sr_audit_use use)
+{
+    if (!query->reads && !query->writes) {
+        return true;
+    }
+    if (use == SR_AUDIT_ABOUT) { /* an erasure hides, restores, or deletes its subject's records */
+        return query->writes && audit_operations_match(
+                                    "erasure.erase,erasure.cancel,erasure.confirm,erasure.destroy",
+                                    entry->fields[SR_AUDIT_OPERATION]);
+    }
+    return use == SR_AUDIT_READ || use == SR_AUDIT_COMPARE ? query->reads : query->writes;
+}
+
+static bool keys_match(const struct audit_query *query, const struct sr_audit_entry *entry)
+{
+    struct sr_bytes keys = entry->fields[SR_AUDIT_KEYS];
+    struct sr_reader reader = sr_reader_of(keys.data, keys.size);
+    struct sr_audit_key key;
+    bool matches = query->key == NULL && !query->reads && !query->writes;
+    for (size_t at = 0; !matches && sr_audit_keys_next(&reader, &key); at = reader.offset) {
+        struct sr_bytes one = {keys.data + at, reader.offset - at};
+        matches = use_matches(query, entry, key.use) &&
+                  (query->key == NULL ||
+                   sr_audit_keys_match(one, sr_bytes_of(query->key), query->is_prefix));
+    }
+    return matches;
 }
 
 bool audit_query_matches(const struct audit_query *query, const struct sr_audit_entry *entry)
 {
-    return entry->time_ms >= query->since_ms &&
+    return (entry->time_ms >= query->since_ms ||
+            (field_equals(entry, SR_AUDIT_OPERATION, "watch") && !audit_entry_is_denial(entry) &&
+             audit_query_includes_watchers(query))) &&
            (query->until_ms == 0 || entry->time_ms <= query->until_ms) &&
            (query->user == NULL || field_equals(entry, SR_AUDIT_USER, query->user) ||
             field_equals(entry, SR_AUDIT_ACTOR, query->user)) &&
@@ -77,36 +152,8 @@ bool audit_query_matches(const struct audit_query *query, const struct sr_audit_
            (query->correlation_id == NULL ||
             is_correlated(entry->fields[SR_AUDIT_CORRELATION_ID], query->correlation_id)) &&
            (query->operation == NULL ||
-            is_operation(entry->fields[SR_AUDIT_OPERATION], query->operation)) &&
-           !(query->only_denied && (field_equals(entry, SR_AUDIT_OUTCOME, "ok") ||
-                                    field_equals(entry, SR_AUDIT_OUTCOME, "admitted"))) &&
-           (query->key == NULL || sr_audit_keys_match(entry->fields[SR_AUDIT_KEYS],
-                                                      sr_bytes_of(query->key), query->is_prefix));
-}
-
-struct search {
-    const struct audit_query *query;
-    sr_audit_each *each;
-    void *arg;
-};
-
-static void search_entry(void *arg, const struct sr_audit_entry *entry)
-{
-    const struct search *search = arg;
-    if (audit_query_matches(search->query, entry)) {
-        search->each(search->arg, entry);
-    }
-}
-
-static int search_block(void *arg, const struct sr_audit_block *block, struct sr_err *err)
-{
-    return sr_audit_block_each(block, search_entry, arg, err);
-}
-
-int audit_log_search(struct audit_log *log, const struct audit_query *query, sr_audit_each *each,
-                     void *arg, struct sr_err *err)
-{
-    return audit_log_verify(log, search_block, &(struct search){query, each, arg}, err);
+            audit_operations_match(query->operation, entry->fields[SR_AUDIT_OPERATION])) &&
+           (!query->only_denied || audit_entry_is_denial(entry)) && keys_match(query, entry);
 }
 
 /* ---- Printing ---- */

@@ -4,8 +4,6 @@
  */
 #include "client/cli/audit/report.h"
 
-#include <string.h>
-
 #include "base/clock.h"
 #include "base/rfc3339.h"
 #include "client/cli/core/command.h"
@@ -15,7 +13,7 @@ static const struct {
     const char *text;
     void (*build)(struct report *report);
 } questions[] = {
-    {"encryption", "Is a stolen disk or backup unreadable?", report_encryption},
+    {"encryption", "Is a copy of a data directory or backup unreadable?", report_encryption},
     {"log", "Is the audit log intact?", report_audit_log},
     {"record", "Who accessed this record?", report_record_access},
     {"restores", "When did a restore test last pass, and how long did it take?",
@@ -25,7 +23,7 @@ static const struct {
     {"keys", "When were keys rotated?", report_key_rotation},
     {"logins", "Who failed to log in?", report_logins},
     {"access", "Who can read what?", report_permissions},
-    {"tls", "Which TLS settings and certificates are in use, and when do they expire?", report_tls},
+    {"tls", "Which TLS settings and certificates are in use, and until when?", report_tls},
     {"erasure", "Who was erased, and is that complete?", report_erasure},
 };
 
@@ -38,10 +36,9 @@ static int build_sections(struct report *report, json_t *sections)
         json_array_append_new(sections,
                               report_begin_section(report, questions[i].id, questions[i].text));
         questions[i].build(report);
-        const char *result = json_string_value(json_object_get(report->section, "result"));
-        if (strcmp(result, "attention") == 0) {
+        if (report->result == REPORT_ATTENTION) {
             code = EXIT_CONFLICT;
-        } else if (strcmp(result, "unknown") == 0 && code == EXIT_DONE) {
+        } else if (report->result == REPORT_UNKNOWN && code == EXIT_DONE) {
             code = EXIT_FAILED;
         }
     }
@@ -62,10 +59,11 @@ static int print_report(struct report *report)
                            members->members[i]->n_client_urls);
     }
     json_t *document = json_pack(
-        "{so so so so s[]}", "cluster",
+        "{so so so so so s[]}", "cluster",
         text_json_id(members->header != NULL ? members->header->cluster_id : 0), "version",
         report_json_text(members->version), "time", report_json_time(report->now_ms), "since",
-        report_json_time(report->query.since_ms), "sections");
+        report_json_time(report->query.since_ms), "until", report_json_time(report->query.until_ms),
+        "sections");
     int code = build_sections(report, json_object_get(document, "sections"));
     if (output_is_json()) {
         output_object(json_incref(document));
@@ -110,12 +108,16 @@ const struct command report_commands[] = {
         "of every member. The report contains user names and key names, but no values. Exits with "
         "1 if a result is unknown, and with 4 if one needs attention.\n"
         "    strongroom audit report --prefix person/4711/ -o html > report.html",
-        OPTIONS(OPTION("--since TIME", "omit earlier events: 2026-01-31T12:00:00Z, or a UTC date"),
-                OPTION("--record KEY", "list all access to this record"),
-                OPTION("--prefix PREFIX", "list all access to the records with this prefix"),
-                OPTION("--key-service NAME", "the service from which the master key command gets "
-                                             "its keys; quoted in the report"),
-                OPTION("--output text|json|html", "output format (default: text); -o for short"),
-                OPTION("--html", "the same as --output html")),
+        OPTIONS(
+            OPTION("--since TIME",
+                   "omit earlier events: 2026-01-31T12:00:00Z, a UTC date, or an age such as 90d"),
+            OPTION("--until TIME",
+                   "omit later events; settings and health are always the current ones"),
+            OPTION("--record KEY", "list all access to this record"),
+            OPTION("--prefix PREFIX", "list all access to the records with this prefix"),
+            OPTION("--key-service NAME", "the service from which the master key command gets "
+                                         "its keys; quoted in the report"),
+            OPTION("--output text|json|html", "output format (default: text); -o for short"),
+            OPTION("--html", "the same as --output html")),
         REMOTE_OPTIONS),
     {0}};

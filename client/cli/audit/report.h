@@ -6,7 +6,7 @@
 #ifndef SR_CLIENT_CLI_AUDIT_REPORT_H
 #define SR_CLIENT_CLI_AUDIT_REPORT_H
 
-#include "client/cli/audit/audit_log.h"
+#include "client/cli/audit/coverage.h"
 #include "client/cli/rpc/members.h"
 
 /* A table of audit entries keeps at most this many, the newest. */
@@ -22,6 +22,7 @@ enum report_topic {
     REPORT_TOPIC_NODE_KEYS,
     REPORT_TOPIC_BACKUP_SECRET,
     REPORT_TOPIC_ERASURES,
+    REPORT_TOPIC_ACCESS,
     REPORT_TOPIC_COUNT
 };
 
@@ -34,16 +35,25 @@ struct report {
     struct sr_remote *nodes; /* one for each member */
     struct audit_log log;
     struct sr_err log_err; /* why it could not be read completely, or SR_OK */
-    uint64_t first_entry_ms;
+    struct audit_coverage coverage;
+    bool has_backup; /* set by report_restore_tests */
     struct {
         json_t *rows;
         uint64_t count; /* including rows that were dropped */
     } found[REPORT_TOPIC_COUNT];
     json_t *section; /* the section that is being built */
+    unsigned result; /* its enum report_result so far */
 };
 
-/* In order of severity. The result of a section is that of its most severe finding. */
-enum report_result { REPORT_OK, REPORT_UNKNOWN, REPORT_ATTENTION, REPORT_RESULT_COUNT };
+/* In order of severity. The result of a section is that of its most severe finding. A note
+ * is "ok", but limits what the section claims, so the summary shows it. */
+enum report_result {
+    REPORT_OK,
+    REPORT_NOTE,
+    REPORT_UNKNOWN,
+    REPORT_ATTENTION,
+    REPORT_RESULT_COUNT
+};
 
 /* ---- report_section.c ---- */
 
@@ -75,6 +85,8 @@ const void *report_call_member(struct report *report, size_t index, const char *
 void report_read_audit(struct report *report);
 /* Adds a finding if the audit log does not cover the requested period. */
 void report_check_audit_coverage(struct report *report);
+/* Adds a finding with @result if the requested period has @gap, and returns whether it has. */
+bool report_check_gap(struct report *report, enum audit_gap gap, enum report_result result);
 /* Adds the table of @topic. */
 void report_add_audit_entries(struct report *report, enum report_topic topic);
 

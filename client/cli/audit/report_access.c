@@ -6,6 +6,7 @@
 
 #include "client/cli/audit/report.h"
 #include "client/cli/auth/auth.h"
+#include "proto/encryption.pb-c.h"
 #include "proto/node.pb-c.h"
 
 /* A certificate that expires sooner needs attention. */
@@ -25,11 +26,23 @@ static void add_permission(json_t *rows, const char *user, const char *role,
                        : json_null());
 }
 
+/* Roles that give access by their name alone. */
+static const struct {
+    const char *name;
+    const char *access;
+} named_roles[] = {{"root", "readwrite"},
+                   {"export", "snapshot, as an administrator"},
+                   {"audit", "key names in the audit log"}};
+
 static void add_role(struct report *report, json_t *rows, const char *user, char *role)
 {
+    for (size_t i = 0; i < sizeof(named_roles) / sizeof(named_roles[0]); i++) {
+        if (strcmp(role, named_roles[i].name) == 0) {
+            report_add_row(rows, "{so ss ss ss}", "user", report_json_text(user), "role", role,
+                           "access", named_roles[i].access, "range", "all");
+        }
+    }
     if (strcmp(role, "root") == 0) {
-        report_add_row(rows, "{so ss ss ss}", "user", report_json_text(user), "role", role,
-                       "access", "readwrite", "range", "all");
         return;
     }
     Etcdserverpb__AuthRoleGetRequest request = ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
@@ -67,7 +80,7 @@ static bool add_user(struct report *report, json_t *rows, char *user)
     return response != NULL;
 }
 
-void report_permissions(struct report *report)
+static void list_users(struct report *report)
 {
     const Etcdserverpb__AuthStatusResponse *status = report_call(
         report, AUTH_SERVICE "AuthStatus", NULL, &etcdserverpb__auth_status_response__descriptor);
@@ -93,6 +106,82 @@ void report_permissions(struct report *report)
                          "get $u); do [ $r = root ] || strongroom role get $r; done; done");
     for (size_t i = 0; i < users->n_users && add_user(report, rows, users->users[i]); i++) {
     }
+}
+
+/* ---- Access without a permission ---- */
+
+/* Adds a row, unless another member has added the same. */
+static void add_path(json_t *rows, const char *who, const char *name, const char *how)
+{
+    json_t *row = json_pack("{ss so ss}", "who", who, "name", report_json_text(name), "can", how);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        if (json_equal(json_array_get(rows, i), row)) {
+            json_decref(row);
+            return;
+        }
+    }
+    json_array_append_new(rows, row);
+}
+
+static void add_certificate_paths(json_t *rows, const Strongroom__V1__TlsStatusResponse *status)
+{
+    static const char administers[] =
+        "read key names in the audit log, and add a member, which receives all records";
+    for (size_t i = 0; i < status->n_administrators; i++) {
+        add_path(rows, "administrator", status->administrators[i], administers);
+    }
+    if (status->n_administrators == 0) {
+        add_path(rows, "administrator", "each user with the role root", administers);
+    }
+    for (size_t i = 0; i < status->n_ports; i++) {
+        const Strongroom__V1__TlsPort *port = status->ports[i];
+        for (size_t k = 0; strcmp(port->name, "admin") != 0 && k < port->n_cas; k++) {
+            add_path(rows, "holder of the CA key", port->cas[k]->subject,
+                     strcmp(port->name, "peer") == 0
+                         ? "act as a member, and receive all records unaudited"
+                         : "act as any user or administrator");
+        }
+    }
+}
+
+static void list_other_paths(struct report *report)
+{
+    json_t *rows = report_add_table(report, "Access without a permission",
+                                    "strongroom member list; strongroom key list");
+    for (size_t i = 0; i < report->members->n_members; i++) {
+        const Strongroom__V1__TlsStatusResponse *tls =
+            report_call_member(report, i, "/strongroom.v1.Node/TlsStatus",
+                               &strongroom__v1__tls_status_response__descriptor);
+        const Strongroom__V1__KeyListResponse *keys =
+            tls == NULL ? NULL
+                        : report_call_member(report, i, "/strongroom.v1.Encryption/List",
+                                             &strongroom__v1__key_list_response__descriptor);
+        if (tls != NULL) {
+            add_certificate_paths(rows, tls);
+        }
+        for (size_t k = 0; keys != NULL && k < keys->n_keys; k++) {
+            const Strongroom__V1__Key *key = keys->keys[k];
+            if (strcmp(key->kind, "recovery") == 0) {
+                add_path(rows, "holder of the recovery key", key->fingerprint,
+                         "read all backups unaudited; previous keys read those of their time");
+            } else if (strcmp(key->state, "retired") == 0) {
+                add_path(rows, "holder of the retired backup secret", key->fingerprint,
+                         "read the backups of its time unaudited, as removed members can");
+            }
+        }
+        add_path(rows, "root on the member, or holder of its disk and master key",
+                 member_name(report->members->members[i]),
+                 "read all records and backups unaudited");
+    }
+}
+
+void report_permissions(struct report *report)
+{
+    list_users(report);
+    list_other_paths(report);
+    (void)report_check_gap(report, AUDIT_GAP_UNAUTHENTICATED, REPORT_ATTENTION);
+    report_check_audit_coverage(report);
+    report_add_audit_entries(report, REPORT_TOPIC_ACCESS);
 }
 
 /* ---- TLS ---- */

@@ -23,21 +23,24 @@ static const struct {
     [REPORT_TOPIC_BACKUP_SECRET] = {"Backup secret rotations",
                                     {.operation = "backup.rotate_secret"}},
     [REPORT_TOPIC_ERASURES] = {"Erasures", {.operation = "erasure"}},
+    [REPORT_TOPIC_ACCESS] =
+        {"Changes of access, and copies of all records",
+         {.operation = "auth.enable,auth.disable,auth.user_grant,auth.user_revoke,"
+                       "auth.user_delete,auth.user_password,auth.role_grant,auth.role_revoke,"
+                       "auth.role_delete,cluster.add,cluster.remove,maintenance.snapshot"}},
 };
 
 static struct audit_query query_of(const struct report *report, enum report_topic topic)
 {
     struct audit_query query = topic == REPORT_TOPIC_RECORD ? report->query : topics[topic].query;
     query.since_ms = report->query.since_ms;
+    query.until_ms = report->query.until_ms;
     return query;
 }
 
 static void classify_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct report *report = arg;
-    if (report->first_entry_ms == 0) {
-        report->first_entry_ms = entry->time_ms;
-    }
     for (unsigned topic = 0; topic < REPORT_TOPIC_COUNT; topic++) {
         struct audit_query query = query_of(report, topic);
         if ((query.key != NULL || query.operation != NULL) && audit_query_matches(&query, entry)) {
@@ -54,41 +57,42 @@ void report_read_audit(struct report *report)
     for (size_t i = 0; i < REPORT_TOPIC_COUNT; i++) {
         report->found[i].rows = json_array();
     }
+    report->coverage.query = &report->query;
     int status = audit_log_add_members(&report->log, report->remote, &report->log_err);
     if (status == SR_OK) {
-        status = audit_log_search(&report->log, &(struct audit_query){0}, classify_entry, report,
-                                  &report->log_err);
+        status = audit_log_search(&report->log, &(struct audit_query){0}, &report->coverage,
+                                  classify_entry, report, &report->log_err);
     }
     report->log_err.status = status;
+}
+
+bool report_check_gap(struct report *report, enum audit_gap gap, enum report_result result)
+{
+    char text[AUDIT_GAP_CHARS];
+    if (audit_coverage_text(&report->coverage, gap, text) == NULL) {
+        return false;
+    }
+    report_add_finding(report, result, "%s", text);
+    return true;
 }
 
 void report_check_audit_coverage(struct report *report)
 {
     const struct sr_err *err = &report->log_err;
     const json_t *policy = report->log.policy;
-    char time[SR_RFC3339_CHARS];
     if (policy != NULL && !json_is_true(json_object_get(policy, "enabled"))) {
         report_add_finding(report, REPORT_ATTENTION,
                            "The audit log is disabled: nothing is recorded.");
     }
-    if (err->status == SR_OK &&
-        sr_audit_checkpoint_omits_moved(&report->log.copies[0]->checkpoint) &&
-        report->query.since_ms <= report->first_entry_ms) {
-        report_add_finding(
-            report, REPORT_UNKNOWN,
-            "Entries before %s were moved to the backup targets and are not included. Use "
-            "`strongroom audit search --from URL --recovery-key FILE`.",
-            sr_rfc3339_text(report->first_entry_ms, time));
+    for (enum audit_gap gap = 0; gap < AUDIT_GAP_READS; gap++) {
+        (void)report_check_gap(report, gap,
+                               gap == AUDIT_GAP_DISABLED ? REPORT_ATTENTION : REPORT_UNKNOWN);
     }
     if (err->status == SR_CORRUPT) {
         report_add_finding(report, REPORT_ATTENTION, "The audit log is corrupt: %s", err->text);
     } else if (err->status != SR_OK) {
         report_add_finding(report, REPORT_UNKNOWN, "The audit log could not be read: %s",
                            err->text);
-    } else if (report->query.since_ms != 0 && report->query.since_ms < report->first_entry_ms) {
-        report_add_finding(report, REPORT_UNKNOWN,
-                           "The audit log does not cover the time before %s.",
-                           sr_rfc3339_text(report->first_entry_ms, time));
     }
 }
 
@@ -98,7 +102,7 @@ static void add_option(struct sr_buf *command, const char *option, const char *v
     struct sr_buf word = {0};
     for (const char *at = value; *at != 0; at++) {
         char escape[5] = {*at};
-        if ((uint8_t)*at > 127 || (!isalnum(*at) && strchr("/.:_-", *at) == NULL)) {
+        if ((uint8_t)*at > 127 || (!isalnum(*at) && strchr("/.,:_-", *at) == NULL)) {
             (void)snprintf(escape, sizeof(escape), "\\x%02x", (uint8_t)*at);
         }
         sr_buf_append(&word, escape, strlen(escape));
@@ -129,13 +133,35 @@ void report_add_audit_entries(struct report *report, enum report_topic topic)
     if (query.since_ms != 0) {
         add_option(&command, " --since", sr_rfc3339_text(query.since_ms, time));
     }
+    if (query.until_ms != 0) {
+        add_option(&command, " --until", sr_rfc3339_text(query.until_ms, time));
+    }
     sr_buf_append_u8(&command, 0);
     json_array_extend(report_add_table(report, topics[topic].title, (const char *)command.data),
                       report->found[topic].rows);
     sr_buf_close(&command);
     if (report->found[topic].count > REPORT_ENTRIES_MAX) {
-        report_add_finding(report, REPORT_OK, "%s: these are the newest %d of %" PRIu64 ".",
+        report_add_finding(report, REPORT_NOTE, "%s: these are the newest %d of %" PRIu64 ".",
                            topics[topic].title, REPORT_ENTRIES_MAX, report->found[topic].count);
+    }
+}
+
+static void check_moved(struct report *report)
+{
+    const struct audit_log *log = &report->log;
+    char time[SR_RFC3339_CHARS];
+    for (size_t i = 0; i < json_array_size(log->lost); i++) {
+        report_add_finding(report, REPORT_ATTENTION, "%s.",
+                           json_string_value(json_array_get(log->lost, i)));
+    }
+    if (audit_log_unchecked(log) != NULL) {
+        report_add_finding(report, REPORT_UNKNOWN, "The moved entries are not verified: %s.",
+                           audit_log_unchecked(log));
+    } else if (json_array_size(log->lost) == 0 &&
+               sr_audit_checkpoint_omits_moved(&log->copies[0]->checkpoint)) {
+        report_add_finding(report, REPORT_OK,
+                           "No moved entry was missing at the last check, at %s.",
+                           sr_rfc3339_text(log->checked_ms, time));
     }
 }
 
@@ -151,7 +177,8 @@ void report_audit_log(struct report *report)
         report, REPORT_OK,
         "The hash chain is intact since %s in each copy below, and the copies agree. To also "
         "compare it with the backups, add --manifests to the command.",
-        sr_rfc3339_text(report->first_entry_ms, time));
+        sr_rfc3339_text(report->coverage.first_ms, time));
+    check_moved(report);
     for (size_t i = 0; i < json_array_size(log->unreachable); i++) {
         report_add_finding(report, REPORT_UNKNOWN, "Not verified: %s",
                            json_string_value(json_array_get(log->unreachable, i)));
@@ -178,24 +205,21 @@ void report_record_access(struct report *report)
 {
     const char *key = report->query.key;
     if (key == NULL) {
-        report_add_finding(report, REPORT_OK, "No record was specified. Use --record or --prefix.");
+        report_add_finding(report, REPORT_NOTE,
+                           "No record was specified. Use --record or --prefix.");
         return;
     }
-    const json_t *reads = json_object_get(report->log.policy, "read_prefixes");
-    bool has_reads = false;
-    for (size_t i = 0; i < json_array_size(reads); i++) {
-        const char *prefix = json_string_value(json_array_get(reads, i));
-        has_reads |= strncmp(key, prefix, strlen(prefix)) == 0;
-    }
     report_check_audit_coverage(report);
-    if (has_reads) {
-        report_add_finding(
-            report, REPORT_OK,
-            "Reads and writes of %s are recorded. The policy changes above show since when.", key);
-    } else if (reads != NULL) {
-        report_add_finding(report, REPORT_ATTENTION,
-                           "audit.read_prefixes does not cover %s: its readers are unknown.", key);
+    (void)report_check_gap(report, AUDIT_GAP_READS, REPORT_ATTENTION);
+    (void)report_check_gap(report, AUDIT_GAP_WATCHERS, REPORT_UNKNOWN);
+    if (report->result == REPORT_OK) {
+        report_add_finding(report, REPORT_OK,
+                           "Reads and writes of %s are recorded. Watchers from before the period "
+                           "are listed too, because they may still have been open.",
+                           key);
     }
+    (void)report_check_gap(report, AUDIT_GAP_COUNTED, REPORT_NOTE);
+    (void)report_check_gap(report, AUDIT_GAP_TRUNCATED, REPORT_NOTE);
     report_add_audit_entries(report, REPORT_TOPIC_RECORD);
 }
 
@@ -203,9 +227,7 @@ void report_logins(struct report *report)
 {
     report_check_audit_coverage(report);
     report_add_audit_entries(report, REPORT_TOPIC_LOGINS);
-    if (report->found[REPORT_TOPIC_DROPPED].count > 0) {
-        report_add_finding(report, REPORT_ATTENTION,
-                           "Some denials were only counted. They may include logins.");
+    if (report_check_gap(report, AUDIT_GAP_COUNTED, REPORT_ATTENTION)) {
         report_add_audit_entries(report, REPORT_TOPIC_DROPPED);
     }
 }

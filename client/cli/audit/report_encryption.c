@@ -39,7 +39,7 @@ static void add_decryption_key(struct report *report, json_t *rows, const char *
     }
     bool is_command = is_master && strcmp(key->source, "encryption.master_key.command") == 0;
     if (is_command && report->key_service != NULL) {
-        report_add_finding(report, REPORT_OK,
+        report_add_finding(report, REPORT_NOTE,
                            "The master key of %s comes from a command. The operator states that it "
                            "uses the following service, which this report has not verified: %s",
                            member, report->key_service);
@@ -49,11 +49,17 @@ static void add_decryption_key(struct report *report, json_t *rows, const char *
             "The master key of %s comes from a command, whose source this report cannot determine. "
             "If it is a key service, specify it with --key-service.",
             member);
-    } else if (is_master) {
+    } else if (key->stored_with_data) {
         report_add_finding(report, REPORT_ATTENTION,
-                           "The master key of %s is on its machine. Show that it cannot be stolen "
-                           "together with the data.",
+                           "The master key of %s is in its data directory or a backup target, so a "
+                           "copy includes it.",
                            member);
+    } else if (is_master) {
+        report_add_finding(
+            report, REPORT_NOTE,
+            "The master key of %s is on its machine. A thief who also takes the disk "
+            "with that key can read the data.",
+            member);
     }
 }
 
@@ -157,7 +163,7 @@ void report_erasure(struct report *report)
     const Strongroom__ErasureState *state = status->state;
     if (state == NULL || state->n_patterns == 0) {
         report_add_finding(
-            report, REPORT_ATTENTION,
+            report, REPORT_NOTE,
             "No subjects are configured. A deleted record stays in backups until they expire.");
         return;
     }

@@ -7,7 +7,8 @@
 
 #include "client/cli/audit/report.h"
 
-#define SHORT_CELL_BYTES 24 /* fits a timestamp; longer cells may wrap anywhere */
+#define SHORT_CELL_BYTES 24  /* fits a timestamp; longer cells may wrap anywhere */
+#define SUMMARY_BYTES    108 /* of a finding in the summary */
 
 /* The text before and after each kind of element. */
 struct markup {
@@ -164,6 +165,31 @@ static void print_table(const struct markup *markup, const json_t *table)
     }
 }
 
+/* Prints the result of each section, and the first of its most severe findings. */
+static void print_summary(const struct markup *markup, const json_t *sections)
+{
+    printf("%sSummary%s", markup->question[0], markup->question[1]);
+    for (size_t i = 0; i < json_array_size(sections); i++) {
+        const json_t *section = json_array_get(sections, i);
+        const char *text = json_string_value(json_object_get(section, "summary"));
+        printf(markup->is_html ? "<p><b class=%1$s>%1$s</b> <a href=#%3$s>%2$s</a> "
+                               : "%1$-10s %2$s%3$.0s",
+               json_string_value(json_object_get(section, "result")),
+               json_string_value(json_object_get(section, "question")),
+               json_string_value(json_object_get(section, "id")));
+        if (text != NULL) {
+            size_t size = strnlen(text, SUMMARY_BYTES);
+            while (size > 0 && text[size] != 0 && text[size] != ' ') {
+                size--;
+            }
+            fputs(markup->is_html ? "" : "\n           ", stdout);
+            print_bytes(markup, (struct strongroom_bytes){text, size});
+            fputs(text[size] != 0 ? " ..." : "", stdout);
+        }
+        fputs(markup->line[1], stdout);
+    }
+}
+
 static void print_sections(const struct markup *markup, json_t *document)
 {
     const char *name = NULL;
@@ -178,7 +204,11 @@ static void print_sections(const struct markup *markup, json_t *document)
             print_field(markup, (const char *[]){"", markup->line[1]}, document, name);
         }
     }
+    print_summary(markup, json_object_get(document, "sections"));
     json_array_foreach (json_object_get(document, "sections"), i, section) {
+        if (markup->is_html) {
+            printf("<a id=%s></a>", json_string_value(json_object_get(section, "id")));
+        }
         print_field(markup, markup->question, section, "question");
         json_array_foreach (json_object_get(section, "findings"), k, item) {
             print_field(markup, markup->line, item, "text");

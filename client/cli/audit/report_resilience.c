@@ -6,6 +6,7 @@
 
 #include "client/cli/audit/report.h"
 #include "proto/backup_service.pb-c.h"
+#include "storage/backup/archive.h"
 
 /* A restore test that is older needs attention. */
 #define RESTORE_TEST_DAYS_MAX 7
@@ -56,6 +57,25 @@ static void add_target(struct report *report, json_t *rows,
     }
 }
 
+/* A passed test shows nothing about the writes since, or about targets of other members. */
+static void check_chain(struct report *report, const Strongroom__V1__BackupStatusResponse *status,
+                        const Strongroom__BackupChain *chain)
+{
+    bool is_configured = false;
+    for (size_t i = 0; i < status->n_targets; i++) {
+        is_configured |= strcmp(status->targets[i]->name, chain->target) == 0;
+    }
+    if (!is_configured && chain->kind == SR_ARCHIVE_FULL) {
+        report_add_finding(report, REPORT_UNKNOWN,
+                           "The cluster has the target %s, but the queried node does not.",
+                           chain->target);
+    } else if (is_configured && *chain->failure != 0) {
+        report_add_finding(report, REPORT_ATTENTION, "The last %s backup to %s failed: %s",
+                           sr_archive_kind_text((enum sr_archive_kind)chain->kind), chain->target,
+                           chain->failure);
+    }
+}
+
 void report_restore_tests(struct report *report)
 {
     const Strongroom__V1__BackupStatusResponse *status =
@@ -75,6 +95,12 @@ void report_restore_tests(struct report *report)
     json_t *rows = report_add_table(report, "Restore tests", "strongroom backup list");
     for (size_t i = 0; i < status->n_targets; i++) {
         add_target(report, rows, status->catalog, status->targets[i]);
+    }
+    for (size_t i = 0; status->catalog != NULL && i < status->catalog->n_chain; i++) {
+        check_chain(report, status, status->catalog->chain[i]);
+    }
+    for (size_t i = 0; status->catalog != NULL && i < status->catalog->n_entry; i++) {
+        report->has_backup |= status->catalog->entry[i]->missing_ms == 0;
     }
 }
 
@@ -110,6 +136,11 @@ void report_zones(struct report *report)
                            "The queried node has no contact with a leader.");
         return;
     }
+    if (members->n_alarms > 0) {
+        report_add_finding(
+            report, REPORT_ATTENTION,
+            "An alarm is active, so a quorum may not be enough to serve. See `strongroom status`.");
+    }
     json_t *rows = report_add_table(report, "Zones", "strongroom status");
     for (size_t i = 0; i < members->n_members; i++) {
         size_t first = 0;
@@ -141,8 +172,14 @@ void report_standbys(struct report *report)
 {
     const Members *members = report->members;
     const Member *best = members_best_standby(members);
+    if (best == NULL && !report->has_backup) {
+        report_add_finding(
+            report, REPORT_ATTENTION,
+            "The cluster has no standbys and no known backup. All records would be lost.");
+        return;
+    }
     if (best == NULL) {
-        report_add_finding(report, REPORT_OK,
+        report_add_finding(report, REPORT_NOTE,
                            "The cluster has no standbys. After the loss of its region, it must be "
                            "restored from a backup.");
         return;

@@ -10,7 +10,7 @@
 #include "base/rfc3339.h"
 #include "client/cli/audit/report.h"
 
-static const char *const result_names[REPORT_RESULT_COUNT] = {"ok", "unknown", "attention"};
+static const char *const result_names[REPORT_RESULT_COUNT] = {"ok", "ok", "unknown", "attention"};
 
 static json_t *escaped(const void *data, size_t size)
 {
@@ -25,6 +25,7 @@ json_t *report_begin_section(struct report *report, const char *id, const char *
 {
     report->section = json_pack("{ss ss ss s[] s[]}", "id", id, "question", question, "result",
                                 result_names[REPORT_OK], "findings", "tables");
+    report->result = REPORT_OK;
     return report->section;
 }
 
@@ -37,10 +38,10 @@ void report_add_finding(struct report *report, enum report_result result, const 
     va_end(arguments);
     report_add_row(json_object_get(report->section, "findings"), "{ss so}", "result",
                    result_names[result], "text", escaped(text, strlen(text)));
-    json_t *overall = json_object_get(report->section, "result");
-    if (result != REPORT_OK &&
-        strcmp(json_string_value(overall), result_names[REPORT_ATTENTION]) != 0) {
-        json_string_set(overall, result_names[result]);
+    if (result > report->result) {
+        report->result = result;
+        json_object_set_new(report->section, "result", json_string(result_names[result]));
+        json_object_set_new(report->section, "summary", escaped(text, strlen(text)));
     }
 }
 

@@ -22,6 +22,7 @@
 struct arguments {
     struct source source;
     int64_t min_revision;
+    bool lacks_segments;
 
     /* Progress. */
     bool terminal;
@@ -89,6 +90,14 @@ static void print_result(const struct arguments *arguments, const struct sr_veri
                       " of them by checksum only: this key does not decrypt them\n",
                       verified->undecryptable);
     }
+    if (verified->segments + verified->audit_missing > 0) {
+        output_result(json_pack("{ss sI sI}", "type", "audit", "segments",
+                                (json_int_t)verified->segments, "missing_entries",
+                                (json_int_t)verified->audit_missing),
+                      "audit log    %" PRIu64 " good segments, by checksum; %" PRIu64
+                      " entries are missing\n",
+                      verified->segments, verified->audit_missing);
+    }
 }
 
 /* ---- Verification ---- */
@@ -106,6 +115,7 @@ static int verify_backups(struct arguments *arguments, struct sr_err *err)
     int status = sr_verify_all(&options, &verified, err);
     clear_line(arguments);
     print_result(arguments, &verified);
+    arguments->lacks_segments = verified.audit_missing > 0;
     if (status == SR_INVALID && verified.plan->cluster_count > 1) {
         sr_err_prefix(err, "--cluster ID is required");
     } else if (status == SR_OK && verified.faults > 0) {
@@ -128,7 +138,9 @@ static int run_verify(struct command_context *ctx)
     int code = EXIT_DONE;
     if (status != SR_OK || verify_backups(&arguments, &ctx->err) != SR_OK) {
         code = output_failure(ctx->command, status == SR_INVALID ? EXIT_USAGE : EXIT_FAILED,
-                              ctx->err.status == SR_CORRUPT
+                              arguments.lacks_segments
+                                  ? "copy audit/ from another target: see docs/operations/audit.md"
+                              : ctx->err.status == SR_CORRUPT
                                   ? "create a new full backup with `strongroom backup create`"
                                   : NULL,
                               "%s", ctx->err.text);
@@ -141,7 +153,8 @@ const struct command verify_commands[] = {
     COMMAND(
         "backup verify", "", run_verify, "verify all backups at a target against their manifests",
         "Reads all full and incremental backups at a target, and compares them with the manifests "
-        "that the cluster signed. Stores nothing on disk. Exits with 1 if a backup is invalid or "
+        "that the cluster signed. Also reads the audit segments that these require. Stores nothing "
+        "on disk. Exits with 1 if a backup is invalid or "
         "cannot be read, and reports which. Unlike `backup test`, it covers all backups but "
         "restores none.",
         OPTIONS(

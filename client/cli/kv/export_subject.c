@@ -6,7 +6,7 @@
  */
 #include "client/cli/kv/export_subject.h"
 
-#include "client/cli/audit/audit_log.h"
+#include "client/cli/audit/coverage.h"
 #include "client/cli/kv/records.h"
 #include "client/cli/util/outfile.h"
 #include "proto/reserved_keys.h"
@@ -177,14 +177,10 @@ static int write_accesses(struct subject_export *export)
         output_warning("the audit log is not enabled, so the export lists no accesses");
         status = SR_OK;
     } else if (status == SR_OK) {
-        bool omits_moved = sr_audit_checkpoint_omits_moved(&log.copies[0]->checkpoint);
-        export->audit = omits_moved ? "recent" : "complete";
-        if (omits_moved) {
-            output_warning("older audit entries were moved to the backup targets and are NOT "
-                           "included: find them with `strongroom audit search --prefix SUBJECT "
-                           "--from URL --recovery-key FILE`");
-        }
-        status = audit_log_search(&log, &query, write_access, export, &ctx->err);
+        struct audit_coverage coverage = {.query = &query};
+        status = audit_log_search(&log, &query, &coverage, write_access, export, &ctx->err);
+        export->audit =
+            audit_coverage_warn(&coverage, export->accesses == 0) ? "complete" : "partial";
     }
     audit_log_close(&log);
     return status == SR_OK

@@ -25,6 +25,7 @@ struct api_audit {
         const char *kind;
         unsigned spent;
         uint64_t suppressed; /* rejections without an entry */
+        uint64_t first_ms;   /* the wall-clock time of the first of them */
     } budgets[API_AUDIT_BUDGETS];
     struct api_audit_follower {
         struct sr_buf name;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/secret.h"
 #include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
@@ -96,8 +97,8 @@ void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const ch
     if (budget->spent < BUDGET && can_record(api) &&
         api_audit_propose(api, call, user, outcome, NULL) == SR_API_NONE) {
         budget->spent++;
-    } else {
-        budget->suppressed++;
+    } else if (budget->suppressed++ == 0) {
+        budget->first_ms = sr_clock_wall_ms();
     }
 }
 
@@ -144,6 +145,7 @@ static bool record_suppressed(struct sr_api *api, const struct api_audit_budget 
     sr_audit_description_clear(description);
     sr_buf_append(&description->operation, operation, strlen(operation));
     sr_audit_detail(description, "rejections", "%" PRIu64, budget->suppressed);
+    sr_audit_detail(description, "first_ms", "%" PRIu64, budget->first_ms);
     return api_audit_propose(api, &(struct sr_call){.actor = budget->actor}, "",
                              budget->kind != NULL ? budget->kind : "REJECTED", NULL) == SR_API_NONE;
 }

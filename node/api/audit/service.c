@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
+#include "node/backup/scheduler.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/audit/audit_table.h"
 
@@ -22,13 +23,40 @@ static void reply_or_fail(struct sr_api *api, struct sr_call *call, int status,
     }
 }
 
+struct target_checks {
+    Strongroom__V1__AuditTargetCheck all[SR_BACKUP_TARGETS_MAX];
+    Strongroom__V1__AuditTargetCheck *pointers[SR_BACKUP_TARGETS_MAX];
+};
+
+/* Returns the number of targets. */
+static size_t list_checks(const struct sr_api_env *env, struct target_checks *out)
+{
+    struct sr_backup_scheduler_view view = {0};
+    if (env->backup_status != NULL) {
+        env->backup_status(env->arg, &view);
+    }
+    for (unsigned i = 0; i < view.count; i++) {
+        const struct sr_segment_metrics *metrics = view.targets[i].segments;
+        Strongroom__V1__AuditTargetCheck *check = out->pointers[i] = &out->all[i];
+        strongroom__v1__audit_target_check__init(check);
+        check->target = api_unconst(view.targets[i].name);
+        check->checked_ms = (uint64_t)sr_gauge_read(&metrics->checked_ms);
+        check->missing = (uint64_t)sr_gauge_read(&metrics->missing);
+        check->failed = sr_gauge_read(&metrics->failed) != 0;
+    }
+    return view.count;
+}
+
 static void handle_audit_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__V1__AuditStatusResponse response = STRONGROOM__V1__AUDIT_STATUS_RESPONSE__INIT;
     struct sr_buf checkpoint = {0};
+    struct target_checks checks;
     struct sr_err err = {0};
     (void)message;
 
+    response.n_targets = list_checks(api->env, &checks);
+    response.targets = checks.pointers;
     response.policy = api_audit_state(api)->policy;
     response.configured = api_unconst(&api->env->audit);
     int status = sr_audit_sign_checkpoint(api->env->store, sr_clock_wall_ms(), &checkpoint, &err);

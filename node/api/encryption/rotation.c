@@ -8,6 +8,7 @@
 
 #include "node/api/core/worker.h"
 #include "node/api/encryption/encryption.h"
+#include "node/config/config.h"
 #include "node/encryption/key_list.h"
 #include "proto/encryption.pb-c.h"
 
@@ -26,6 +27,28 @@ static void describe(const struct sr_key_info *from, Strongroom__V1__Key *key)
     key->blocked_reason = api_unconst(from->blocker == NULL ? "" : from->blocker);
 }
 
+static bool is_below(const char *path, const char *directory)
+{
+    size_t size = strlen(directory);
+    while (size > 0 && directory[size - 1] == '/') {
+        size--;
+    }
+    return path != NULL && strncmp(path, directory, size) == 0 && path[size] == '/';
+}
+
+/* Compares only the configured paths, because resolving them could block. */
+static bool is_master_key_with_data(const struct sr_config *config)
+{
+    static const char scheme[] = "file://";
+    bool is_inside = is_below(config->master_key_file, config->data_dir);
+    for (unsigned i = 0; config->backup != NULL && i < config->backup->targets_count; i++) {
+        const char *url = config->backup->targets[i].url;
+        is_inside |= strncmp(url, scheme, strlen(scheme)) == 0 &&
+                     is_below(config->master_key_file, url + strlen(scheme));
+    }
+    return is_inside;
+}
+
 static void handle_key_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
@@ -34,6 +57,8 @@ static void handle_key_list(struct sr_api *api, struct sr_call *call, ProtobufCM
     Strongroom__V1__Key *pointers[SR_KEYS_LISTED_MAX];
     for (size_t i = 0; i < list->count; i++) {
         describe(&list->keys[i], &keys[i]);
+        keys[i].stored_with_data =
+            list->keys[i].kind == SR_MASTER_KEY && is_master_key_with_data(api->env->config);
         pointers[i] = &keys[i];
     }
     Strongroom__V1__KeyListResponse response = STRONGROOM__V1__KEY_LIST_RESPONSE__INIT;

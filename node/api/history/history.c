@@ -8,6 +8,7 @@
 
 #include "base/rfc3339.h"
 #include "node/api/auth/auth.h"
+#include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/history/versions.h"
 
@@ -100,6 +101,22 @@ static struct list_read *list_read_of(struct api_pending *pending)
     return API_PENDING_STATE(pending, struct list_read);
 }
 
+/* Whether @request is for a range inside a hidden subject. An empty result would state that the
+ * cluster holds nothing about that person, although the erasure can still be canceled. */
+static bool is_inside_hidden(const struct sr_view *view,
+                             const Strongroom__V1__HistoryRequest *request)
+{
+    const struct sr_hidden_subject *hidden =
+        sr_view_hides(view, (struct sr_bytes){request->key.data, request->key.len});
+    if (hidden == NULL || request->range_end.len < hidden->prefix.size) {
+        return false;
+    }
+    size_t last = hidden->prefix.size - 1;
+    bool may_be_prefix_end = request->range_end.len == hidden->prefix.size;
+    return memcmp(request->range_end.data, hidden->prefix.data, last) == 0 &&
+           request->range_end.data[last] <= hidden->prefix.data[last] + may_be_prefix_end;
+}
+
 static int read_list(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
                      struct api_batch *batch)
 {
@@ -110,6 +127,9 @@ static int read_list(struct sr_api *api, struct api_pending *pending, struct sr_
     api_access_refresh(api);
     batch->error = request == NULL ? SR_API_TOO_MANY_REQUESTS
                                    : api_permits_request(api, pending->call, request);
+    if (batch->error == SR_API_NONE && is_inside_hidden(view, (const void *)request)) {
+        batch->error = SR_API_SUBJECT_HIDDEN;
+    }
     if (batch->error == SR_API_NONE) {
         status = sr_versions_list((const Strongroom__V1__HistoryRequest *)request, view,
                                   api_may_read_audit(api, pending->call), &read->body,

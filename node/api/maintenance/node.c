@@ -38,6 +38,8 @@ static void handle_tls_status(struct sr_api *api, struct sr_call *call, Protobuf
     }
     response.ports = pointers;
     response.n_ports = SR_PORT_COUNT;
+    response.administrators = api_unconst(api->env->administrators);
+    response.n_administrators = api->env->administrator_count;
     api_reply(api, call, 0, &response.base);
     sr_arena_close(&arena);
 }

@@ -201,13 +201,14 @@ static int delete_incrementals(struct deletion *deletion, struct sr_err *err)
 
 /* This cluster's audit log continues in them, so they are deleted only when their entries expire.
  */
-static int delete_segments(const struct sr_related_task *task, uint64_t cluster_id,
-                           struct sr_err *err)
+static int delete_segments(const struct sr_related_task *task,
+                           const Strongroom__BackupCatalog *catalog,
+                           const Strongroom__BackupRelated *related, struct sr_err *err)
 {
-    uint64_t until = sr_audit_expired_until(task->context->store);
+    uint64_t until = sr_audit_expired_until(catalog, related->target);
     int status = SR_OK;
     for (bool is_done = until == 0; status == SR_OK && !is_done;) {
-        status = sr_audit_delete_segments(task->target, cluster_id, until, &is_done, err);
+        status = sr_audit_delete_segments(task->target, related->cluster_id, until, &is_done, err);
     }
     return status;
 }
@@ -222,5 +223,5 @@ int sr_related_delete(struct sr_related_task *task, const Strongroom__BackupCata
     int status = delete_all_keys(task, related->cluster_id, err);
     status = status == SR_OK ? delete_full_backups(&deletion, catalog, survey, err) : status;
     status = status == SR_OK ? delete_incrementals(&deletion, err) : status;
-    return status == SR_OK ? delete_segments(task, related->cluster_id, err) : status;
+    return status == SR_OK ? delete_segments(task, catalog, related, err) : status;
 }

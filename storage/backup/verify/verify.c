@@ -19,6 +19,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "storage/backup/audit_segment.h"
 #include "storage/backup/manifest.h"
 #include "storage/backup/restore/plan_internal.h"
 #include "storage/encryption/curves.h"
@@ -200,11 +201,13 @@ struct verifier {
     struct sr_planner planner;
     struct sr_restore_options options;
     struct sr_subject_keys_name needed;
-    struct sr_manifest **list; /* that are being checked */
-    size_t count;              /* that are opened */
-    int64_t max_revision;      /* the highest revision of all manifests */
-    bool has_unknown_signers;  /* already reported */
-    pthread_mutex_t lock;      /* counters, and each, while archives are read */
+    struct sr_manifest **list;  /* that are being checked */
+    size_t count;               /* that are opened */
+    int64_t max_revision;       /* the highest revision of all manifests */
+    struct sr_audit_span moved; /* the audit entries in segments, by the newest manifests */
+    uint64_t prefix_id;
+    bool has_unknown_signers; /* already reported */
+    pthread_mutex_t lock;     /* counters, and each, while archives are read */
 };
 
 static void record_fault(struct verifier *verifier, const char *text)
@@ -316,6 +319,19 @@ static void check_signers(struct verifier *verifier, struct sr_manifest *const *
     }
 }
 
+static void require_segments(struct verifier *verifier, const Strongroom__Manifest *body)
+{
+    struct sr_audit_span *moved = &verifier->moved;
+    if (body->audit_expired > moved->base.number) {
+        moved->base.number = body->audit_expired;
+    }
+    if (body->audit_moved > moved->head.number) {
+        moved->head.number = body->audit_moved;
+        sr_put_u64(moved->head.hash, body->audit_moved_hash);
+        verifier->prefix_id = body->cluster_id;
+    }
+}
+
 /* Open the @number manifests of @parts, and append the trusted ones to the list. */
 static int open_manifests(struct verifier *verifier, const struct sr_object_parts *parts,
                           size_t number, struct sr_err *err)
@@ -328,6 +344,7 @@ static int open_manifests(struct verifier *verifier, const struct sr_object_part
         before + sr_plan_filter_trusted(&verifier->planner, fresh, verifier->count - before);
     for (size_t i = before; i < verifier->count; i++) {
         sr_subject_keys_require(&verifier->needed, verifier->list[i]->body->subject_keys);
+        require_segments(verifier, verifier->list[i]->body);
         int64_t max_revision = verifier->list[i]->body->until_revision;
         verifier->max_revision =
             max_revision > verifier->max_revision ? max_revision : verifier->max_revision;
@@ -462,6 +479,35 @@ static int verify_subject_keys(struct verifier *verifier, struct sr_err *err)
     return status;
 }
 
+static void record_gap(void *arg, const char *text)
+{
+    record_fault(arg, text);
+}
+
+/* Segments outlive recovery keys, so they are verified against their signed digests. */
+static int verify_segments(struct verifier *verifier, struct sr_err *err)
+{
+    const struct sr_verify *verify = verifier->verify;
+    struct sr_audit_segment_reader reader = {.targets = {verify->targets.list[0]},
+                                             .target_count = 1,
+                                             .prefix_id = verifier->prefix_id,
+                                             .on_gap = record_gap,
+                                             .arg = verifier};
+    int status =
+        sr_audit_segments_find(&reader, verifier->moved.base.number, &verifier->moved.head, err);
+    const struct sr_audit_segment *list = (void *)reader.queue.data;
+    for (size_t i = 0; status == SR_OK && i < reader.queue.size / sizeof(*list); i++) {
+        status = verify->stopping != NULL && atomic_load(verify->stopping)
+                     ? sr_err_set(err, SR_CLOSED, "canceled")
+                     : sr_audit_segment_download(&reader, &list[i], err);
+        verifier->verified->segments += status == SR_OK;
+        status = status == SR_CORRUPT ? SR_OK : status;
+    }
+    verifier->verified->audit_missing = reader.missing;
+    sr_audit_segments_close(&reader);
+    return status;
+}
+
 int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struct sr_err *err)
 {
     struct verifier verifier = {.verify = verify,
@@ -488,6 +534,7 @@ int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struc
     }
     if (status == SR_OK) {
         check_age(&verifier);
+        status = verify_segments(&verifier, err);
     }
     ret->faults += ret->plan->rejected + ret->plan->unreadable;
     if (ret->full_backups + ret->incrementals == 0) { /* other clusters may use the target too, but

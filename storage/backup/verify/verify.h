@@ -41,7 +41,9 @@ struct sr_verified {
     uint64_t bytes;         /* of both */
     uint64_t versions;      /* in good archives that were decrypted */
     uint64_t undecryptable; /* good archives that @key does not decrypt */
-    uint64_t faults;        /* archives, manifests and chains with a fault */
+    uint64_t segments;      /* good audit segments */
+    uint64_t audit_missing; /* moved audit entries that are in none of them */
+    uint64_t faults;        /* archives, manifests, segments, and chains with a fault */
 };
 
 /* Checks everything. SR_OK: the check completed, and ret->faults counts the problems. SR_NOT_FOUND:

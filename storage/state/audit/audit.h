@@ -7,6 +7,7 @@
 #define SR_STORAGE_STATE_AUDIT_AUDIT_H
 
 #include "proto/audit.pb-c.h"
+#include "storage/audit/block.h"
 #include "storage/mvcc/store.h"
 
 /* Maximum number of blocks that one prune record removes. One flush deletes them all. */
@@ -18,6 +19,10 @@ uint64_t sr_store_audit_epoch(const struct sr_store *store);
 /* Returns a copy of the audit state, which always has a policy. */
 Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store);
 void sr_audit_state_free(Strongroom__V1__AuditState *state); /* accepts NULL */
+
+/* Returns the entries that were moved to the backup targets and have not expired. Its base is the
+ * last expired entry, also if it is empty. */
+struct sr_audit_span sr_store_audit_moved(struct sr_store *store);
 
 /* Whether @policy records all that @requested does, and keeps it as long. */
 bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,

@@ -13,6 +13,7 @@
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/state_hash.h"
 #include "storage/state/apply_internal.h"
+#include "storage/state/auth/users_state.h"
 
 /* Limits the space used by a command that was rejected before it ran. */
 #define REJECTED_KEYS_BYTES_MAX 1024
@@ -70,10 +71,17 @@ int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, str
     }
 }
 
+static bool is_authenticated(const struct sr_store *store)
+{
+    const struct sr_system_record *users = store->system_records[SR_SYSTEM_USERS];
+    return users != NULL && users->cached[SR_USERS_ENABLED] != 0;
+}
+
 void sr_audit_before(struct sr_store *store)
 {
     struct sr_audit_context *audit = &store->apply_context->audit;
     audit->is_enabled = has_cached_flag(store, SR_AUDIT_ENABLED);
+    audit->is_authenticated = is_authenticated(store);
     audit->skip_entry = false;
     sr_audit_description_clear(&audit->description);
 }
@@ -180,13 +188,31 @@ static void fill_from_command(struct sr_audit_description *description,
     fields[SR_AUDIT_KEYS] = content_of(&description->keys);
 }
 
-void sr_audit_duplicate(struct sr_store *store, const struct sr_outcome *first)
+static void add_read_keys(struct sr_buf *keys, const Strongroom__Command *command)
+{
+    struct sr_audit_description all = {0};
+    describe_command(&all, command, SR_API_REQUEST_ID_REUSED); /* as if it had not run */
+    struct sr_reader reader = sr_reader_of(all.keys.data, all.keys.size);
+    struct sr_audit_key key;
+    while (sr_audit_keys_next(&reader, &key)) {
+        if (key.use == SR_AUDIT_READ || key.use == SR_AUDIT_COMPARE) {
+            sr_audit_keys_add(keys, key.use, key.begin, key.end);
+        }
+    }
+    sr_audit_description_close(&all);
+}
+
+void sr_audit_duplicate(struct sr_store *store, const Strongroom__Command *command,
+                        const struct sr_outcome *first)
 {
     static const char operation[] = "repeated";
     struct sr_audit_context *audit = &store->apply_context->audit;
     audit->skip_entry = first->body.size == 0;
     sr_buf_append(&audit->description.operation, operation, sizeof(operation) - 1);
     sr_audit_detail(&audit->description, "first_revision", "%" PRId64, first->revision);
+    if (audit->is_enabled && !audit->skip_entry) {
+        add_read_keys(&audit->description.keys, command);
+    }
 }
 
 static void fill_attribution(const Strongroom__Command *command, struct sr_bytes *fields)
@@ -209,6 +235,10 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
     /* Only the responding node detects an oversized response. The command took effect on all. */
     if (error == SR_API_RESULT_NOT_STORED || error == SR_API_RESPONSE_TOO_LARGE) {
         error = SR_API_NONE;
+    }
+    if (audit->is_authenticated != is_authenticated(store)) {
+        describe_command(&audit->description, command, error);
+        sr_audit_detail(&audit->description, "was_authenticated", "%d", audit->is_authenticated);
     }
     struct sr_audit_entry entry = {.time_ms = command->wall_ms};
     struct sr_reader client = sr_reader_of(command->client.data, command->client.len);

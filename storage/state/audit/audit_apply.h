@@ -16,8 +16,9 @@ enum { SR_AUDIT_ENABLED, SR_AUDIT_RESTORED };
 
 /* Zero-initialize before use. */
 struct sr_audit_context {
-    bool is_enabled; /* before the command */
-    bool skip_entry; /* the command gets no entry: it has one already, or changes nothing */
+    bool is_enabled;       /* before the command */
+    bool is_authenticated; /* authentication was enabled before the command */
+    bool skip_entry;       /* the command gets no entry: it has one already, or changes nothing */
     struct sr_audit_description description; /* of the command; executing it may add to this */
     struct sr_audit_builder builder;
     uint64_t salt_epoch; /* of the audit state from which @salt_key was copied */
@@ -32,8 +33,9 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err);
 
 /* Audits a duplicate command that gets its @first result again. That is not a write, but the result
- * may contain records. */
-void sr_audit_duplicate(struct sr_store *store, const struct sr_outcome *first);
+ * may contain records, so the entry lists the keys that @command reads in any branch. */
+void sr_audit_duplicate(struct sr_store *store, const Strongroom__Command *command,
+                        const struct sr_outcome *first);
 
 /* Add @entry at the current revision. Keys that one entry cannot hold go into further ones. */
 int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, struct sr_err *err);

@@ -90,6 +90,7 @@ int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_
         builder.checkpoint.cluster_id = store->options.cluster_id;
         builder.checkpoint.member_id = store->options.member_id;
         builder.checkpoint.time_ms = now_ms;
+        builder.checkpoint.policy = record->policy;
         builder.checkpoint.prune_record = record->prune_record;
         builder.checkpoint.expiry_record = record->expiry_record;
         status = sign_checkpoint(store, &builder, out, err);

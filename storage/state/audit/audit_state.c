@@ -64,6 +64,23 @@ void sr_audit_state_free(Strongroom__V1__AuditState *state)
     strongroom__v1__audit_state__free_unpacked(state, NULL);
 }
 
+static struct sr_audit_link link_of(ProtobufCBinaryData document)
+{
+    struct sr_audit_prune_record record;
+    struct sr_err err = {0};
+    return document.len > 0 && sr_audit_prune_record_open(document, &record, &err) == SR_OK
+               ? record.base
+               : (struct sr_audit_link){0};
+}
+
+struct sr_audit_span sr_store_audit_moved(struct sr_store *store)
+{
+    Strongroom__V1__AuditState *state = sr_store_audit(store);
+    struct sr_audit_span moved = {link_of(state->expiry_record), link_of(state->prune_record)};
+    sr_audit_state_free(state);
+    return moved;
+}
+
 const uint8_t *sr_audit_salt_key(struct sr_store *store)
 {
     struct sr_audit_context *audit = &store->apply_context->audit;
@@ -161,6 +178,17 @@ static bool merge(Strongroom__V1__AuditPolicy *policy, const Strongroom__V1__Aud
     return true;
 }
 
+/* From this, a reader knows what was recorded before the entry (decision 0132). */
+static void describe_previous(struct sr_audit_context *audit,
+                              const Strongroom__V1__AuditPolicy *policy)
+{
+    sr_audit_detail(&audit->description, "was_enabled", "%d", policy->enabled != 0);
+    sr_audit_detail(&audit->description, "was_authenticated", "%d", audit->is_authenticated);
+    for (size_t i = 0; i < policy->n_read_prefixes; i++) {
+        sr_audit_detail_text(&audit->description, "was_read_prefix", policy->read_prefixes[i]);
+    }
+}
+
 static int set_policy(struct sr_store *store, Strongroom__V1__AuditState next,
                       const Strongroom__V1__AuditPolicy *requested, bool extends,
                       enum sr_api_error *ret_error, struct sr_err *err)
@@ -182,6 +210,7 @@ static int set_policy(struct sr_store *store, Strongroom__V1__AuditState next,
         sr_audit_detail(&audit->description, "enabled", "0");
     }
     sr_audit_describe(&audit->description, &policy.base);
+    describe_previous(audit, next.policy);
     next.policy = &policy;
     next.policy_epoch = next.epoch + 1;
     next.expired = 0; /* it was computed for a different retention */

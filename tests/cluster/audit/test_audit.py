@@ -13,8 +13,8 @@ import grpc
 import pytest
 
 from harness import messages as m
-from harness.audit.cluster import configure, search, status, verify
-from harness.audit.report import Report
+from harness.audit.cluster import INCOMPLETE, configure, now, search, status, verify
+from harness.audit.report import Report, wait_report
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import Command, cli_json
 from harness.search import in_directory
@@ -112,6 +112,7 @@ def test_every_way_of_reading_has_an_entry(audited):
         send(audited, method, request)
         found = [(entry["operation"], entry["outcome"], bool(entry["address"])) for entry in after(audited, last)]
         assert found[:1] == ([(operation, "admitted", True)] if operation else []), method
+        assert bool(after(audited, last, "--reads", "--prefix", "person/")) == bool(operation), method
 
     last = status(audited)["log"]["last"]
     body = json.dumps({"key": base64.b64encode(b"person/w0").decode()}).encode()
@@ -153,12 +154,14 @@ def test_logins_and_denials_are_recorded(audited, tmp_path):
 
 def test_a_flood_of_denials_is_counted_and_hides_no_other_entry(audited):
     audited.pki.client("flood")
+    before = now()
     Report(audited).expect_no("logins", "only counted")
     for client, count in (("flood", 400), ("app", 1), ("app", 1)):
         with audited.channel(audited.nodes[0].client_port, client) as channel:
             for _ in range(count):
                 with pytest.raises(grpc.RpcError):
                     channel.unary_unary("/etcdserverpb.KV/DeleteRange")(b"", timeout=WAIT_TIMEOUT_S)
+    flooded = now()
     recorded = len(search(audited, "--user", "flood", "--operation", "delete_range"))
     assert 200 <= recorded < 250
     audited.etcdctl("auth", "enable")  # uses the users that the previous test created
@@ -175,8 +178,12 @@ def test_a_flood_of_denials_is_counted_and_hides_no_other_entry(audited):
         return sum(int(entry["detail"].split()[0].split("=")[1]) for entry in counts)
     wait_for(lambda: recorded + left_out() == 400, "the count of the others")
     assert len(search(audited, "--user", "app", "--operation", "delete_range", "--denied")) == 2
+    for words in (("--denied",), ("--key", "person/never", "--operation", "put", "--until", flooded)):
+        done = audited.strongroom("audit", "search", *words, check=False)
+        assert done.returncode == INCOMPLETE and "only counted" in done.stderr
+    audited.strongroom("audit", "search", "--denied", "--until", before)
     report = Report(audited)
-    report.expect("logins", "attention", "Some denials were only counted.")
+    report.expect("logins", "attention", "Some denials were only counted from")
     assert report["Denials that were only counted"] == search(audited, "--operation", "audit.left_out")
 
 
@@ -196,6 +203,7 @@ def test_a_full_disk_rejects_audited_reads_but_allows_freeing_space(audited):
         for done in range(100):
             next(call(channel, "KV/DeleteRange", m.DeleteRangeRequest(key=b"x", range_end=b"x" * 20000)))
     assert done >= 10
+    wait_report(audited, "zones", "alarm").expect("zones", "attention", "An alarm is active")
     audited.etcdctl("del", "person/ann-smith")
     audited.etcdctl("compact", str(audited.revision()))
     assert search(audited, "--operation", "compaction")[0]["outcome"] == "ok"
@@ -233,7 +241,9 @@ def test_differing_node_policies_are_merged_and_entries_are_pruned(cluster, tmp_
     restart(third)
     cluster.strongroom("audit", "apply-policy")
     cluster.put("b/1", "no entry")
-    assert search(cluster)[-1].items() >= {"operation": "audit.replace", "certificate": "app", "detail": "enabled=0"}.items()
+    assert search(cluster)[-1].items() >= {"operation": "audit.replace", "certificate": "app",
+                                           "detail": 'enabled=0 was_enabled=1 was_authenticated=0 was_read_prefix="b/"'}.items()
+    assert Report(cluster, "--since", "1d").results("log", "have expired") == ["unknown"]
     signer = verify(cluster)[2]["signed_by"]
     cluster.strongroom("audit", "export", tmp_path / "export")
     assert verify(cluster, tmp_path / "export", "--signed-by", signer)[0]["first"] > 1

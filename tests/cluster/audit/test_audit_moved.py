@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that an audit log near its size budget moves to the backup targets and stays searchable."""
 
+import contextlib
 import os
+import shutil
 
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.admin import metric
-from harness.audit.cluster import configure, search, status, verify
+from harness.admin import metric, page
+from harness.audit.cluster import INCOMPLETE, configure, now, search, status, verify
+from harness.audit.report import Report, wait_report
 from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import Command
@@ -53,12 +56,12 @@ def segments(target):
     return sorted(target.glob("audit/*/*.srl"))
 
 
-def audit(cluster, *words):
+def audit(cluster, *words, code=0):
     """Runs an audit command, and retries if a concurrent move interrupts it."""
     def attempt():
         result = cluster.strongroom("audit", *words, check=False)
-        assert result.returncode == 0 or "hint: try again" in result.stderr, result.stderr
-        return result if result.returncode == 0 else None
+        assert result.returncode == code or "hint: try again" in result.stderr, result.stderr
+        return result if result.returncode == code else None
     return wait_for(attempt, "a pause between two moves")
 
 
@@ -72,7 +75,7 @@ def test_moved_entries_are_searched_verified_and_restored(deployment):
     cluster, sr = deployment.cluster, Command(deployment.cluster)
     fill(cluster)
     wait_shrunk(cluster)
-    partial = audit(cluster, "search", "--key", FIRST, "--operation", "put")
+    partial = audit(cluster, "search", "--key", FIRST, "--operation", "put", code=INCOMPLETE)
     assert partial.stdout == "" and "NOT included" in partial.stderr and "--from URL" in partial.stderr
     assert_complete(deployment)
     audit(cluster, "verify", *deployment.source, "--manifests", deployment.target)
@@ -89,16 +92,20 @@ def test_moved_entries_are_searched_verified_and_restored(deployment):
 
     for name, source in (("complete", deployment.source), ("partial", ())):
         audit(cluster, "export", deployment.path / name, *source)
-        found = cluster.strongroom("audit", "search", deployment.path / name, "--key", FIRST, "--operation", "put")
+        found = audit(cluster, "search", deployment.path / name, "--key", FIRST, "--operation", "put", code=0 if source else INCOMPLETE)
         assert (FIRST in found.stdout, "NOT included" in found.stderr) == (bool(source), not source)
 
     wait_for(lambda: len(segments(deployment.target)) > 1, "a second segment")
     oldest, other = segments(deployment.target)[:2]
     intact = oldest.read_bytes()
     assert FIRST.encode() not in intact
-    for forged, kind in ((bytes([intact[0] ^ 1]) + intact[1:], "edited"), (other.read_bytes(), "swapped")):
-        oldest.write_bytes(forged)
-        assert kind in sr.fails(1, "audit", "search", *deployment.source)
+    oldest.unlink()
+    swapped = oldest.with_name(oldest.name[:-20] + other.name[-20:])  # the name ends with the size
+    swapped.write_bytes(other.read_bytes())
+    assert "swapped" in audit(cluster, "search", *deployment.source, code=1).stderr
+    swapped.unlink()
+    oldest.write_bytes(bytes([intact[0] ^ 1]) + intact[1:])
+    assert "edited" in audit(cluster, "search", *deployment.source, code=1).stderr
     assert_complete(deployment, *deployment.source, "--from", f"file://{deployment.second}")
     oldest.unlink()
     assert "deleted" in sr.fails(1, "audit", "verify", *deployment.source)
@@ -148,4 +155,89 @@ def test_a_move_waits_for_every_target_and_segments_expire(deployment):
     cluster.strongroom("cluster", "reload", "--endpoints-only")
     cluster.strongroom("audit", "apply-policy")
     wait_for(lambda: not segments(deployment.target) and not segments(deployment.second), "the segments to expire")
+    cluster.strongroom("backup", "verify", *deployment.source)
     wait_for(lambda: status(cluster)["log"]["moved"] == 0, "the status to show no moved entries")
+
+
+@pytest.fixture(scope="module")
+def moved(tmp_path_factory):
+    """One node with at least three segments, which makes no further moves."""
+    site = BackedUpCluster(tmp_path_factory.mktemp("moved"), 1)
+    site.nodes[0].backup["claim_timeout"] = "1s"
+    site.source = ("--from", site.url, "--recovery-key", site.key)
+    configure(site.nodes, budget_bytes=BUDGET)
+    with contextlib.closing(site.cluster) as cluster:
+        cluster.start()
+        fill(cluster)
+        wait_for(lambda: len(segments(site.target)) > 2 and last_of(segments(site.target)[2]) < status(cluster)["log"]["first"], "three moves")
+        assert site.nodes[0].stop() == 0
+        configure(site.nodes)
+        cluster.start()
+        site.segments = [path for path in segments(site.target) if last_of(path) < status(cluster)["log"]["first"]]
+        shutil.copytree(site.target / "audit", site.path / "intact")
+        yield site
+
+
+def last_of(segment):
+    return int(segment.name[:16], 16)
+
+
+def gauge(site, name):
+    [line] = [line for line in page(site.nodes[0], "metrics").splitlines() if line.startswith(f"strongroom_{name}{{")]
+    return float(line.split()[-1])
+
+
+def check_now(site):
+    wait_for(lambda: site.cluster.strongroom("backup", "create", check=False).returncode == 0, "a full backup")
+
+
+@pytest.fixture
+def intact(moved):
+    shutil.copytree(moved.path / "intact", moved.target / "audit", dirs_exist_ok=True)
+    check_now(moved)
+    wait_for(lambda: moved.cluster.strongroom("audit", "verify", check=False).returncode == 0, "a check that passes")
+    moved.cluster.strongroom("backup", "verify", *moved.source)
+    Report(moved.cluster, "--since", now()).expect("log", "ok", "No moved entry was missing")
+    return moved
+
+
+@pytest.mark.parametrize("which, corrupt", [
+    pytest.param(slice(None), None, id="all deleted"),
+    pytest.param(slice(0, 1), lambda data: b"", id="first emptied"),
+    pytest.param(slice(1, 2), lambda data: bytes([data[0] ^ 1]) + data[1:], id="middle edited"),
+    pytest.param(slice(-1, None), lambda data: data[:-1], id="last truncated")])
+def test_lost_segments_are_reported_and_skipped(intact, which, corrupt):
+    cluster, lost = intact.cluster, set()
+    for path in intact.segments[which]:
+        lost.update(range(int(path.name.split("-")[2], 16) + 1, last_of(path) + 1))
+        path.write_bytes(corrupt(path.read_bytes())) if corrupt else path.unlink()
+    gap = f"audit entries {min(lost)} to {max(lost)}"
+    verified = cluster.strongroom("backup", "verify", "--from", intact.url, check=False)
+    assert verified.returncode == 1 and gap in verified.stdout + verified.stderr
+    found = audit(cluster, "search", *intact.source, "--manifests", intact.target, code=1)
+    numbers = [int(line.split()[0]) for line in found.stdout.splitlines()]
+    assert gap in found.stderr and f"{len(lost)} moved entries could not be read" in found.stderr
+    assert numbers == sorted(set(range(1, numbers[-1] + 1)) - lost) and numbers[-1] > max(lost)
+    assert gap in audit(cluster, "export", intact.path / "export", *intact.source, code=1).stderr
+
+    if corrupt:  # otherwise the periodic check must find it
+        check_now(intact)
+    wait_for(lambda: gauge(intact, "audit_missing_entries") == len(lost) and gap in intact.nodes[0].log(), "the node to notice")
+    assert "missing or corrupt at target far" in audit(cluster, "verify", code=1).stderr
+    Report(cluster, "--since", now()).expect("log", "attention", f"{len(lost)} moved entries are missing")
+
+
+def test_what_cannot_be_checked_is_unknown(intact):
+    cluster = intact.cluster
+    Report(cluster).expect("logins", "unknown", "NOT included")
+    Report(cluster, "--since", now(), "--record", FIRST).expect("record", "unknown", "Watchers that were created")
+    intact.target.rename(intact.path / "unmounted")
+    assert intact.nodes[0].stop() == 0
+    cluster.start()
+    wait_report(cluster, "log", "cannot read them", "--since", now()).expect("log", "unknown", "cannot read them at target far")
+    assert gauge(intact, "audit_segment_check_failed") == 1 and "not verified" in audit(cluster, "verify", code=1).stderr
+    assert intact.nodes[0].stop() == 0
+    intact.nodes[0].backup = None
+    configure(intact.nodes)
+    cluster.start()
+    Report(cluster, "--since", now()).expect("log", "unknown", "no member has checked them")

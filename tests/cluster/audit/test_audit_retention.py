@@ -8,7 +8,8 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.audit.cluster import Chaos, configure, search, status, verify
+from harness.audit.cluster import Chaos, configure, now, search, status, verify
+from harness.audit.report import Report
 from harness.backup.recover import RecoverySource, add, move, recover
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
@@ -53,7 +54,7 @@ def test_the_audit_log_survives_faults_and_a_restore(deployment, record_property
     cluster.get("person/after-the-last-revision")
     export = export_and_wait_anchored(deployment, "export")
     signer = status(cluster)["log"]["signed_by"]
-    assert "person/0/0" in Runbook(cluster, "audit", None, PREFIX="person/0/", MANIFESTS=deployment.target,
+    assert "person/0/0" in Runbook(cluster, "audit", None, SINCE="7d", UNTIL=now(), PREFIX="person/0/", MANIFESTS=deployment.target,
                                    EXPORT=deployment.path / "second", FINGERPRINT=signer).run()
 
     def is_quiet():
@@ -79,6 +80,8 @@ def test_the_audit_log_survives_faults_and_a_restore(deployment, record_property
     assert "foreign" in sr.fails(1, "audit", "verify", export, "--nodes")
     assert len(verify(cluster, export, "--nodes", "--signed-by", signer, "--manifests", deployment.target)) == 2
     assert late_read in search(cluster) and len(search(cluster, "--operation", "restore")) == 1
+    assert "A restore or promotion may have dropped entries" in cluster.strongroom("audit", "search", check=False).stderr
+    Report(cluster).expect("log", "unknown", "A restore or promotion")
     assert status(cluster)["policy"]["read_prefixes"] == ["person/"]
 
 

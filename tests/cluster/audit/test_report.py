@@ -5,6 +5,7 @@ The tests share one cluster and one report, and the last ones change the cluster
 tests that already create the required state: see the importers of harness/audit/report.py.
 """
 
+import contextlib
 import datetime
 import hashlib
 import html.parser
@@ -23,10 +24,14 @@ from harness import messages, search
 from harness.audit import cluster as audited
 from harness.audit.report import Report, report_after_days, wait_report
 from harness.audit.report_cluster import deployment  # noqa: F401
-from harness.audit.report_cluster import RECORD, VALUE, as_ann
+from harness.audit.report_cluster import RECORD, VALUE, add_users, as_ann
+from harness.backup.restore import BackedUpCluster
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, free_port, wait_for
 from harness.command import cli_json
 from harness.erasure import cluster as erasing
+from harness.initialized import stack  # noqa: F401
+from harness.initialized import Initialized
+from harness.settings import configure, reload
 
 
 def seconds(text):
@@ -37,13 +42,13 @@ def seconds(text):
 def report(deployment):
     def healthy():
         made = Report(deployment.cluster, "--record", RECORD)
-        return made.sections["zones"]["result"] == "ok" and made
+        return made.sections["zones"]["result"] == made.sections["restores"]["result"] == "ok" and made
     return wait_for(healthy, "a report in which all members are up")
 
 
 def test_a_healthy_cluster_has_exactly_the_expected_findings(deployment, report):
     expected = [("encryption", "ok", "Without the keys below, yes."),
-                *(("encryption", "attention", f"The master key of {node.name} is on its machine.") for node in deployment.nodes),
+                *(("encryption", "ok", f"The master key of {node.name} is on its machine.") for node in deployment.nodes),
                 ("log", "ok", "The hash chain is intact since"), ("record", "ok", f"Reads and writes of {RECORD} are recorded."),
                 ("restores", "ok", "In a restore test, the cluster downloads a backup"),
                 ("standbys", "ok", "The cluster has no standbys."), ("access", "ok", "Authentication is enabled.")]
@@ -69,9 +74,9 @@ def test_disks_and_backups_need_the_reported_keys(deployment, report):
     for node in deployment.nodes:
         assert rows[node.name, "master"]["source"] == "encryption.master_key.file" and search.data_keys(node)
         assert rows[node.name, "recovery"]["source"] == str(deployment.path / "recovery.pub")
-        report.expect("encryption", "attention", f"master key of {node.name} is on its machine")
+        report.expect("encryption", "ok", f"master key of {node.name} is on its machine")
     assert len({row["fingerprint"] for row in rows.values()}) == 4
-    assert report.code == 4
+    assert report.code == 0
     deployment.cluster.strongroom("backup", "test", "--from", deployment.url, "--recovery-key", deployment.key)
 
 
@@ -96,7 +101,10 @@ def test_record_accesses_and_failed_logins_are_listed(deployment, report):
     wider = Report(deployment.cluster, "--prefix", "ward/", "--since", "2001-01-01T00:00:00Z")
     wider.expect("record", "attention", "its readers are unknown")
     wider.expect_no("record", "are recorded")
-    wider.expect("logins", "unknown", "does not cover the time before")
+    assert wider.sections["logins"]["result"] == "ok"  # the cluster did not exist before its audit log
+    early = Report(deployment.cluster, "--record", RECORD, "--until", since)
+    assert "range" not in [row["operation"] for row in early["Calls"] if row["user"] == "ann"] and not early["Failed logins"]
+    assert accesses[0] in early["Calls"] and "--until" in early.tables["Calls"]["command"]
 
 
 def test_the_tested_backup_is_at_the_target(deployment, report):
@@ -138,6 +146,21 @@ def test_the_reported_permissions_are_enforced(deployment, report):
     unprivileged.expect_no("log", "is intact")
     unprivileged.expect("access", "unknown", "The request to the cluster failed")
     unprivileged.expect_no("access", "Authentication is")
+
+
+def test_every_path_to_the_records_is_listed(deployment, report):
+    paths = {(row["who"].split(",")[0], row["name"]) for row in report["Access without a permission"]}
+    [ca] = {row["issuer"] for row in report["Certificates"]}
+    assert paths == {("administrator", "each user with the role root"), ("holder of the CA key", ca),
+                     *(("root on the member", node.name) for node in deployment.nodes),
+                     *(("holder of the recovery key", row["fingerprint"]) for row in report["Keys"] if row["key"] == "recovery"),
+                     *(("holder of the retired backup secret", row["fingerprint"]) for row in report["Keys"] if row["state"] == "retired")}
+    for role in ("export", "audit"):
+        deployment.cluster.strongroom("role", "add", role)
+        deployment.cluster.strongroom("user", "grant-role", "ann", role)
+        assert ("ann", role, "all") in [(row["user"], row["role"], row["range"]) for row in Report(deployment.cluster)["Permissions"]]
+        deployment.cluster.strongroom("role", "delete", role)
+    assert "export" in str(Report(deployment.cluster)["Changes of access, and copies of all records"])
 
 
 def test_the_reported_tls_settings_match_the_ports(deployment, report):
@@ -188,6 +211,9 @@ def test_html_and_text_match_json_and_escape_client_data(deployment, report):
     parser.feed(made["html"])
     assert "script" not in tags and "table" in tags
     for text in ("".join(texts), made["text"]):
+        summary = text[:text.index("Without the keys below")]
+        assert summary.count("\n") < 40 and "is on its machine" in summary
+        assert all(section["question"] in summary for section in report.sections.values())
         assert RECORD in text and VALUE not in text
         assert all(table["command"] in text for table in report.tables.values())
         assert all(row["sha256"] in text for row in report["Certificates"])
@@ -240,9 +266,11 @@ def test_unconfigured_features_need_attention(one_node):
     one_node.start()
     report = Report(one_node)
     for section_id, text in (("log", "audit log is disabled"), ("logins", "audit log is disabled"), ("restores", "no backup targets"),
-                             ("zones", "loses its quorum"), ("access", "Authentication is disabled"), ("erasure", "No subjects")):
+                             ("zones", "loses its quorum"), ("access", "Authentication is disabled"),
+                             ("standbys", "All records would be lost")):
         report.expect(section_id, "attention", text)
     assert "Failed logins" not in report.tables
+    report.expect("erasure", "ok", "No subjects are configured. A deleted record stays in backups")
     report.expect("record", "ok", "No record was specified.")
     assert "any client may remove members" in one_node.nodes[0].log()
 
@@ -260,3 +288,63 @@ def test_a_long_table_is_reported_as_truncated(one_node):
     report = Report(one_node, "--record", "person/1")
     report.expect("record", "ok", "Calls: these are the newest 1000 of 1001.")
     assert [row["revision"] for row in report["Calls"]] == revisions[1:]
+
+
+def test_the_report_is_green_after_init_with_a_backup_target(stack, tmp_path):
+    (tmp_path / "target").mkdir()
+    cluster = Initialized(stack, f"--backup=file://{tmp_path}/target")
+    cluster.start_all()
+    assert cluster.root("put", "a", "b").returncode == 0
+    wait_for(lambda: cluster.root("backup", "create").returncode == 0, "a backup")
+    wait_for(lambda: cluster.root("audit", "report", "--since", "90d").returncode == 0, "a green report")
+    assert '"who":"administrator","name":"root"' in cluster.root("audit", "report", "--json").stdout.replace(" ", "")
+
+
+def test_time_without_authentication_or_auditing_needs_attention(one_node):
+    node, = one_node.nodes
+    audited.configure([node])
+    one_node.start()
+    one_node.put("person/1", "x")
+    add_users(one_node)
+    Report(one_node).expect("access", "attention", "Authentication was disabled")
+
+    def open_briefly():
+        one_node.strongroom("auth", "disable")
+        one_node.strongroom("auth", "enable")
+    start = audited.now()
+    one_node.strongroom("auth", "enable")  # changes nothing
+    end = audited.now()
+    open_briefly()
+    Report(one_node, "--since", start).expect("access", "attention", "Authentication was disabled from")
+
+    later = audited.now()
+    reload(node, {"audit": {"enabled": False}})
+    one_node.strongroom("audit", "apply-policy")
+    open_briefly()
+    reload(node, {})
+    one_node.strongroom("audit", "apply-policy")
+    blind, clean = (Report(one_node, "--record", "person/1", "--since", *words) for words in ([later], [start, "--until", end]))
+    for section_id in ("log", "record", "keys", "logins", "access"):
+        blind.expect(section_id, "attention", "Auditing was disabled from")
+        assert clean.sections[section_id]["result"] == "ok"
+
+
+def test_an_exposed_master_key_and_failing_or_unknown_targets_are_reported(tmp_path):
+    site = BackedUpCluster(tmp_path, 1)
+    node, = site.nodes
+    with contextlib.closing(site.cluster) as cluster:
+        cluster.start()
+        for directory in (site.target, node.data_dir):
+            assert node.stop() == 0
+            os.link(node.master_key_path, directory / "master.key")
+            configure(node, {"encryption.master_key.file": str(directory / "master.key")})
+            node.start()
+            cluster.wait_ready()
+            Report(cluster).expect("encryption", "attention", "a copy includes it")
+        wait_for(lambda: Report(cluster).sections["restores"]["result"] == "ok", "a restore test")
+        site.target.rename(tmp_path / "unmounted")
+        cluster.put("a", "b")
+        wait_report(cluster, "restores", "backup to far failed").expect("restores", "attention", "backup to far failed")
+        node.backup["targets"] = [{"name": "new", "url": f"file://{tmp_path}/new"}]
+        reload(node, {}, check=False)
+        assert Report(cluster).results("restores", "has the target far, but") == ["unknown"]

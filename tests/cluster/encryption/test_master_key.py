@@ -72,7 +72,7 @@ def test_a_systemd_credential_changes_only_on_restart(one_node, monkeypatch):
     stays = one_node.strongroom("key", "rewrap", check=False)
     assert stays.returncode == 1 and "master key unchanged" in stays.stderr and "restart" in stays.stderr
     assert keys(one_node, "master")[0]["source"] == "encryption.master_key.credential"
-    Report(one_node).expect("encryption", "attention", "The master key of n1 is on its machine.")
+    Report(one_node).expect("encryption", "ok", "The master key of n1 is on its machine.")
     assert "systemd-run" in node.run_once("--check").stderr
     monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(node.dir))
     assert node.run_once("--check").returncode == 0

@@ -258,3 +258,4 @@ def test_a_restore_to_before_the_pattern_keeps_track_of_older_values(deployment)
     assert put(deployment.start(), b"person/1/old", b"encrypted by subject") < old + 3
     cluster.strongroom("erase", SUBJECT, "--reason", "article 17", "--yes", "--wait", "0")
     assert "compacted" in rejection(node, messages.RangeRequest(key=b"person/1/old", revision=old))
+    assert "This report cannot inspect them" in cluster.strongroom("audit", "report", check=False).stdout

@@ -53,14 +53,17 @@ def client(deployment):
     return made
 
 
-def assert_nothing_remains(client, revision, time):
+def assert_nothing_remains(client, revision, time, is_hidden=False):
     assert client.library("lookup", "943", 0) == client.library("lookup", "943", revision) == ["person/2/profile"]
     for when in ([], ["--revision", revision], ["--at", time]):
         client.run("get", PLAN, *when, code=3)
         client.run("blob", "get", SCAN, *when, code=3)
         assert client.run("list", "person/1/", *when) == b""
-    exported = client.lines("export", "--subject", "person/1/", "--no-audit")
-    assert all(line["type"] == "summary" or line["deleted"] for line in exported)
+    if is_hidden:  # the cluster still has the records, so an empty export would be false
+        assert b"is being erased" in client.run("export", "--subject", "person/1/", "--no-audit", code=1)
+    else:
+        exported = client.lines("export", "--subject", "person/1/", "--no-audit")
+        assert all(line["type"] == "summary" or line["deleted"] for line in exported)
     history = client.lines("history", "person/", "--prefix", "--values")
     assert all(change["deleted"] for change in history if change["key"].startswith("person/1/"))
 
@@ -75,7 +78,7 @@ def test_nothing_of_an_erased_person_can_be_read(deployment, client):
 
     assert client.library("erase", "person/1/") == ["hidden", "4"]  # with the link, and without the chunks
     assert [client.library("query", f"person/{i}/") for i in (1, 2)] == [["hidden", "0"], ["none", "0"]]
-    assert_nothing_remains(client, revision, time)
+    assert_nothing_remains(client, revision, time, is_hidden=True)
     assert client.library("cancel", "person/1/") == ["none", "0"]
     assert client.run("blob", "get", SCAN) == LETTER and PROFILE in client.library("lookup", "943", 0)
 

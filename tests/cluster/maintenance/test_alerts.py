@@ -42,6 +42,8 @@ CASES = {
     "BackupFailures": (9, "backup_failures_total", "0+1", "0 2", {}),
     "BackupRejected": (3, 'backup_failures_total,reason="full"', "0 1", "1", {}),
     "RestoreTestFailed": (2, "restore_test_last_successful", "0", "1", {}),
+    "AuditEntriesMissing": (2, "audit_missing_entries", "1", "0", {}),
+    "AuditSegmentCheckFailing": (32, "audit_segment_check_failed", "1", "1 0", {}),
     "FullBackupsMissing": (2, "backup_full_missing", "1", "0", {}),
     "IncrementalBackupsMissing": (3, 'backup_missing_detected_total,type="incremental"', "0 1", "1", {}),
     "RestoreTestErrors": (9, "restore_test_failures_total", "0+1", "0 1", {}),

@@ -3,7 +3,9 @@
 
 import collections
 import concurrent.futures
+import datetime
 import itertools
+import json
 import os
 import random
 import signal
@@ -17,6 +19,7 @@ from harness.cluster import wait_for
 from harness.command import cli_json
 
 READS = "person/"  # reads of these keys are audited
+INCOMPLETE = 5  # the exit code of a search that the log does not cover
 
 
 def configure(nodes, **section):
@@ -30,7 +33,18 @@ def status(cluster, **options):
 
 
 def search(cluster, *words, **options):
-    return cli_json(cluster, "audit", "search", *words, **options)
+    """Returns the matching entries, also if the log does not cover the whole search."""
+    done = cluster.strongroom("audit", "search", *words, "-o", "json", **{**options, "check": False})
+    assert done.returncode in (0, INCOMPLETE), done.stderr
+    return list(map(json.loads, done.stdout.splitlines()))
+
+
+def now():
+    """Returns a time for --since or --until that no entry of an earlier or later call has."""
+    time.sleep(0.002)
+    text = datetime.datetime.now(datetime.UTC).isoformat(timespec="milliseconds")
+    time.sleep(0.002)
+    return text
 
 
 def verify(cluster, *words):

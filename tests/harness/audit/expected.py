@@ -24,7 +24,7 @@ def faults_of_writes(ops, entries):
     it failed."""
     left = collections.Counter(
         (entry["operation"], entry["keys"][0]["key"], entry["revision"], tuple(key["use"] for key in entry["keys"]))
-        for entry in entries if entry["operation"] != "range" and entry["outcome"] == "ok")
+        for entry in entries if entry["operation"] not in ("range", "repeated") and entry["outcome"] == "ok")
     changed = {op.revision for op in ops if op.outcome == OK and op.writes}
     unknown = collections.Counter()
     for op in ops:

@@ -134,7 +134,8 @@ def check_audit(cluster, load, record_property):
         path.with_suffix(".audit").write_text("".join(json.dumps(entry) + "\n" for entry in entries))
         pytest.fail("\n".join([f"{len(wrong)} faults in the audit log:", *wrong[:20], f"full log: {path}"]))
     last = max(entry["entry"] for entry in entries)
-    assert [copy["last"] >= last for copy in audited.verify(cluster)] == [True] * len(cluster.nodes)
+    copies = audited.verify(cluster, *cluster.moved_audit_options)
+    assert [copy["last"] >= last for copy in copies] == [True] * len(cluster.nodes)
     figures = f"{expected.summary(ops, entries, audited.READS)}; checked in {time.monotonic() - started:.1f} s"
     print(figures)
     record_property("figures", figures)

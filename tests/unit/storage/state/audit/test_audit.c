@@ -52,7 +52,7 @@ static const char *entries_of(struct fixture *fixture, const Strongroom__Command
 static void each_command_has_its_entry(void **state)
 {
     assert_entries(put_text("a", "secret"), "");
-    assert_entries(audit_on(), "audit.extend ok enabled=1 ");
+    assert_entries(audit_on(), "audit.extend ok enabled=1 was_enabled=0 was_authenticated=0 ");
     assert_entries(audit_on(), "");
     assert_entries(with_id(put_text("a", "secret"), 1), "put ok p:a ");
     assert_entries(with_id(put_text("a", "secret"), 1), "");
@@ -64,7 +64,7 @@ static void each_command_has_its_entry(void **state)
     Strongroom__Command *with_previous = del(delete_request("a", "b"));
     with_previous->delete_range->prev_kv = true;
     assert_entries(with_id(with_previous, 2), "delete_range ok r:a b d:a b ");
-    assert_entries(with_previous, "repeated ok first_revision=4 ");
+    assert_entries(with_previous, "repeated ok first_revision=4 r:a b ");
     assert_entries(grant(26, 60), "lease.grant ok TTL=60 ID=1a ");
     applied(*state, under_lease(put_text("l", ""), 26));
     assert_entries(expire(26, 1, COMMANDS_TERM), "lease.expire ok id=1a number=1 term=5 d:l ");

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that `audit search` finds every reader, and exits with 0 only if the log covers the search."""
+
+import contextlib
+import re
+
+import grpc
+import pytest
+
+from harness import messages as m
+from harness.audit.cluster import INCOMPLETE, configure, now, search
+from harness.audit.report import Report
+from harness.cluster import ROOT, WAIT_TIMEOUT_S, Cluster, wait_for
+from harness.command import cli_json
+from harness.settings import reload
+
+
+@pytest.fixture(scope="module")
+def audited(tmp_path_factory):
+    with contextlib.closing(Cluster(tmp_path_factory.mktemp("search"), 1)) as cluster:
+        configure(cluster.nodes)
+        cluster.start()
+        cluster.put("ward/1", "x")
+        yield cluster
+
+
+def expect(cluster, code, text, *words):
+    done = cluster.strongroom("audit", "search", *words, check=False)
+    assert done.returncode == code and text in done.stderr, (words, done.stderr)
+
+
+def operations(cluster, *words):
+    return [entry["operation"] for entry in cli_json(cluster, "audit", "search", *words)]
+
+
+def test_filters_that_cannot_match_are_rejected(audited):
+    for name in ("read", "get", "", "kv.range", "put.", "put,", "put.key", "auth.log", "audit.event", "auth.uses",
+                 "backup.claim", "auth.authenticate", "cluster.member_add", "range,get"):
+        expect(audited, 2, "unknown operation", "--operation", name)
+    expect(audited, 2, "add --denied", "--operation", "lock")
+    expect(audited, 2, "later than", "--since", "1d", "--until", "2d")
+    expect(audited, 2, "7d", "--since", "7")
+
+
+def test_every_operation_of_the_node_is_accepted(audited):
+    """If this fails, add the name to client/cli/audit/operations.c."""
+    source = "".join(path.read_text() for path in (ROOT / "node").rglob("*.c"))
+    methods = re.findall(r'^    \{"/[\w.]+\.(\w+/\w+)"(.*?)\},$', source, re.M | re.S)
+    assert len(methods) > 80
+    for path, rest in methods:
+        named = re.search(r'audit_name = "(.*?)"', rest)
+        name = named[1] if named else re.sub("([a-z])([A-Z])", r"\1_\2", path.removeprefix("KV/")).replace("/", ".").lower()
+        expect(audited, 1, "no-such-file", "no-such-file", "--operation", name, *["--denied"] * ("AUDITED" not in rest))
+    events = set(re.findall(r'"((?:node|keys)\.\w+)"', source))
+    expect(audited, 1, "no-such-file", "no-such-file", "--denied", "--operation", ",".join(events))
+
+
+def test_reads_and_writes_by_any_operation(audited):
+    key = "person/1"
+    for words in (("put", key, "x"), ("get", key), ("txn", "get", key, "put", "person/2", "y"), ("history", key), ("del", key)):
+        audited.strongroom(*words)
+    assert operations(audited, "--key", key, "--reads", "--since", "7d") == ["range", "txn", "history.list"]
+    assert operations(audited, "--key", key, "--writes") == ["put", "delete_range"]
+    assert operations(audited, "--key", "person/2", "--reads") == operations(audited, "--key", key, "--until", "1d") == []
+    expect(audited, 0, "--reads selects all", "--key", key, "--operation", "range")
+
+
+def test_an_earlier_watcher_and_a_replayed_response_are_reads(audited):
+    audited.put("person/3", "x")
+    with audited.nodes[0].channel() as channel:
+        def swap():
+            return channel.unary_unary("/etcdserverpb.KV/Put")(
+                m.PutRequest(key=b"person/3", prev_kv=True).SerializeToString(),
+                metadata=[("strongroom-request-id", "ab" * 16)], timeout=WAIT_TIMEOUT_S)
+        swap()
+        request = m.WatchRequest(create_request=m.WatchCreateRequest(key=b"person/3")).SerializeToString()
+        events = channel.stream_stream("/etcdserverpb.Watch/Watch")(iter([request]), timeout=WAIT_TIMEOUT_S)
+        next(events)
+        since = now()
+        audited.put("person/3", "seen")
+        assert b"seen" in next(events) and b"person/3" in swap()
+    assert operations(audited, "--key", "person/3", "--reads", "--since", since) == ["watch", "repeated"]
+    assert operations(audited, "--key", "person/3", "--writes", "--since", since) == ["put"]
+    assert Report(audited, "--record", "person/3", "--since", since)["Calls"][0]["operation"] == "watch"
+
+
+def test_an_export_ends_when_it_was_made(audited, tmp_path):
+    before, export = now(), tmp_path / "export"
+    audited.strongroom("audit", "export", export)
+    for words in (("--since", now()), ("--until", now()), ("--since", "7d")):
+        expect(audited, INCOMPLETE, "The export does not cover the time after", export, "--writes", *words)
+    expect(audited, 0, "", export, "--key", "person/9", "--since", "7d", "--until", before)
+    expect(audited, INCOMPLETE, "not audited", export, "--key", "ward/1")
+
+
+def test_reads_that_were_not_audited_at_the_time(audited):
+    for words in (("--key", "ward/1"), ("--prefix", "person", "--reads"), ("--user", "absent")):
+        expect(audited, INCOMPLETE, "not audited", *words)
+    assert operations(audited, "--key", "ward/1", "--writes") == ["put"]
+    assert cli_json(audited, "export", "--subject", "ward/")[-1]["audit"] == "partial"
+
+    def set_prefixes(*prefixes):
+        reload(audited.nodes[0], {"audit.read_prefixes": ["person/", *prefixes]})
+        audited.strongroom("audit", "apply-policy")
+    odd = 'x" was_read_prefix="bill/'
+    set_prefixes("ward/", odd)
+    period = ("--since", now(), "--until", now())
+    expect(audited, INCOMPLETE, "not audited", "--key", "ward/1")
+    Report(audited, "--record", "ward/1").expect("record", "attention", "its readers are unknown")
+    set_prefixes()
+    for key, code in (("ward/1", 0), (odd + "1", 0), ("bill/1", INCOMPLETE), ("x", INCOMPLETE)):
+        expect(audited, code, "", "--key", key, *period)
+
+
+def test_a_denial_with_truncated_keys_may_concern_any_key(audited):
+    since = now()
+    puts = [m.RequestOp(request_put=m.PutRequest(key=key)) for key in (b"x" * 2000, b"person/4", b"person/4")]
+    with audited.nodes[0].channel() as channel, pytest.raises(grpc.RpcError, match="duplicate key"):
+        channel.unary_unary("/etcdserverpb.KV/Txn")(m.TxnRequest(success=puts).SerializeToString(), timeout=WAIT_TIMEOUT_S)
+    wait_for(lambda: search(audited, "--denied", "--since", since), "the entry")
+    expect(audited, INCOMPLETE, "do not list all of their keys", "--key", "person/4")
+
+
+def test_the_time_before_auditing_started(one_node):
+    one_node.start()
+    one_node.put("a", "b")
+    reload(one_node.nodes[0], {"audit.enabled": True})
+    one_node.strongroom("audit", "apply-policy")
+    expect(one_node, INCOMPLETE, "Auditing was disabled until", "--key", "a", "--writes")
+    expect(one_node, 0, "", "--key", "a", "--writes", "--since", now())
