@@ -9,7 +9,7 @@ from harness.errors import did_it_happen
 
 API_ERROR_H = pathlib.Path(__file__).resolve().parents[3] / "proto" / "api_error.h"
 UNKNOWN = {"TIMED_OUT", "TIMED_OUT_LEADER", "TIMED_OUT_CONNECTION", "TIMED_OUT_APPLY", "DEADLINE",
-           "TRANSFER_TIMED_OUT", "OUTCOME_UNKNOWN"}
+           "TRANSFER_TIMED_OUT", "OUTCOME_UNKNOWN", "LOG_IN_AGAIN"}
 
 
 def test_the_table_has_every_error():
