@@ -165,7 +165,7 @@ static const struct operation list_uploads = {"key-marker", "upload-id-marker", 
 struct listing {
     struct sr_s3 *s3;
     const struct operation *operation;
-    const char *prefix; /* within the target */
+    const char *prefix; /* within the target; NULL: the entire bucket */
     unsigned pages;
     struct page page;
 };
@@ -190,8 +190,10 @@ static bool next_page(struct listing *listing, int *status, struct sr_err *err)
     if (operation == &list_objects) {
         add_parameter(&query, "list-type", "2");
     }
-    add_parameter(&query, "prefix", listing->s3->prefix);
-    sr_s3_encode(&query, listing->prefix, false);
+    if (listing->prefix != NULL) {
+        add_parameter(&query, "prefix", listing->s3->prefix);
+        sr_s3_encode(&query, listing->prefix, false);
+    }
     if (page->truncated && operation->id_marker != NULL) {
         add_parameter(&query, operation->id_marker, page->next_id);
     }
@@ -307,14 +309,14 @@ static int abort_upload(struct sr_s3 *s3, const char *name, const char *upload, 
     return status == SR_NOT_FOUND ? SR_OK : status; /* already completed or aborted */
 }
 
-static int clean_page(struct sr_s3 *s3, const struct page *page, uint64_t before_ms,
-                      uint64_t *count, struct sr_err *err)
+static int clean_page(struct sr_s3 *s3, const struct page *page, const char *prefix,
+                      uint64_t before_ms, uint64_t *count, struct sr_err *err)
 {
     int status = SR_OK;
     for (size_t i = 0; i < page->count && status == SR_OK; i++) {
         const struct entry *entry = &page->entries[i];
         const char *name = name_of(s3, entry->key);
-        if (name != NULL &&
+        if (name != NULL && strncmp(name, prefix, strlen(prefix)) == 0 &&
             (before_ms == UINT64_MAX || (entry->when_ms != 0 && entry->when_ms < before_ms))) {
             status = abort_upload(s3, name, entry->id, err);
             *count += status == SR_OK;
@@ -330,7 +332,18 @@ int sr_s3_clean(struct sr_target *target, const char *prefix, uint64_t before_ms
                               .page.containers = {"Upload"}};
     int status = SR_OK;
     while (next_page(&listing, &status, err)) {
-        status = clean_page(listing.s3, &listing.page, before_ms, ret_count, err);
+        status = clean_page(listing.s3, &listing.page, prefix, before_ms, ret_count, err);
     }
-    return status;
+    if (status != SR_OK || before_ms != UINT64_MAX) {
+        return status;
+    }
+    /* MinIO lists uploads only without a prefix. Other servers may deny that in a shared bucket. */
+    bool is_listed = false;
+    listing.prefix = NULL;
+    listing.pages = 0;
+    while (next_page(&listing, &status, err)) {
+        is_listed = true;
+        status = clean_page(listing.s3, &listing.page, prefix, before_ms, ret_count, err);
+    }
+    return status == SR_REJECTED && !is_listed ? SR_OK : status;
 }
