@@ -180,6 +180,7 @@ enum sr_grpc_code {
     X(SECOND_APPROVER, PERMISSION_DENIED,                                                          \
       "strongroom: an erasure must be confirmed by an identity in cluster.administrators "         \
       "other than its requester")                                                                  \
+    X(NOT_A_FORMER_HOLDER, NOT_FOUND, "strongroom: id: not a former key holder")                   \
     X(LOCK_KEY_CHANGED, UNAVAILABLE,                                                               \
       "strongroom: the key was written during its release and was not deleted: try again")         \
     X(STREAM_SORT, UNIMPLEMENTED, "RangeStream does not support custom sort orders")               \

@@ -169,6 +169,7 @@ static const struct sr_gateway_method methods[] = {
     OWN("erasure/erase", "Erasure/Erase", erase, erase),
     OWN("erasure/cancel", "Erasure/Cancel", erase, erase),
     OWN("erasure/confirm", "Erasure/Confirm", erase, erase),
+    OWN("erasure/record-wipe", "Erasure/RecordWipe", record_wipe, record_wipe),
     OWN("erasure/status", "Erasure/Status", erasure_status, erasure_status),
     OWN("erasure/query", "Erasure/Query", erasure_query, erasure_query),
     OWN("audit/status", "Audit/Status", audit_status, audit_status),

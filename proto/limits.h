@@ -61,6 +61,8 @@
 #define SR_ERASURE_TEXT_BYTES_MAX 512
 /* Incomplete erasures that are listed in the erasure state. Further ones are only counted. */
 #define SR_ERASURES_LISTED_MAX 128
+/* Former key holders and locations of subject keys. Beyond this, the oldest are merged. */
+#define SR_KEY_COPIES_MAX 64
 /* The packed list of erasures in their grace period: about 6,000 with short names. */
 #define SR_HIDDEN_LIST_BYTES_MAX ((size_t)384 * 1024)
 /* The live records of a subject with a grace period, which are rewritten in one revision. The

@@ -1,6 +1,6 @@
 # Schedule and retention rules: pure functions.
 strongroom_library(sr_backup_policy
-    SOURCES erasure/readable.c retention.c revision_times.c schedule.c
+    SOURCES erasure/location.c erasure/readable.c retention.c revision_times.c schedule.c
     LINK sr_config)
 # Backup metrics, which the admin port links without the jobs.
 strongroom_library(sr_backup_metrics

@@ -19,12 +19,17 @@
 #include "storage/encryption/aead.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/erasure.h"
+#include "storage/state/erasure/grace_period.h"
 
 #define CHANGE_TIMEOUT_MS 5000
 /* Rounds between two warnings. */
 #define WARNING_INTERVAL_ROUNDS 60
 /* Keeps many simultaneously due erasures from delaying the controller's other work. */
 #define DESTRUCTIONS_PER_ROUND 16
+/* How often the grace periods advance. An interruption extends them by up to this much more. */
+#define ELAPSE_INTERVAL_MS 10000
+/* The most that one round counts. A longer one may have waited for a stalled cluster. */
+#define ROUND_MS_MAX 2000
 
 static enum sr_api_error propose(const struct sr_controller_loop_options *node,
                                  const Strongroom__ErasureChange *change)
@@ -130,10 +135,7 @@ static bool has_all_targets(const struct sr_config_backup *backup,
 {
     unsigned known = 0;
     for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
-        for (size_t k = 0; k < holders->count; k++) {
-            known += holders->list[k].member == 0 &&
-                     strcmp(holders->list[k].name, backup->targets[i].name) == 0;
-        }
+        known += sr_key_holders_have_target(holders, backup->targets[i].name);
     }
     return backup == NULL || known == backup->targets_count;
 }
@@ -162,28 +164,56 @@ static void complete(const struct sr_controller_loop_options *node,
     }
 }
 
-/* Starts the grace periods that a restore has reset, and destroys the keys of expired ones. */
+/* Whether this node is the leader, and knows of nothing that would block a cancellation. */
+static bool can_commit(const struct sr_controller_loop_options *node,
+                       const struct sr_consensus_info *info)
+{
+    return info->is_leader && !info->log_full && info->disk_stall_ms < ROUND_MS_MAX &&
+           (sr_store_alarms(node->store) & SR_ALARM_CORRUPT) == 0;
+}
+
+/* Advances the grace periods. Time counts only between two of these commands that succeed in one
+ * term, because whatever blocks a cancellation also blocks them. */
+static void count_time(struct sr_erasure_task *task, const struct sr_controller_loop_options *node,
+                       const struct sr_consensus_info *info, const Strongroom__ErasureState *state)
+{
+    if (state->n_hidden == 0 || !can_commit(node, info)) {
+        task->counting_term = 0;
+        return;
+    }
+    uint64_t round_ms = sr_clock_monotonic_ns() / 1000000 - task->last_round_ms;
+    bool is_first = task->counting_term != info->term;
+    task->counted_ms =
+        is_first ? 0 : task->counted_ms + (round_ms < ROUND_MS_MAX ? round_ms : ROUND_MS_MAX);
+    bool is_due = is_first || task->counted_ms >= ELAPSE_INTERVAL_MS;
+    for (size_t i = 0; i < state->n_hidden; i++) {
+        is_due |= task->counted_ms >= sr_grace_period_left_ms(state->hidden[i]);
+    }
+    if (is_due) {
+        Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+        Strongroom__ErasureElapse elapse = STRONGROOM__ERASURE_ELAPSE__INIT;
+        elapse.elapsed_ms = task->counted_ms;
+        change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE;
+        change.elapse = &elapse;
+        task->counting_term = propose(node, &change) == SR_API_NONE ? info->term : 0;
+        task->counted_ms = 0;
+    }
+    task->last_round_ms = sr_clock_monotonic_ns() / 1000000;
+}
+
+/* Destroys the keys of subjects whose grace period has expired. */
 static void expire(const struct sr_controller_loop_options *node,
                    const Strongroom__ErasureState *state)
 {
     static char reason[] = "the grace period has expired";
-    struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
-    Strongroom__ErasureSchedule schedule = STRONGROOM__ERASURE_SCHEDULE__INIT;
     Strongroom__ErasureErase destroy = STRONGROOM__ERASURE_ERASE__INIT;
     uint8_t random[SR_KEY_BYTES];
     unsigned left = DESTRUCTIONS_PER_ROUND;
-    schedule.checked_ms = now.latest_ms;
-    destroy.checked_ms = now.earliest_ms;
     destroy.reason = reason;
     destroy.random = (ProtobufCBinaryData){sizeof(random), random};
     for (size_t i = 0; left > 0 && i < state->n_hidden; i++) {
-        if (state->hidden[i]->due_ms == 0) {
-            change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_SCHEDULE;
-            change.schedule = &schedule;
-            (void)propose(node, &change); /* covers all of them */
-            left = 0;
-        } else if (state->hidden[i]->due_ms <= now.earliest_ms) {
+        if (sr_grace_period_left_ms(state->hidden[i]) == 0) {
             sr_random_bytes(random, sizeof(random));
             destroy.subject = state->hidden[i]->subject;
             change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_DESTROY;
@@ -200,6 +230,7 @@ void sr_erasure_task_tick(struct sr_erasure_task *task,
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
     if (info.leader == 0) {
+        task->counting_term = 0;
         return;
     }
     Strongroom__ErasureState *state = sr_store_erasure(node->store);
@@ -211,6 +242,7 @@ void sr_erasure_task_tick(struct sr_erasure_task *task,
             sr_store_membership_epoch(node->store) > 0) {
             complete(node, state);
         }
+        count_time(task, node, &info, state);
         if (info.is_leader) {
             expire(node, state);
         }

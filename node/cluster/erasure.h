@@ -19,6 +19,10 @@ struct sr_erasure_task {
     int64_t compacted;       /* the history must be compacted up to here; 0: not needed */
     unsigned rounds;         /* spent waiting */
     unsigned backoff_rounds; /* until rejected patterns are proposed again */
+    /* On the leader: time for the grace periods that is not committed yet (decision 0133). */
+    uint64_t counting_term; /* 0: not counting */
+    uint64_t counted_ms;
+    uint64_t last_round_ms; /* monotonic */
 };
 
 /* Runs one round. Blocks while it proposes. */

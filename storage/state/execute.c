@@ -65,6 +65,25 @@ static bool is_promotion(const Strongroom__Command *command)
            command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTION;
 }
 
+static uint64_t membership_epoch(const struct sr_store *store)
+{
+    const struct sr_system_record *membership = store->system_records[SR_SYSTEM_MEMBERSHIP];
+    return membership == NULL ? 0 : membership->epoch;
+}
+
+static int apply_cluster(struct sr_store *store, const Strongroom__Command *command,
+                         struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_statehash *hash = store->apply_context->hash;
+    uint64_t before = membership_epoch(store);
+    int status = is_promotion(command)
+                     ? sr_promotion_apply(store, hash, command->cluster->promotion, ret_error, err)
+                     : sr_cluster_apply(store, hash, command->cluster, reply, ret_error, err);
+    return status == SR_OK && membership_epoch(store) != before
+               ? sr_erasure_apply_membership(store, hash, is_promotion(command), err)
+               : status;
+}
+
 /* Execute @command. Sets error and revision of @outcome and writes @reply. Fails only if the store
  * fails, or with SR_FORMAT for an operation that this version does not know. */
 static int execute_operation(struct sr_store *store, const Strongroom__Command *command,
@@ -102,11 +121,7 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
                                   &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
-        status = is_promotion(command)
-                     ? sr_promotion_apply(store, store->apply_context->hash,
-                                          command->cluster->promotion, &outcome->error, err)
-                     : sr_cluster_apply(store, store->apply_context->hash, command->cluster, reply,
-                                        &outcome->error, err);
+        status = apply_cluster(store, command, reply, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
         status = sr_backup_apply(store, store->apply_context->hash, command->backup,

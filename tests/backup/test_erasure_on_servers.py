@@ -14,7 +14,7 @@ from harness.backup.fleet import Fleet, lock_by_default
 from harness.backup.proxy import Fault, Faults, error
 from harness.backup.target import S3Target
 from harness.cluster import wait_for
-from harness.erasure.cluster import erase, put, records, start_with_subjects, status, wait_complete
+from harness.erasure.cluster import erase, put, record_wipes, records, start_with_subjects, status, wait_complete
 from harness.erasure.investigator import Investigator
 
 bucket_numbers = itertools.count(1)
@@ -172,8 +172,22 @@ def test_retiring_a_predecessor_deletes_all_versions_of_its_keys_and_no_locked_b
     cluster.start()
     assert "deleted when their locks expire" in cluster.strongroom("backup", "adopt", "--retire").stdout
     assert locked and locked <= set(fleet.s3.client.keys(fleet.s3.bucket))
+    record_wipes(cluster)
     assert erase(cluster, "person/1/")["complete"]
     assert readable(fleet) == [2, 3, 4]
+
+
+def test_an_erasure_aborts_unfinished_uploads_of_keys_on_minio(fleet_on):
+    """It lists them only without a prefix. Other uploads in the bucket must continue."""
+    fleet = fleet_on("Minio")
+    s3 = fleet.s3
+    start_with_people(fleet)
+    keys = key_objects(s3)[0]
+    others = {"unrelated", keys.replace("subjects/", "archives/")}
+    for key in keys, *others:
+        assert s3.client.call("POST", f"/{s3.bucket}/{key}", {"uploads": ""}).status == 200
+    assert erase(fleet.cluster, "person/1/")["complete"]
+    assert set(s3.client.call("GET", f"/{s3.bucket}", {"uploads": ""}).values("Key")) == others
 
 
 def test_minio_accepts_the_documented_actions(server_of):

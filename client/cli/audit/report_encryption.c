@@ -177,6 +177,13 @@ void report_erasure(struct report *report)
             ". The command lists the members and targets that may still have their keys.",
             state->erasures - state->completed);
     }
+    for (size_t i = 0; i < status->n_former_holders; i++) {
+        const Strongroom__KeyCopy *copy = status->former_holders[i];
+        report_add_finding(
+            report, REPORT_ATTENTION,
+            "The former key holder %016" PRIx64 " (%s%s%s) is not recorded as wiped.", copy->id,
+            erase_copy_kind(copy), copy->name[0] != 0 ? " " : "", copy->name);
+    }
     list_hidden(report, state);
     list_readable(report, status);
     report_check_audit_coverage(report);

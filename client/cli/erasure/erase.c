@@ -5,6 +5,7 @@
  */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -69,11 +70,6 @@ static bool warn_of_limits(const Strongroom__ErasureState *state, const char *su
             "compacts the history of ALL records, and backups keep them until they expire",
             state->patterns[at]->revision);
     }
-    for (size_t i = 0; i < state->n_previous_clusters; i++) {
-        output_warning("this cluster was restored or recovered from cluster %016" PRIx64
-                       ", whose disks and targets also have the key unless they were wiped",
-                       state->previous_clusters[i]);
-    }
     return true;
 }
 
@@ -133,20 +129,36 @@ static int await_targets(struct erase *erase, uint32_t key_epoch, json_t *result
         "this is in effect, but has not reached all backup targets: a restore would undo it");
 }
 
+/* Whether erasure @number waits for former key holders, and for nothing that the cluster can do. */
+static bool needs_wipe(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
+{
+    for (size_t i = 0; status != NULL && i < status->n_former_holders; i++) {
+        if (status->former_holders[i]->destroyed < number) {
+            return status->destroyed >= number;
+        }
+    }
+    return false;
+}
+
 static int await_completion(struct erase *erase, uint64_t number, json_t *result)
 {
     uint64_t deadline_ns =
         sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
     bool is_complete = false;
     while (!(is_complete = fetch_status(erase) && erase->status->state->completed >= number) &&
-           sr_clock_monotonic_ns() < deadline_ns) {
+           !needs_wipe(erase->status, number) && sr_clock_monotonic_ns() < deadline_ns) {
         (void)usleep(POLL_MS * 1000);
     }
     json_object_set_new(result, "holders", erase_print_holders(erase->status, number));
+    json_object_set_new(result, "former_holders", erase_print_former(erase->status, number));
     json_object_set_new(result, "readable_backups", erase_print_readable(erase->status));
     json_object_set_new(result, "complete", json_boolean(is_complete));
     output_result(result, "%s. The names of the records stay in backups and in the audit log\n",
                   is_complete ? "complete" : "not complete yet");
+    if (needs_wipe(erase->status, number)) {
+        output_warning("the erasure is not complete until the former key holders are wiped");
+        return EXIT_DONE;
+    }
     if (is_complete || erase->wait_seconds == 0) {
         return EXIT_DONE;
     }
@@ -194,6 +206,28 @@ static int erase_subject(struct erase *erase)
                             erase_print_entry("erased", response->erasure));
 }
 
+static int record_wipe(struct command_context *ctx, struct erase *erase, const char *id)
+{
+    size_t digits = strspn(id, "0123456789abcdef");
+    if (digits == 0 || digits > 16 || id[digits] != 0 || erase->reason == NULL ||
+        erase->subject != NULL) {
+        return command_usage(
+            ctx, "--wiped takes an ID from --status, with --reason and without SUBJECT");
+    }
+    Strongroom__V1__RecordWipeRequest request = STRONGROOM__V1__RECORD_WIPE_REQUEST__INIT;
+    request.id = strtoull(id, NULL, 16);
+    request.reason = erase->reason;
+    erase->remote = command_remote(ctx);
+    if (sr_remote_call(erase->remote, SERVICE "RecordWipe", REMOTE_CHANGE, &request.base,
+                       &strongroom__v1__record_wipe_response__descriptor, NULL,
+                       &erase->err) == NULL) {
+        return sr_remote_fail(erase->remote, &erase->err);
+    }
+    output_result(json_pack("{so}", "wiped", text_json_id(request.id)),
+                  "recorded that %s was wiped\n", id);
+    return EXIT_DONE;
+}
+
 static int run_erase(struct command_context *ctx)
 {
     bool only_status = option_is_set(ctx, "--status");
@@ -203,11 +237,16 @@ static int run_erase(struct command_context *ctx)
                           .cancels = option_is_set(ctx, "--cancel"),
                           .confirms = option_is_set(ctx, "--confirm"),
                           .wait_seconds = option_number(ctx, "--wait", 120)};
+    const char *wiped = option_text(ctx, "--wiped", NULL);
+    if (only_status + erase.cancels + erase.confirms + (wiped != NULL) > 1) {
+        return command_usage(ctx,
+                             "--status, --cancel, --confirm, and --wiped are mutually exclusive");
+    }
+    if (wiped != NULL) {
+        return record_wipe(ctx, &erase, wiped);
+    }
     if (only_status ? erase.subject != NULL : erase.subject == NULL || erase.reason == NULL) {
         return command_usage(ctx, "specify either SUBJECT and --reason TEXT, or --status");
-    }
-    if (only_status + erase.cancels + erase.confirms > 1) {
-        return command_usage(ctx, "--status, --cancel, and --confirm are mutually exclusive");
     }
     erase.remote = command_remote(ctx);
     if (!fetch_status(&erase)) {
@@ -229,12 +268,14 @@ const struct command erase_commands[] = {
         "Backups keep the names of the records, and values that were written before their pattern "
         "was added to erasure.subjects.\n"
         "Exits with 5 if the change has not reached all members and backup targets in time. The "
-        "cluster continues on its own.",
+        "cluster continues on its own. The command does not wait for former key holders, such as "
+        "removed members, but the erasure is not complete until they are wiped.",
         OPTIONS(
             OPTION("--reason TEXT", "recorded permanently in the audit log; required with SUBJECT"),
             OPTION("--cancel", "make a hidden subject visible again"),
             OPTION("--confirm",
                    "destroy the key of a hidden subject now; the requester may not confirm"),
+            OPTION("--wiped ID", "record that a former key holder no longer has any subject key"),
             OPTION("--yes", "do not prompt for confirmation"),
             OPTION("--wait SECONDS",
                    "how long to wait for completion (default: 120); 0 returns at once",

@@ -28,6 +28,32 @@ json_t *erase_print_holders(const Strongroom__V1__ErasureStatusResponse *status,
     return list;
 }
 
+const char *erase_copy_kind(const Strongroom__KeyCopy *copy)
+{
+    static const char *const kinds[] = {"location", "member", "cluster"};
+    return (size_t)copy->kind < sizeof(kinds) / sizeof(kinds[0]) ? kinds[copy->kind] : "others";
+}
+
+json_t *erase_print_former(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; status != NULL && i < status->n_former_holders; i++) {
+        const Strongroom__KeyCopy *copy = status->former_holders[i];
+        bool is_done = copy->destroyed >= number;
+        if (i == 0) {
+            output_result(NULL, "former key holders: wipe each, then run `strongroom erase --wiped "
+                                "ID --reason TEXT`\n");
+        }
+        json_array_append_new(list, json_pack("{so ss ss sb}", "id", text_json_id(copy->id), "kind",
+                                              erase_copy_kind(copy), "name", copy->name,
+                                              "destroyed", is_done));
+        output_result(NULL, "  %016" PRIx64 " %-8s %-12s %s\n", copy->id, erase_copy_kind(copy),
+                      copy->name,
+                      is_done ? "will block the next erasure" : "MAY STILL HAVE AN ERASED KEY");
+    }
+    return list;
+}
+
 json_t *erase_print_entry(const char *word, const Strongroom__ErasureEntry *entry)
 {
     struct strongroom_bytes subject = {(const char *)entry->subject.data, entry->subject.len};
@@ -167,12 +193,14 @@ void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status)
         json_array_append_new(pending, erase_print_entry("pending", state->pending[i]));
     }
     json_t *holders = erase_print_holders(status, state->erasures);
+    json_t *former = erase_print_former(status, state->erasures);
     json_t *readable = erase_print_readable(status);
-    output_result(json_pack("{so sI sI sI sI so so so so sI}", "patterns", patterns,
+    output_result(json_pack("{so sI sI sI sI so so so so so sI}", "patterns", patterns,
                             "grace_period_ms", (json_int_t)status->grace_period_ms, "subjects",
                             (json_int_t)status->subjects, "erasures", (json_int_t)state->erasures,
                             "completed", (json_int_t)state->completed, "hidden", hidden, "pending",
-                            pending, "holders", holders, "readable_backups", readable,
-                            "readable_until_ms", (json_int_t)erase_last_expiry_ms(status)),
+                            pending, "holders", holders, "former_holders", former,
+                            "readable_backups", readable, "readable_until_ms",
+                            (json_int_t)erase_last_expiry_ms(status)),
                   "");
 }

@@ -14,6 +14,9 @@
 /* Prints which members and targets have destroyed the key of erasure @number. @status may be
  * NULL. */
 json_t *erase_print_holders(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number);
+/* Prints the former key holders, and whether each may have the key of erasure @number. @status may
+ * be NULL. */
+json_t *erase_print_former(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number);
 /* Prints one line that starts with @word. */
 json_t *erase_print_entry(const char *word, const Strongroom__ErasureEntry *entry);
 /* Prints a hidden subject, or with @is_canceled, one that is visible again. */
@@ -23,6 +26,8 @@ json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status
 /* Prints the complete output of --status. */
 void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status);
 
+/* Returns "location", "member", "cluster", or "others". */
+const char *erase_copy_kind(const Strongroom__KeyCopy *copy);
 /* Returns when the last readable backup expires, in Unix milliseconds, or 0 if that is unknown. */
 uint64_t erase_last_expiry_ms(const Strongroom__V1__ErasureStatusResponse *status);
 

@@ -115,6 +115,44 @@ static void handle_erasure_confirm(struct sr_api *api, struct sr_call *call,
     }
 }
 
+static void handle_record_wipe(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Strongroom__V1__RecordWipeRequest *request =
+        (const Strongroom__V1__RecordWipeRequest *)message;
+    Strongroom__ErasureState *state = sr_store_erasure(api->env->store);
+    const Strongroom__KeyCopy *copy = sr_erasure_copy(state, request->id);
+    Strongroom__ErasureWiped wiped = STRONGROOM__ERASURE_WIPED__INIT;
+    wiped.id = request->id;
+    wiped.name = copy != NULL ? copy->name : wiped.name;
+    wiped.reason = request->reason;
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_WIPED;
+    change.wiped = &wiped;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
+    command.erasure = &change;
+    api_propose(api, call, &command);
+    sr_erasure_free(state);
+}
+
+/* Sets `destroyed` of @response, and fills its `former_holders`, which has space for all copies. */
+static void list_former(const struct sr_config_backup *backup, const struct sr_key_holders *holders,
+                        Strongroom__V1__ErasureStatusResponse *response)
+{
+    const Strongroom__ErasureState *state = response->state;
+    for (size_t i = 0; i < state->n_copies; i++) {
+        if (!sr_key_holders_have_target(holders, state->copies[i]->target)) {
+            response->former_holders[response->n_former_holders++] = state->copies[i];
+        }
+    }
+    response->destroyed = holders->on_current;
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        if (!sr_key_holders_have_target(holders, backup->targets[i].name)) {
+            response->destroyed = state->completed; /* it has no backup yet */
+        }
+    }
+}
+
 /* Omits the previous clusters of which no backup is left, so that clients do not warn of them. */
 static void drop_retired(Strongroom__ErasureState *state, const Strongroom__BackupCatalog *catalog)
 {
@@ -135,6 +173,7 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     Strongroom__V1__ErasureStatusResponse response = STRONGROOM__V1__ERASURE_STATUS_RESPONSE__INIT;
     Strongroom__V1__KeyHolder list[SR_KEY_HOLDERS_MAX];
     Strongroom__V1__KeyHolder *pointers[SR_KEY_HOLDERS_MAX];
+    Strongroom__KeyCopy *former[SR_KEY_COPIES_MAX];
     struct sr_key_holders holders;
     uint64_t bytes = 0;
     response.state = sr_store_erasure(store);
@@ -150,6 +189,8 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
         }
         pointers[i] = &list[i];
     }
+    response.former_holders = former;
+    list_former(config_of(api)->backup, &holders, &response);
     response.holders = pointers;
     response.n_holders = response.state->epoch > 0 ? holders.count : 0;
     response.grace_period_ms = config_of(api)->erasure.grace_period_ms;
@@ -243,6 +284,8 @@ static const struct api_method methods[] = {
      handle_erasure_cancel, .flags = ADMIN_ONLY | ERASES},
     {"/strongroom.v1.Erasure/Confirm", &strongroom__v1__erase_request__descriptor,
      handle_erasure_confirm, .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Erasure/RecordWipe", &strongroom__v1__record_wipe_request__descriptor,
+     handle_record_wipe, .flags = ADMIN_ONLY},
     {"/strongroom.v1.Erasure/Status", &strongroom__v1__erasure_status_request__descriptor,
      handle_erasure_status, .flags = ADMIN_ONLY},
     {"/strongroom.v1.Erasure/Query", &strongroom__v1__erasure_query_request__descriptor,

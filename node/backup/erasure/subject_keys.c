@@ -53,6 +53,12 @@ static inline bool round_owns(const struct round *round, const struct sr_subject
            name->key_tag >> 32 == round->desired.key_tag >> 32;
 }
 
+static int superseded(struct round *round, struct sr_err *err)
+{
+    round->is_superseded = true;
+    return sr_err_set(err, SR_AGAIN, "keys changed during the upload");
+}
+
 /* ---- Rollback detection ---- */
 
 static int track_max_revision(void *arg, const struct sr_target_object *object, struct sr_err *err)
@@ -134,14 +140,74 @@ static int round_list(struct round *round, struct sr_err *err)
     return status == SR_OK ? check_list(round, err) : status;
 }
 
+/* ---- The location ---- */
+
+/* Sets uploader->location, and ensures that erasures wait for it. Members may reach one target at
+ * different addresses, so each records a listed location only when it begins to use it. */
+static int record_location(struct round *round, struct sr_err *err)
+{
+    struct sr_key_uploader *uploader = round->uploader;
+    struct sr_key_location found;
+    int status = sr_key_location_read(uploader->config, round->key_target, true, &found, err);
+    if (status != SR_OK) {
+        return status;
+    }
+    const Strongroom__KeyCopy *copy = sr_erasure_copy(round->erasure_state, found.id);
+    if (copy == NULL ||
+        (found.id != uploader->location.id && strcmp(copy->target, uploader->config->name) != 0)) {
+        status = sr_key_location_record(&uploader->context->env, uploader->config, &found, 0, err);
+    }
+    if (status == SR_OK) {
+        uploader->location = found;
+    }
+    /* The state that is stored with the keys must list their location. */
+    return status == SR_OK && copy == NULL ? superseded(round, err) : status;
+}
+
+/* Returns the last erasure that waits neither for the target nor for this member's location. */
+static uint64_t last_confirmed(const struct sr_key_uploader *uploader,
+                               const Strongroom__ErasureState *state)
+{
+    const Strongroom__KeyCopy *copy = sr_erasure_copy(state, uploader->location.id);
+    uint64_t confirmed = sr_erasure_target(state, uploader->config->name)->confirmed;
+    return copy != NULL && copy->destroyed < confirmed ? copy->destroyed : confirmed;
+}
+
+/* Records the result of a successful purge. With a separate target, round->list is what remains
+ * beside the backups. */
+static int confirm_location(struct round *round, struct sr_err *err)
+{
+    struct sr_key_uploader *uploader = round->uploader;
+    const struct sr_backup_env *env = &uploader->context->env;
+    struct sr_key_location found;
+    int status = sr_key_location_read(uploader->config, round->key_target, false, &found, err);
+    if (status == SR_OK && found.id != uploader->location.id) {
+        status = sr_err_set(err, SR_AGAIN, "the storage at %s was replaced", found.name);
+    }
+    if (status == SR_OK) {
+        status =
+            sr_key_location_record(env, uploader->config, &found, round->holders.on_members, err);
+    }
+    if (status != SR_OK || uploader->separate_target == NULL || round->list.count > 0) {
+        return status;
+    }
+    status = sr_key_location_read(uploader->config, uploader->target, false, &found, err);
+    if (status == SR_OK && sr_erasure_copy(round->erasure_state, found.id) != NULL) {
+        status = sr_key_location_record_empty(env, &found, err);
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
 /* ---- Removing ---- */
 
+/* An object of the current epoch has no erased key, so it may stay if it is locked. */
 static bool is_older(const struct round *round, const struct sr_subject_keys_name *name)
 {
     const struct sr_subject_keys_name *stored = &round->uploader->stored;
     return !round->is_held && name->cluster_id == stored->cluster_id &&
            (name->point.epoch < stored->point.epoch ||
-            (round_owns(round, name) && strcmp(name->text, stored->text) < 0));
+            (!round->uploader->is_locked && round_owns(round, name) &&
+             strcmp(name->text, stored->text) < 0));
 }
 
 /* Whether the list has an object that uploader->stored replaces. */
@@ -224,8 +290,8 @@ static void purge(struct round *round, struct sr_target *target, struct sr_err *
 static void round_sweep(struct round *round, struct sr_err *problem)
 {
     struct sr_key_uploader *uploader = round->uploader;
-    bool must_purge = round->holders.on_members >
-                      sr_erasure_target(round->erasure_state, uploader->config->name)->confirmed;
+    struct sr_err err = {0};
+    bool must_purge = round->holders.on_members > last_confirmed(uploader, round->erasure_state);
     remove_older(round, round->key_target, problem); /* even if versions cannot be listed */
     if (must_purge) {
         purge(round, round->key_target, problem);
@@ -244,15 +310,12 @@ static void round_sweep(struct round *round, struct sr_err *problem)
             "the cluster was rolled back or cloned: %s has keys unknown to it, so none are deleted",
             sr_target_title(round->key_target));
     }
+    if (must_purge && problem->status == SR_OK && confirm_location(round, &err) != SR_OK) {
+        *problem = err;
+    }
 }
 
 /* ---- Starting a round ---- */
-
-static int superseded(struct round *round, struct sr_err *err)
-{
-    round->is_superseded = true;
-    return sr_err_set(err, SR_AGAIN, "keys changed during the upload");
-}
 
 /* Computes the name of the object that this node would write. The name also depends on the epoch
  * key, because after a rollback of all disks an epoch can recur with a different key. */
@@ -416,6 +479,7 @@ static int run_round(struct round *round, struct sr_err *err)
     struct sr_key_uploader *uploader = round->uploader;
     struct sr_err problem = {0};
     int status = start_round(round, err);
+    status = status == SR_OK ? record_location(round, err) : status;
     status = status == SR_OK ? find_newest(round, err) : status;
     if (status == SR_OK && !is_up_to_date(round) &&
         strcmp(uploader->stored.text, round->desired.text) < 0) {
@@ -476,19 +540,15 @@ static bool is_upload_needed(const struct sr_key_uploader *uploader, bool *ret_a
     struct sr_key_holders holders = {0};
     *ret_has_failed = target->error[0] != 0;
     bool misses_request = target->key_epoch < erasure_state->hidden_epoch;
-    if (target->confirmed < erasure_state->erasures || *ret_has_failed || misses_request ||
+    uint64_t confirmed = last_confirmed(uploader, erasure_state);
+    if (confirmed < erasure_state->erasures || *ret_has_failed || misses_request ||
         uploader->seen_epoch < erasure_state->key_epoch) {
         sr_erasure_holders(store, erasure_state, &holders);
     }
-    bool is_holder = false;
-    for (size_t i = 0; i < holders.count; i++) {
-        is_holder |= holders.list[i].member == 0 &&
-                     strcmp(holders.list[i].name, uploader->config->name) == 0;
-    }
     *ret_alone = holders.list[1].member == 0;
     bool is_needed =
-        is_holder &&
-        (target->destroyed < erasure_state->erasures || target->confirmed < holders.on_members ||
+        sr_key_holders_have_target(&holders, uploader->config->name) &&
+        (target->destroyed < erasure_state->erasures || confirmed < holders.on_members ||
          *ret_has_failed || misses_request ||
          (uploader->seen_epoch < erasure_state->key_epoch && erasure_state->erasures > 0));
     sr_erasure_free(erasure_state);

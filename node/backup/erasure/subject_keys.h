@@ -5,6 +5,8 @@
  *
  *   list ──► upload if the newest intact object is stale ──► delete older ones ──► report
  *
+ * The location is recorded in the erasure state before any key is stored there.
+ *
  * No claim is needed. Several members, even lagging ones, may run this concurrently, because each
  * deletes only objects older than one that it has read back. Private to node/backup. Runs on the
  * thread of one job, and blocks.
@@ -13,6 +15,7 @@
 #define SR_NODE_BACKUP_ERASURE_SUBJECT_KEYS_H
 
 #include "node/backup/context.h"
+#include "node/backup/erasure/location.h"
 #include "storage/backup/restore/subject_keys.h"
 
 struct sr_key_uploader {
@@ -21,6 +24,7 @@ struct sr_key_uploader {
     struct sr_target *target;           /* of the backups */
     struct sr_target *separate_target;  /* its subject_keys_url; NULL: it has none */
     struct sr_subject_keys_name stored; /* last read back; its text is initially empty */
+    struct sr_key_location location;    /* of the keys, as last recorded; initially zero */
     uint64_t covered_index;             /* covers all backups up to this Raft index */
     bool is_locked;                     /* by the bucket */
     bool probed;

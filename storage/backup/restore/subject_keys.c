@@ -55,11 +55,11 @@ bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret)
 
 /* ---- Packing ---- */
 
-/* A restored cluster completes open erasures with its own members and targets. */
+/* A restored cluster checks its targets again. The members become its former key holders. */
 static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureState erasure_state,
                       struct sr_subjects *table, struct sr_buf *out, struct sr_err *err)
 {
-    erasure_state.n_members = erasure_state.n_targets = 0;
+    erasure_state.n_targets = 0;
     size_t size = strongroom__erasure_state__get_packed_size(&erasure_state);
     sr_buf_reserve(out, size + ((size_t)point.rows + 2) * SR_SUBJECT_ROW_BYTES +
                             SR_ARCHIVE_WRAPPED_BYTES_MAX);

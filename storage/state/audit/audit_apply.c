@@ -116,8 +116,9 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
         return is_routine_backup(command->backup);
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
-        return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET &&
-               command->erasure->target->error[0] != 0;
+        return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE ||
+               (command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET &&
+                command->erasure->target->error[0] != 0);
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         return command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE && !has_keys;
     case STRONGROOM__COMMAND__OPERATION_AUTH:

@@ -193,6 +193,10 @@ enum sr_api_error sr_cluster_check_alarms(const struct sr_store *store,
         command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH) {
         return SR_API_NONE;
     }
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE &&
+        command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_LOCATION) {
+        return SR_API_NONE; /* a backup may need it */
+    }
     if ((alarms & SR_ALARM_CORRUPT) != 0) {
         return SR_API_CORRUPT;
     }

@@ -30,10 +30,12 @@ const Strongroom__ErasureMember *sr_erasure_member(const Strongroom__ErasureStat
                                                    uint64_t id);
 const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureState *state,
                                                    const char *name);
+/* Returns the entry of state->copies with @id, or NULL. */
+Strongroom__KeyCopy *sr_erasure_copy(const Strongroom__ErasureState *state, uint64_t id);
 
 #define SR_KEY_HOLDERS_MAX (SR_MEMBERS_MAX + SR_BACKUP_TARGETS_MAX)
 
-/* Everything that may hold subject keys: the members, and the targets in the backup catalog. */
+/* The current key holders: the members, and the targets in the backup catalog. */
 struct sr_key_holders {
     struct sr_key_holder {
         char name[SR_BACKUP_NAME_BYTES_MAX + 1];
@@ -42,11 +44,15 @@ struct sr_key_holders {
     } list[SR_KEY_HOLDERS_MAX];
     size_t count;
     uint64_t on_members; /* erasures up to this number are done on all members */
-    uint64_t completed;  /* and up to this one they are complete */
+    uint64_t on_current; /* also at all targets */
+    uint64_t completed;  /* also on all former key holders */
 };
 
 /* Computes the progress of the erasures in @state. */
 void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureState *state,
                         struct sr_key_holders *ret);
+/* Whether @holders has the target @name. A key copy without such a target is a former key holder.
+ */
+bool sr_key_holders_have_target(const struct sr_key_holders *holders, const char *name);
 
 #endif

@@ -11,6 +11,8 @@
 #include "proto/subject.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/erasure/erasure_state.h"
+#include "storage/state/erasure/grace_period.h"
+#include "storage/state/erasure/key_copies.h"
 #include "storage/state/kv/response.h"
 
 /* The next erasure state. It borrows from the current one and from the command. */
@@ -26,6 +28,7 @@ struct erasure_builder {
     Strongroom__ErasureMember member_copies[SR_KEY_HOLDERS_MAX];
     Strongroom__ErasureTarget *targets[SR_KEY_HOLDERS_MAX];
     Strongroom__ErasureTarget target_copies[SR_KEY_HOLDERS_MAX];
+    struct sr_key_copies copies;
     uint64_t previous[SR_PREVIOUS_CLUSTERS_MAX];
     Strongroom__HiddenSubject request; /* state.hidden is allocated with capacity for this one */
     Strongroom__LegacyErasure legacy;
@@ -372,7 +375,7 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) {
         bool is_same = may_be_same_person(hidden->requester, step->command->requester);
         step->error = is_same ? SR_API_SECOND_APPROVER : SR_API_NONE;
-    } else if (hidden->due_ms == 0 || hidden->due_ms > step->command->checked_ms) {
+    } else if (sr_grace_period_left_ms(hidden) > 0) {
         step->error = SR_API_ERASURE_INVALID; /* it was canceled and requested again meanwhile */
     }
     return step->error == SR_API_NONE ? destroy(step, err) : SR_OK;
@@ -416,6 +419,7 @@ static void list_holders(struct erasure_builder *builder, const Strongroom__Eras
         if (holder->member != 0) {
             builder->member_copies[i] = *sr_erasure_member(old, holder->member);
             builder->member_copies[i].id = holder->member;
+            builder->member_copies[i].name = holder->name;
             builder->members[state->n_members++] = &builder->member_copies[i];
         } else {
             builder->target_copies[i] = *sr_erasure_target(old, holder->name);
@@ -448,7 +452,15 @@ static struct erasure_builder *builder_of(struct sr_store *store,
     builder->state.pending = builder->pending;
     builder->state.previous_clusters = builder->previous;
     list_holders(builder, old);
+    sr_key_copies_edit(&builder->state, &builder->copies);
+    sr_key_copies_add_removed(&builder->state, old);
     return builder;
+}
+
+static void builder_free(struct erasure_builder *builder)
+{
+    sr_free(builder->state.hidden);
+    sr_free(builder);
 }
 
 /* ---- Patterns ---- */
@@ -479,8 +491,10 @@ static void inherit(struct erasure_builder *builder)
     Strongroom__ErasureState *state = &builder->state;
     state->n_previous_clusters += state->n_previous_clusters < SR_PREVIOUS_CLUSTERS_MAX;
     builder->previous[state->n_previous_clusters - 1] = state->cluster_id;
+    /* That cluster may have added members and targets after it stored this state. */
+    (void)sr_key_copies_add(state, STRONGROOM__KEY_COPY__KIND__CLUSTER, state->cluster_id);
     state->key_index = 0;
-    state->n_members = state->n_targets = 0;
+    state->n_targets = 0;
     state->last_compacted = 0; /* its revision may be of another history; a restore compacts */
     /* A backup from before a pattern has legacy values up to its own last revision. */
     for (size_t i = 0; i < state->n_patterns; i++) {
@@ -491,10 +505,7 @@ static void inherit(struct erasure_builder *builder)
     if (state->legacy != NULL) {
         state->legacy->index = 0;
     }
-    /* Otherwise a restore after the due date would leave no time to cancel. */
-    for (size_t i = 0; i < state->n_hidden; i++) {
-        state->hidden[i]->due_ms = 0;
-    }
+    sr_grace_periods_restart(state);
 }
 
 static enum sr_api_error configure(struct erasure_builder *builder,
@@ -544,20 +555,12 @@ static int classify_patterns(struct erasure_builder *builder, const struct sr_ch
 
 /* ---- Progress ---- */
 
-static void schedule(struct erasure_builder *builder, uint64_t now_ms)
-{
-    for (size_t i = 0; i < builder->state.n_hidden; i++) {
-        Strongroom__HiddenSubject *hidden = builder->state.hidden[i];
-        hidden->due_ms = hidden->due_ms != 0 ? hidden->due_ms : now_ms + hidden->grace_period_ms;
-    }
-}
-
 static enum sr_api_error update_member(struct erasure_builder *builder,
-                                       Strongroom__ErasureMember *member)
+                                       const Strongroom__ErasureMember *member)
 {
     for (size_t i = 0; i < builder->state.n_members; i++) {
         if (builder->members[i]->id == member->id && member->destroyed <= builder->state.erasures) {
-            builder->members[i] = member;
+            builder->members[i]->destroyed = member->destroyed;
             return SR_API_NONE;
         }
     }
@@ -639,16 +642,36 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
         *ret_error = update_target(builder, command->target);
     } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE) {
         *ret_error = complete(builder, command->complete->number, wall_ms);
-    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_SCHEDULE) {
-        schedule(builder, command->schedule->checked_ms);
+    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE) {
+        sr_grace_periods_advance(&builder->state, command->elapse->elapsed_ms, wall_ms);
+    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_LOCATION) {
+        *ret_error = sr_key_copies_set_location(&builder->state, command->location);
+    } else if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_WIPED) {
+        *ret_error = sr_key_copies_remove(&builder->state, &builder->holders, command->wiped);
     } else {
         status = apply_request(builder, *change, command, wall_ms, reply, ret_error, err);
     }
     if (status == SR_OK && *ret_error == SR_API_NONE) {
         status = install(builder, change->hash, err);
     }
-    sr_free(builder->state.hidden);
-    sr_free(builder);
+    builder_free(builder);
+    sr_erasure_free(old);
+    return status;
+}
+
+int sr_erasure_apply_membership(struct sr_store *store, struct sr_statehash *hash,
+                                bool is_promotion, struct sr_err *err)
+{
+    if (store->system_records[SR_SYSTEM_ERASURE] == NULL) {
+        return SR_OK;
+    }
+    Strongroom__ErasureState *old = sr_erasure_unpack(store->system_records[SR_SYSTEM_ERASURE]);
+    struct erasure_builder *builder = builder_of(store, old);
+    if (is_promotion) {
+        sr_grace_periods_restart(&builder->state);
+    }
+    int status = install(builder, hash, err);
+    builder_free(builder);
     sr_erasure_free(old);
     return status;
 }

@@ -39,6 +39,7 @@ static bool is_valid(const Strongroom__ErasureState *state)
            state->completed <= state->erasures && state->n_patterns <= SR_SUBJECT_PATTERNS_MAX &&
            state->n_pending <= SR_ERASURES_LISTED_MAX &&
            state->n_members + state->n_targets <= SR_KEY_HOLDERS_MAX &&
+           state->n_copies <= SR_KEY_COPIES_MAX &&
            state->n_previous_clusters <= SR_PREVIOUS_CLUSTERS_MAX;
 }
 
@@ -214,6 +215,26 @@ const Strongroom__ErasureTarget *sr_erasure_target(const Strongroom__ErasureStat
     return &none;
 }
 
+Strongroom__KeyCopy *sr_erasure_copy(const Strongroom__ErasureState *state, uint64_t id)
+{
+    for (size_t i = 0; i < state->n_copies; i++) {
+        if (state->copies[i]->id == id) {
+            return state->copies[i];
+        }
+    }
+    return NULL;
+}
+
+bool sr_key_holders_have_target(const struct sr_key_holders *holders, const char *name)
+{
+    for (size_t i = 0; i < holders->count; i++) {
+        if (holders->list[i].member == 0 && strcmp(holders->list[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void add_holder(struct sr_key_holders *holders, const char *name, uint64_t member,
                        uint64_t destroyed, uint64_t confirmed)
 {
@@ -244,6 +265,15 @@ void sr_erasure_holders_of(const struct sr_system_record *cluster,
         const Strongroom__ErasureTarget *target = sr_erasure_target(state, chain->target);
         if (chain->kind == SR_ARCHIVE_FULL) {
             add_holder(ret, chain->target, 0, target->destroyed, target->confirmed);
+        }
+    }
+    ret->on_current = ret->completed;
+    for (size_t i = 0; i < state->n_copies; i++) {
+        uint64_t destroyed = state->copies[i]->destroyed;
+        ret->completed = destroyed < ret->completed ? destroyed : ret->completed;
+        if (destroyed < ret->on_current &&
+            sr_key_holders_have_target(ret, state->copies[i]->target)) {
+            ret->on_current = destroyed;
         }
     }
     strongroom__membership__free_unpacked(members, NULL);

@@ -47,5 +47,9 @@ void sr_erasure_holders_of(const struct sr_system_record *cluster,
 int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *command,
                      uint64_t wall_ms, struct sr_reply *reply, enum sr_api_error *ret_error,
                      struct sr_err *err);
+/* Apply thread: after a change of the membership, record removed members as former key holders. A
+ * promotion also restarts the grace periods. Fails only if the store fails. */
+int sr_erasure_apply_membership(struct sr_store *store, struct sr_statehash *hash,
+                                bool is_promotion, struct sr_err *err);
 
 #endif

@@ -13,7 +13,7 @@ from harness.audit import cluster as audited
 from harness.backup.recover import RecoverySource, move, recover
 from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
-from harness.erasure.cluster import PATTERN, erase, method, put, records, wait_complete
+from harness.erasure.cluster import PATTERN, erase, method, put, record_wipes, records, wait_complete
 from harness.erasure.investigator import Investigator
 from harness.failover import EXIT_SUPERSEDED, REVISION_BUMP, lose, promote, step
 
@@ -81,6 +81,7 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     restored = deployment.restore("--to", deployment.path / "restored")
     assert restored.returncode == 0 and f"source       cluster {new}" in restored.stdout, restored.stderr
     cluster.strongroom("backup", "adopt", "--retire")
+    assert record_wipes(cluster) == [("member", name) for name in ("n1", "n2", "n3")]
     wait_complete(standby, 1)
     left = Investigator(deployment.key).read_target(deployment.target)
     assert not left.decrypts(b"person/1/") and left.decrypts(b"person/2/")

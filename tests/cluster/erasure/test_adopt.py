@@ -8,7 +8,7 @@ from harness.backup.recover import RecoverySource, move, recover
 from harness.backup.restore import listing
 from harness.cluster import wait_for
 from harness.erasure.cluster import deployment  # noqa: F401
-from harness.erasure.cluster import erase, put, records, restore_new_cluster, status, wait_complete
+from harness.erasure.cluster import erase, put, record_wipes, records, restore_new_cluster, status, wait_complete
 from harness.erasure.investigator import Investigator
 from harness.settings import reload
 
@@ -44,6 +44,7 @@ def test_erasures_complete_after_a_restore_and_a_recovery(deployment):  # noqa: 
     assert restore_new_cluster(deployment, "--at", str(revisions[2])).returncode == 0
     deployment.start(section)
     deployment.wait_backed_up()
+    assert record_wipes(cluster) == [("cluster", ""), ("member", "n1")]
     erase(cluster, "person/1/", "--wait", "0")
     wait_for(lambda: "backup adopt" in status(node).holders[-1].error, "the erasure to be stuck")
     wait_for(lambda: related_backups(node) == {first: 0}, "the old backups to be listed without an expiry")
@@ -72,7 +73,9 @@ def test_erasures_complete_after_a_restore_and_a_recovery(deployment):  # noqa: 
     assert recover(cluster, node, [source], "--i-know-they-are-gone").returncode == 0
     deployment.start(section)
     adopt(cluster, "--retire")
-    assert erase(cluster, "person/2/")["complete"]
+    assert not erase(cluster, "person/2/")["complete"]
+    assert record_wipes(cluster) == [("cluster", ""), ("member", "n1")]
+    wait_complete(node, 2)
     assert not decrypts(deployment, b"person/2/")
     deployment.wait_backed_up()
     assert restore_new_cluster(deployment).returncode == 0

@@ -21,7 +21,7 @@ from harness.erasure.cluster import start_with_subjects  # noqa: F401
 from harness.erasure.cluster import status  # noqa: F401
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import wait_complete  # noqa: F401
-from harness.erasure.cluster import restore_new_cluster
+from harness.erasure.cluster import record_wipes, restore_new_cluster
 from harness.erasure.investigator import Investigator, derive
 from harness.faults.inject import give_clocks, set_clock
 from harness.runbook import Runbook
@@ -193,6 +193,7 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
     node.subjects = "[]"  # no pattern, but the grace period of 0
     assert records(deployment.start(section)) == state  # the patterns are restored too
     deployment.wait_backed_up()
+    record_wipes(cluster)
     erase(cluster, "person/1/", "--wait", "0")
     wait_for(lambda: status(node).holders[0].destroyed == 2, "the member")
     assert old_cluster in status(node).holders[-1].error and status(node).state.completed == 1

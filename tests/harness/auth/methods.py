@@ -140,6 +140,7 @@ METHODS = [
     ("strongroom.v1.Erasure/Cancel", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Confirm", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Query", field(1, "none"), ROOT),
+    ("strongroom.v1.Erasure/RecordWipe", b"", ROOT),
     ("strongroom.v1.Erasure/Status", b"", ROOT),
     ("grpc.health.v1.Health/Check", b"", ALL),
     ("grpc.health.v1.Health/Watch", b"", ALL),

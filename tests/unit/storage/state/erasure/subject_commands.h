@@ -44,21 +44,34 @@ static inline Strongroom__Command *erase(const char *subject)
     return command;
 }
 
-/* A step of an erasure with a grace period of 100 ms, at the time @now_ms. */
+/* A step of an erasure with a grace period of 100 ms. */
 static inline Strongroom__Command *erasure_step(Strongroom__ErasureChange__ChangeCase kind,
-                                                const char *subject, uint64_t now_ms)
+                                                const char *subject)
 {
     Strongroom__Command *command = erase(subject);
     command->erasure->change_case = kind;
     command->erasure->erase->grace_period_ms = 100;
-    command->erasure->erase->checked_ms = now_ms;
     return command;
 }
 
-#define hide(subject)   erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE, subject, 0)
-#define cancel(subject) erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL, subject, 0)
-#define destroy(subject, now_ms)                                                                   \
-    erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_DESTROY, subject, now_ms)
+#define hide(subject)    erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE, subject)
+#define cancel(subject)  erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL, subject)
+#define destroy(subject) erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_DESTROY, subject)
+
+static inline Strongroom__Command *elapse(uint64_t elapsed_ms)
+{
+    Strongroom__Command *command = erasure(STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE);
+    command->erasure->elapse = commands_alloc(sizeof(*command->erasure->elapse));
+    strongroom__erasure_elapse__init(command->erasure->elapse);
+    command->erasure->elapse->elapsed_ms = elapsed_ms;
+    return command;
+}
+
+static inline void expire_grace_periods(struct fixture *fixture)
+{
+    applied(fixture, elapse(0));
+    applied(fixture, elapse(100));
+}
 
 /* Returns @command with its values encrypted, as a node would propose it now. */
 static inline const Strongroom__Command *encrypted(struct fixture *fixture,

@@ -102,10 +102,18 @@ static void test_a_key_is_not_destroyed_before_it_is_due(void **state)
 {
     struct fixture *fixture = *state;
     put_subjects(fixture, 1, 1);
-    apply_fails(fixture, destroy("p/1/", 100), SR_API_SUBJECT_NOT_HIDDEN);
+    apply_fails(fixture, destroy("p/1/"), SR_API_SUBJECT_NOT_HIDDEN);
     applied(fixture, hide("p/1/"));
-    apply_fails(fixture, destroy("p/1/", 99), SR_API_ERASURE_INVALID);
-    applied(fixture, destroy("p/1/", 100));
+    expire_grace_periods(fixture);
+    applied(fixture, cancel("p/1/"));
+    applied(fixture, hide("p/1/"));
+    applied(fixture, elapse(1000)); /* this interval began before the request */
+    applied(fixture, elapse(99));
+    apply_fails(fixture, destroy("p/1/"), SR_API_ERASURE_INVALID);
+    fixture_flush(fixture);
+    fixture_reopen(fixture);
+    applied(fixture, elapse(2));
+    applied(fixture, destroy("p/1/"));
     apply_fails(fixture, cancel("p/1/"), SR_API_SUBJECT_NOT_HIDDEN);
     assert_int_equal(count_at(fixture, 0) + count_at(fixture, 2) + count_at(fixture, 3), 0);
 }
@@ -189,7 +197,8 @@ static void test_a_stream_is_complete_or_reports_the_erasure(void **state)
     put_subjects(fixture, 1, 30);
     assert_int_equal(stream_during(fixture, hide("p/9/")), -1);
     assert_int_equal(stream_during(fixture, erase("p/8/")), -1);
-    assert_int_equal(stream_during(fixture, destroy("p/9/", 100)), 28);
+    expire_grace_periods(fixture);
+    assert_int_equal(stream_during(fixture, destroy("p/9/")), 28);
     assert_int_equal(stream_during(fixture, erase("p/1/")), 28); /* already sent */
     assert_int_equal(stream_during(fixture, hide("p/7/")), -1);
     assert_int_equal(stream_during(fixture, cancel("p/7/")), 26);
@@ -240,7 +249,8 @@ static void test_only_a_subject_with_legacy_values_compacts_the_history(void **s
     const char *subjects[] = {"q/deleted/", "q/live/"};
     for (size_t i = 0; i < 2; i++) {
         applied(fixture, hide(subjects[i]));
-        int64_t revision = applied(fixture, destroy(subjects[i], 100));
+        expire_grace_periods(fixture);
+        int64_t revision = applied(fixture, destroy(subjects[i]));
         assert_int_equal(sr_store_compact_revision(fixture->store), revision);
         assert_false(sr_erasure_is_compacted(fixture->store, revision));
         do {

@@ -168,7 +168,8 @@ static void test_a_range_of_many_hidden_keys_is_listed_in_batches(void **state)
     applied_at(fixture, put_text("p/2/", "v"), 2);
     applied(fixture, hide("p/1/"));
     assert_string_equal(history(fixture, "p", "q", 100), "p/2/=v@2 ");
-    applied(fixture, destroy("p/1/", 100));
+    expire_grace_periods(fixture);
+    applied(fixture, destroy("p/1/"));
     assert_string_equal(history(fixture, "p", "q", 100), "p/2/=v@2 ");
 }
 
@@ -182,7 +183,8 @@ static void test_nothing_of_a_hidden_or_erased_subject_is_listed(void **state)
     applied(fixture, hide("p/1/"));
     assert_string_equal(history(fixture, "p/1/a", "", 9), "");
     assert_string_equal(history(fixture, "p/", "p0", 9), "");
-    applied(fixture, destroy("p/1/", 100));
+    expire_grace_periods(fixture);
+    applied(fixture, destroy("p/1/"));
     assert_string_equal(history(fixture, "p/", "p0", 9), "");
     applied_at(fixture, put_text("p/1/a", "new"), 20);
     assert_string_equal(history(fixture, "p/", "p0", 9), "p/1/a=new@20 ");

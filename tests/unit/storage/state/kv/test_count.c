@@ -152,7 +152,8 @@ static void change_history(struct model *model)
     } else if (choice < 12) {
         (void)apply(fixture, cancel(random_subject(model)));
     } else if (choice < 15) {
-        (void)apply(fixture, destroy(random_subject(model), 100));
+        expire_grace_periods(fixture);
+        (void)apply(fixture, destroy(random_subject(model)));
     } else if (choice < 17) {
         (void)apply(fixture, erase(random_subject(model)));
     } else if (choice < 19) {

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that an erasure waits for storage that the cluster no longer uses (decision 0134)."""
+
+import shutil
+
+import pytest
+
+from harness.audit import cluster as audited
+from harness.audit.report import Report
+from harness.cluster import wait_for
+from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import erase, put, record_wipes, start_with_subjects, status, wait_complete
+from harness.erasure.investigator import Investigator
+
+SUBJECT = "person/1/"
+
+
+def start(deployment, size):  # noqa: F811
+    cluster = deployment.cluster
+    cluster.nodes = cluster.nodes[:size]
+    cluster.nodes[0].backup["claim_timeout"] = "2s"
+    audited.configure(cluster.nodes)
+    start_with_subjects(cluster)
+    put(cluster.nodes[0], b"person/1/notes", b"gout")
+    deployment.wait_backed_up()
+    return cluster, cluster.wait_leader()
+
+
+def check_waits_for_a_wipe(cluster, node, kind, name):
+    assert not erase(cluster, SUBJECT)["complete"]
+    Report(cluster).expect("erasure", "attention", f"({kind} {name}) is not recorded as wiped")
+    erase(cluster, "person/2/")  # meanwhile, the leader could have completed the first
+    assert status(node).state.completed == 0
+    assert record_wipes(cluster) == [(kind, name)]
+    wait_complete(node, 2)
+    Report(cluster).expect_no("erasure", "wiped")
+    [entry] = audited.search(cluster, "--operation", "erasure.wiped")
+    assert name in entry["detail"] and "shredded" in entry["detail"] and entry["certificate"] == "app"
+
+
+def test_an_erasure_waits_for_a_removed_member(deployment):  # noqa: F811
+    cluster, leader = start(deployment, 3)
+    removed = cluster.followers()[0]
+    assert removed.stop() == 0
+    cluster.nodes.remove(removed)
+    cluster.strongroom("member", "remove", removed.name, "--force")
+    check_waits_for_a_wipe(cluster, leader, "member", removed.name)
+    assert Investigator(deployment.key).read_node(removed).decrypts(SUBJECT.encode())
+
+
+@pytest.mark.parametrize("change", ["removed", "copied to another URL", "replaced"])
+def test_an_erasure_waits_for_a_former_location(deployment, change):  # noqa: F811
+    cluster, node = start(deployment, 1)
+    old, other = deployment.target, deployment.path / "other"
+    assert node.stop() == 0
+    if change == "removed":
+        other.mkdir()
+        node.backup["targets"] = [{"name": "other", "url": f"file://{other}"}]
+    elif change == "replaced":
+        old = old.rename(other)
+        deployment.target.mkdir()
+    else:
+        node.backup["targets"][0]["url"] = f"file://{shutil.copytree(old, other)}"
+    start_with_subjects(cluster)
+    if change == "removed":
+        wait_for(lambda: cluster.strongroom("backup", "remove-target", "far", check=False).returncode == 0, "the removal")
+    check_waits_for_a_wipe(cluster, node, "location", deployment.url)
+    assert Investigator(deployment.key).read_target(old).decrypts(SUBJECT.encode())
+
+
+def test_the_cluster_destroys_the_keys_at_a_location_that_returns(deployment):  # noqa: F811
+    cluster, node = start(deployment, 1)
+    [in_use] = status(node).state.copies
+    rejected = cluster.strongroom("erase", "--wiped", f"{in_use.id:x}", "--reason", "false", check=False)
+    assert "not a former key holder" in rejected.stderr
+
+    assert node.stop() == 0
+    unmounted = deployment.target.rename(deployment.path / "unmounted")
+    deployment.target.mkdir()
+    cluster.start()
+    assert not erase(cluster, SUBJECT)["complete"]
+    assert node.stop() == 0
+    shutil.rmtree(deployment.target)
+    unmounted.rename(deployment.target)
+    cluster.start()
+    wait_complete(node, 1)
+    assert not Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
