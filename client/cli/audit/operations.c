@@ -22,7 +22,7 @@ static const char denials[] =
     "auth.user_list,backup.status,cluster.member_list,cluster.member_status,election.campaign,"
     "election.leader,election.observe,election.proclaim,election.resign,erasure.query,"
     "erasure.status,failover.attach,failover.detach,failover.promote,failover.status,"
-    "health.check,health.watch,history.revision_at,keys.list,lease.lease_keep_alive,"
+    "health.check,health.watch,history.revision_at,keys.list,lease.keep_alive,"
     "lease.lease_leases,lock.lock,lock.unlock,maintenance.alarm,maintenance.downgrade,"
     "maintenance.status,node.tls_status";
 

@@ -62,7 +62,7 @@ def test_renewals_end_with_the_credential(one_node, writer, change, error):
     requests.put(None)
     with pytest.raises(grpc.RpcError, match=error):
         next(responses)
-    wait_for(lambda: audited.search(one_node, "--operation", "lease.keep_alive", client="root"), "the audit entry")
+    wait_for(lambda: audited.search(one_node, "--operation", "lease.keep_alive", "--denied", client="root"), "the audit entry")
 
 
 def test_every_key_of_a_large_lease_is_checked(one_node, writer):
