@@ -29,7 +29,7 @@ static const char denials[] =
 /* Commands that never have an entry of their name (storage/state/audit/audit_apply.c). */
 static const char unrecorded[] =
     "audit.event,auth.uses,backup.claim,backup.confirm_key,backup.fail,backup.renew,"
-    "backup.set_prefix,backup.set_secret_time,cluster.check,cluster.restarting";
+    "backup.set_prefix,backup.set_secret_time,cluster.check,cluster.restarting,erasure.elapse";
 
 /* Removes the first name from the comma-separated @list, which is NULL after the last. */
 static struct sr_bytes take_name(const char **list)
