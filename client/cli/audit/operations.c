@@ -24,7 +24,7 @@ static const char denials[] =
     "erasure.status,failover.attach,failover.detach,failover.promote,failover.status,"
     "health.check,health.watch,history.revision_at,keys.list,lease.keep_alive,"
     "lease.lease_leases,lock.lock,lock.unlock,maintenance.alarm,maintenance.downgrade,"
-    "maintenance.status,node.tls_status";
+    "maintenance.status,node.tls_status,erasure.record_wipe";
 
 /* Commands that never have an entry of their name (storage/state/audit/audit_apply.c). */
 static const char unrecorded[] =
