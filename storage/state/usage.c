@@ -11,7 +11,7 @@
 #include "storage/state/apply_internal.h"
 
 /* Replicating, logging, and flushing a byte takes other threads about this long. */
-#define BYTE_NS 6
+#define BYTE_NS 12
 
 static const Strongroom__V1__AuditEvent *event_of(const Strongroom__Command *command)
 {

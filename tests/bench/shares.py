@@ -36,7 +36,7 @@ def under_attack(cluster, options):
     for name in ATTACKS:
         command = ["/usr/bin/python3", "-B", ROOT / "tests" / "bench" / "attacker.py", name, cluster.operator,
                    *map(cluster.address, VOTERS)]
-        alone = puts(1.5 * options.seconds)
+        alone = puts(options.seconds)
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as attacker:
             try:
                 require(attacker.stdout.readline() == "attacking\n", f"the attack {name} did not start")
@@ -45,7 +45,7 @@ def under_attack(cluster, options):
             finally:
                 attacker.kill()
         time.sleep(options.settle / 2)
-    alone = puts(1.5 * options.seconds)
+    alone = puts(options.seconds)
     with Load(cluster, "put", user="flood", clients=4000, keys=50_000, milliseconds=600_000):
         results["small-puts"] = measure("small-puts", alone)
     _, rate, alone = min(results.values())

@@ -187,9 +187,11 @@ static void limit_rates(struct sr_share *share, const struct activity *all, int6
     share->has_active_neighbor = all->active_count > (share->recent_calls >= ACTIVE_CALLS);
     bool is_contended =
         sr_share_is_limited(share) && __builtin_popcountll(others) >= CONTENDED_REFRESHES;
+    /* Others that it has stalled make no calls, which must not earn it more. */
+    share->demand = larger(other_calls, share->demand * 3 / 4);
     int64_t least_ns = elapsed_ns / 100 * EARNED_PERCENT_MIN;
     int64_t earned_ns =
-        larger(elapsed_ns / 100 * EARNED_PERCENT_MAX - other_calls * RESERVED_NS, least_ns);
+        larger(elapsed_ns / 100 * EARNED_PERCENT_MAX - share->demand * RESERVED_NS, least_ns);
     for (size_t i = 0; i < 2; i++) {
         struct sr_quota *quota = &share->quotas[SR_RESOURCE_APPLY_TIME + i];
         int64_t others_ns = larger(all->time_ns[i] - atomic_exchange(&share->time_ns[i], 0), 0);
@@ -202,8 +204,10 @@ static void limit_rates(struct sr_share *share, const struct activity *all, int6
     }
     limit_calls(share, calls, is_contended && earned_ns == least_ns ? other_calls : 0);
     /* Expiry never stops, or an identity could keep its locks by staying over its limit. */
-    reduce(&share->expiring_keys,
-           SR_SHARE_EXPIRING_KEYS_MAX / (sr_share_exceeds(share, SR_RESOURCE_APPLY_TIME) ? 16 : 1));
+    int divisor = sr_share_exceeds(share, SR_RESOURCE_APPLY_TIME) ? 16
+                  : earned_ns == least_ns                         ? 4
+                                                                  : 1;
+    reduce(&share->expiring_keys, SR_SHARE_EXPIRING_KEYS_MAX / divisor);
 }
 
 void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t now_ns)

@@ -64,6 +64,7 @@ struct sr_share {
     _Atomic int64_t time_ns[2];    /* apply time and loop time */
     _Atomic int64_t expiring_keys; /* less what earlier refreshes have allowed */
     uint64_t activity;             /* a bit for each of the last refreshes: it had calls */
+    int64_t demand;                /* the recent peak of the others' calls between refreshes */
     /* For the API: the calls that wait for this share. */
     _Atomic int64_t delayed_count;
     _Atomic int64_t delayed_bytes;
