@@ -74,6 +74,7 @@ struct sr_usage sr_usage_begin(struct sr_store *store, const Strongroom__Command
     } else if (change->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE) {
         usage.lease_owner = sr_lease_use(store, change->expire->id).owner;
         usage.payer = usage.lease_owner != NULL ? usage.lease_owner : usage.payer;
+        usage.payer->expiries -= usage.payer->expiries > 0;
     }
     return usage;
 }

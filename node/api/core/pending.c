@@ -101,7 +101,7 @@ struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
     pending->call = call;
     pending->ops = ops;
     pending->identity = call->identity;
-    pending->is_admitted = call->is_admitted && sr_share_is_limited(call->identity->share);
+    pending->is_admitted = call->is_admitted;
     pending->weight = call->weight;
     pending->is_proposed = false;
     count_in_share(pending, 1);
@@ -153,7 +153,8 @@ struct sr_call *api_pending_drop(struct sr_api *api, struct api_pending *pending
     pending->call = NULL;
     sr_list_remove(&pending->link);
     /* Canceling a call does not stop its command, which therefore still counts as in progress. */
-    if (!pending->is_admitted || !pending->is_proposed || pending->has_result) {
+    if (!pending->is_admitted || !pending->is_proposed || pending->has_result ||
+        !sr_share_is_limited(pending->identity->share)) {
         free_slot(api, pending);
     }
     return call;

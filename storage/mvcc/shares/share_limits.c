@@ -156,7 +156,8 @@ static void add_activity(struct activity *all, struct sr_share *share)
 {
     int64_t calls = share->calls;
     share->recent_calls += calls;
-    share->activity = share->activity << 1 | (calls > 0);
+    share->activity =
+        share->activity << 1 | (calls > 0 || share->quotas[SR_RESOURCE_CALLS].used > 0);
     all->calls += calls;
     all->time_ns[0] += share->time_ns[0];
     all->time_ns[1] += share->time_ns[1];
@@ -179,6 +180,20 @@ static void limit_calls(struct sr_share *share, int64_t calls, int64_t other_cal
     }
 }
 
+/* Allows further expiries once the earlier ones have been charged, or were lost. Expiry never
+ * stops, or an identity could keep its locks by staying over its limit. */
+static void limit_expiry(struct sr_share *share, bool others_are_busy, int64_t elapsed_ns)
+{
+    share->expiries_waited_ns += elapsed_ns;
+    if (share->expiries > 0 && share->expiries_waited_ns < SR_REQUEST_TIMEOUT_MS * MS_NS) {
+        return;
+    }
+    int divisor = sr_share_exceeds(share, SR_RESOURCE_APPLY_TIME) ? 64 : others_are_busy ? 4 : 1;
+    reduce(&share->expiring_keys, SR_SHARE_EXPIRING_KEYS_MAX / divisor);
+    share->expiries = 0;
+    share->expiries_waited_ns = 0;
+}
+
 static void limit_rates(struct sr_share *share, const struct activity *all, int64_t elapsed_ns)
 {
     int64_t calls = atomic_exchange(&share->calls, 0);
@@ -188,7 +203,9 @@ static void limit_rates(struct sr_share *share, const struct activity *all, int6
     bool is_contended =
         sr_share_is_limited(share) && __builtin_popcountll(others) >= CONTENDED_REFRESHES;
     /* Others that it has stalled make no calls, which must not earn it more. */
-    share->demand = larger(other_calls, share->demand * 3 / 4);
+    if (other_calls > 0 || (others & 1) == 0) {
+        share->demand = larger(other_calls, share->demand * 3 / 4);
+    }
     int64_t least_ns = elapsed_ns / 100 * EARNED_PERCENT_MIN;
     int64_t earned_ns =
         larger(elapsed_ns / 100 * EARNED_PERCENT_MAX - share->demand * RESERVED_NS, least_ns);
@@ -203,11 +220,7 @@ static void limit_rates(struct sr_share *share, const struct activity *all, int6
                                                     : INT64_MAX;
     }
     limit_calls(share, calls, is_contended && earned_ns == least_ns ? other_calls : 0);
-    /* Expiry never stops, or an identity could keep its locks by staying over its limit. */
-    int divisor = sr_share_exceeds(share, SR_RESOURCE_APPLY_TIME) ? 16
-                  : earned_ns == least_ns                         ? 4
-                                                                  : 1;
-    reduce(&share->expiring_keys, SR_SHARE_EXPIRING_KEYS_MAX / divisor);
+    limit_expiry(share, earned_ns == least_ns, elapsed_ns);
 }
 
 void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t now_ns)

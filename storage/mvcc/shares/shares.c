@@ -150,6 +150,7 @@ bool sr_share_admit_expiry(struct sr_share *share, uint32_t keys)
         sr_share_report(share, SR_RESOURCE_APPLY_TIME);
         return false;
     }
+    share->expiries++;
     share->expiring_keys += LEASE_KEYS + (int64_t)keys;
     return true;
 }

@@ -63,8 +63,10 @@ struct sr_share {
     _Atomic int64_t calls;
     _Atomic int64_t time_ns[2];    /* apply time and loop time */
     _Atomic int64_t expiring_keys; /* less what earlier refreshes have allowed */
-    uint64_t activity;             /* a bit for each of the last refreshes: it had calls */
+    uint64_t activity;             /* a bit for each of the last refreshes: it was active */
     int64_t demand;                /* the recent peak of the others' calls between refreshes */
+    _Atomic int64_t expiries;      /* admitted, and not yet applied */
+    int64_t expiries_waited_ns;
     /* For the API: the calls that wait for this share. */
     _Atomic int64_t delayed_count;
     _Atomic int64_t delayed_bytes;

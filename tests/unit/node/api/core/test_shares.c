@@ -120,6 +120,19 @@ static void expensive_writes_wait_only_while_others_are_busy(void **state)
         "strongroom: the identity is throttled for exceeding its share: apply_time of \"jobs\"");
 }
 
+static void a_neighbor_that_waits_still_counts_as_busy(void **state)
+{
+    struct world *world = *state;
+    keep_neighbor_busy(world, 20);
+    put_slowly(world, 1000);
+    struct test_call *waiting = put_as(world, "care", 0);
+    for (int i = 0; i < 65; i++) {
+        advance(world, 100);
+    }
+    assert_true(sr_share_exceeds(share_of(world, "jobs"), SR_RESOURCE_APPLY_TIME));
+    expect_served(world, waiting);
+}
+
 static void equally_expensive_identities_do_not_limit_each_other(void **state)
 {
     struct world *world = *state;
@@ -206,7 +219,9 @@ static void large_leases_expire_in_steps_and_do_not_delay_those_of_others(void *
     assert_int_equal(found[1].id, 3);
     assert_int_equal(sr_lease_renew(world->store, 2, 20000), 0);
     advance(world, 100);
-    assert_int_equal(sr_leases_find_expired(world->store, 20100, 6000, found, 8), 1);
+    assert_int_equal(sr_leases_find_expired(world->store, 20100, 6000, found, 8), 0);
+    advance(world, SR_REQUEST_TIMEOUT_MS); /* the first expiry was never applied */
+    assert_int_equal(sr_leases_find_expired(world->store, 20200, 6000, found, 8), 1);
     assert_int_equal(found[0].id, 2);
 }
 
@@ -229,6 +244,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(expensive_writes_wait_only_while_others_are_busy),
+        TEST(a_neighbor_that_waits_still_counts_as_busy),
         TEST(equally_expensive_identities_do_not_limit_each_other),
         TEST(a_burst_of_unknown_cost_is_proposed_in_steps_even_if_it_is_canceled),
         TEST(expensive_watchers_pause_and_lose_no_event),
