@@ -7,7 +7,7 @@ import time
 
 from clusters import ROOT, VOTERS, Load, require, run
 
-ATTACKS = ("scans", "lists", "watchers", "large-puts", "audit", "leases", "expiry")
+ATTACKS = ("scans", "lists", "watchers", "large-puts", "audit", "leases", "expiry")  # the last one outlasts its attacker
 
 
 def add_user(cluster, name, prefix):
@@ -33,6 +33,9 @@ def under_attack(cluster, options):
         add_user(cluster, name, prefix)
     puts(options.seconds)
     results = {}
+    alone = puts(options.seconds)
+    with Load(cluster, "put", user="flood", clients=4000, keys=50_000, milliseconds=600_000):
+        results["small-puts"] = measure("small-puts", alone)
     for name in ATTACKS:
         command = ["/usr/bin/python3", "-B", ROOT / "tests" / "bench" / "attacker.py", name, cluster.operator,
                    *map(cluster.address, VOTERS)]
@@ -45,9 +48,6 @@ def under_attack(cluster, options):
             finally:
                 attacker.kill()
         time.sleep(options.settle / 2)
-    alone = puts(options.seconds)
-    with Load(cluster, "put", user="flood", clients=4000, keys=50_000, milliseconds=600_000):
-        results["small-puts"] = measure("small-puts", alone)
     _, rate, alone = min(results.values())
     return {"value": rate, "note": f"{alone:,.0f}/s without it; 0 failed; kept " +
             ", ".join(f"{kept:.0%} ({name})" for name, (kept, _, _) in results.items())}

@@ -21,10 +21,11 @@
 #define ACTIVE_CALLS 1000
 /* Time is limited if others had calls in this many of the last 64 refreshes. */
 #define CONTENDED_REFRESHES 3
-/* The part of the elapsed time that is earned. Each call of the others takes RESERVED_NS of it. */
+/* The part of the elapsed time that is earned. Each call of the others between two refreshes lowers
+ * it by CALL_PERCENT. */
 #define EARNED_PERCENT_MAX   75
 #define EARNED_PERCENT_MIN   8
-#define RESERVED_NS          (5 * MS_NS)
+#define CALL_PERCENT         5
 #define WITHOUT_ROLE_DIVISOR 64
 /* An identity with this many delayed calls gets half as many through as the others, if they make at
  * least FLOODED_CALLS between refreshes. */
@@ -206,9 +207,8 @@ static void limit_rates(struct sr_share *share, const struct activity *all, int6
     if (other_calls > 0 || (others & 1) == 0) {
         share->demand = larger(other_calls, share->demand * 3 / 4);
     }
-    int64_t least_ns = elapsed_ns / 100 * EARNED_PERCENT_MIN;
-    int64_t earned_ns =
-        larger(elapsed_ns / 100 * EARNED_PERCENT_MAX - share->demand * RESERVED_NS, least_ns);
+    int64_t percent = larger(EARNED_PERCENT_MAX - share->demand * CALL_PERCENT, EARNED_PERCENT_MIN);
+    int64_t earned_ns = elapsed_ns / 100 * percent;
     for (size_t i = 0; i < 2; i++) {
         struct sr_quota *quota = &share->quotas[SR_RESOURCE_APPLY_TIME + i];
         int64_t others_ns = larger(all->time_ns[i] - atomic_exchange(&share->time_ns[i], 0), 0);
@@ -219,8 +219,8 @@ static void limit_rates(struct sr_share *share, const struct activity *all, int6
                        : sr_share_is_limited(share) ? SR_SHARE_DEBT_NS_MAX
                                                     : INT64_MAX;
     }
-    limit_calls(share, calls, is_contended && earned_ns == least_ns ? other_calls : 0);
-    limit_expiry(share, earned_ns == least_ns, elapsed_ns);
+    limit_calls(share, calls, is_contended && percent == EARNED_PERCENT_MIN ? other_calls : 0);
+    limit_expiry(share, percent == EARNED_PERCENT_MIN, elapsed_ns);
 }
 
 void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t now_ns)
