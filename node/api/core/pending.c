@@ -37,6 +37,7 @@ static void count_in_share(const struct api_pending *pending, int64_t sign)
 
 static void free_slot(struct sr_api *api, struct api_pending *pending)
 {
+    sr_check(pending->identity != NULL);
     count_in_share(pending, -1);
     if (pending->identity->share->turn_count > 0) {
         api_identity_wake(pending->identity);
