@@ -75,9 +75,13 @@ enum sr_grpc_code {
     X(RESPONSE_TOO_LARGE, RESOURCE_EXHAUSTED,                                                      \
       "strongroom: response is larger than 256 MiB or a quarter of the node's memory: "            \
       "paginate with limit")                                                                       \
-    X(TXN_TOO_LONG, INVALID_ARGUMENT,                                                              \
-      "strongroom: a writing transaction may examine at most 250000 keys: read ranges outside "    \
-      "of it")                                                                                     \
+    X(TOO_EXPENSIVE, INVALID_ARGUMENT,                                                             \
+      "strongroom: a write may examine about 250000 keys, delete half as many, or return 30 MiB: " \
+      "nothing was written; use smaller ranges, or `strongroom del --in-batches`")                 \
+    X(ENTRY_FULL, UNAVAILABLE,                                                                     \
+      "strongroom: too many expensive writes at once: nothing was written; try again")             \
+    X(LEASE_FULL, FAILED_PRECONDITION,                                                             \
+      "strongroom: a lease has at most 50000 keys, or fewer long ones: use another lease")         \
     X(RESULT_NOT_STORED, ALREADY_EXISTS,                                                           \
       "strongroom: the request with this ID took effect, but its response was too large to "       \
       "store")                                                                                     \
@@ -174,7 +178,8 @@ enum sr_grpc_code {
     X(SUBJECT_NOT_HIDDEN, FAILED_PRECONDITION,                                                     \
       "strongroom: subject: it has no erasure in its grace period")                                \
     X(SUBJECT_TOO_LARGE, FAILED_PRECONDITION,                                                      \
-      "strongroom: subject: its records exceed 128 MiB: delete some, then erase it")               \
+      "strongroom: subject: its records exceed about 30 MiB or 80000 keys: delete some, "          \
+      "then erase it")                                                                             \
     X(TOO_MANY_HIDDEN, RESOURCE_EXHAUSTED,                                                         \
       "strongroom: too many erasures are in their grace period: confirm or cancel some")           \
     X(SECOND_APPROVER, PERMISSION_DENIED,                                                          \

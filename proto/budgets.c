@@ -31,7 +31,6 @@ static const struct {
     [SR_BUDGET_PEER_WRITES] = {(size_t)SR_PEER_WRITE_BYTES_MAX, 16},
     [SR_BUDGET_MEMTABLE] = {(size_t)SR_MEMTABLE_BYTES_MAX, 32},
     [SR_BUDGET_INDEX_BUFFER] = {SR_INDEX_BUFFER_ENTRIES_MAX, UINT64_C(16) * 300},
-    [SR_BUDGET_WRITE_KEYS] = {SIZE_MAX, UINT64_C(4) * 640},
 };
 
 static _Atomic uint64_t memory;

@@ -31,7 +31,6 @@ enum sr_budget {
     SR_BUDGET_PEER_WRITES,
     SR_BUDGET_MEMTABLE,
     SR_BUDGET_INDEX_BUFFER, /* a count of entries */
-    SR_BUDGET_WRITE_KEYS,   /* a count of keys that one request deletes; SIZE_MAX: any number */
     SR_BUDGET_COUNT
 };
 

@@ -20,14 +20,18 @@
 #define SR_MESSAGE_BYTES_MAX (2048 * 1024)
 /* etcd's --max-txn-ops. A nested transaction gets its parent's remaining budget. */
 #define SR_TXN_OPS_MAX 128
-/* Keys that a writing transaction may examine in multi-key compares and ranges. It blocks all other
- * writes, and this many take a few tenths of a second. Kubernetes and Patroni examine single keys;
- * locks and elections examine one key per waiter. The limit does not apply to plain reads and
- * deletes, or to read-only transactions, which run in batches. */
-#define SR_TXN_COST_MAX 250000
-/* Deleted keys count toward that only in a transaction that covers one key with more intervals than
- * this, in its compares and both branches. A lock or an election has two. */
-#define SR_TXN_FREE_PASSES_MAX 8
+/* The cost of one write, for which all other writes wait (decision 0125). A unit is one short key
+ * that is examined or written, or SR_COST_UNIT_BYTES of memory. This many take a few tenths of a
+ * second, and fit in the smallest node. Reads run in batches, and have no such limit. */
+#define SR_COMMAND_COST_MAX 250000
+#define SR_COST_UNIT_BYTES  128
+/* Once the commands of a log entry have cost this much, only small ones still run in it. The others
+ * are proposed again. */
+#define SR_ENTRY_FILL_COST    100000
+#define SR_SMALL_COMMAND_COST 16
+/* What a write pays for each key range, and at most for consecutive deleted keys in it. */
+#define SR_SCAN_COST          64
+#define SR_TOMBSTONE_RUN_COST 256
 /* Maximum message nesting, checked before unpacking because protobuf-c recurses without a limit.
  * etcd's operation budget allows 127 nested transactions, at two message levels each. */
 #define SR_MESSAGE_DEPTH_MAX 300
@@ -65,9 +69,6 @@
 #define SR_KEY_COPIES_MAX 64
 /* The packed list of erasures in their grace period: about 6,000 with short names. */
 #define SR_HIDDEN_LIST_BYTES_MAX ((size_t)384 * 1024)
-/* The live records of a subject with a grace period, which are rewritten in one revision. The
- * chunks of blobs do not count. */
-#define SR_HIDDEN_SUBJECT_BYTES_MAX ((size_t)128 * 1024 * 1024)
 
 /* ---- Leases ---- */
 
@@ -76,6 +77,9 @@
 #define SR_LEASE_TTL_MAX INT64_C(9000000000)
 /* Concurrent leases, at about 100 bytes of memory each. Further grants are rejected. */
 #define SR_LEASES_MAX (1 << 20)
+/* The keys of one lease, which are deleted in one revision. A key of SR_COST_UNIT_BYTES or more
+ * counts as several. Further puts with the lease are rejected. */
+#define SR_LEASE_WEIGHT_MAX 50000
 /* Leases that the leader expires per tick. The rest follow in later ticks. */
 #define SR_LEASES_EXPIRED_MAX 1000
 /* Leases in one query to the leader, which must fit in one envelope. */

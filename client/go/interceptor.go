@@ -191,7 +191,7 @@ var (
 	noEffect = []string{"etcdserver: no leader", "etcdserver: leader changed", "etcdserver: server stopped",
 		"older than auth.max_staleness",
 		"after a storage failure", "state differs from", "not initialized yet", "unhealthy cluster",
-		"not supported for learner", "subject key changed", "has not applied its pattern",
+		"not supported for learner", "subject key changed", "too many expensive writes", "has not applied its pattern",
 		"has not enabled authentication", "has not applied the promotion",
 		"etcdserver: too many requests", "identity is throttled"}
 	staleToken = []string{"invalid auth token", "revision of auth store is old", "user name is empty"}

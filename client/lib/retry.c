@@ -109,6 +109,7 @@ static unsigned classify_error(const struct call *call, enum sr_api_error error)
     case SR_API_BACKUP_NO_CATALOG:
     case SR_API_MEMBER_LEAVING:
     case SR_API_SUBJECT_KEY_CHANGED:
+    case SR_API_ENTRY_FULL:
     case SR_API_SUBJECTS_UNKNOWN:
     case SR_API_AUTH_PENDING:
     case SR_API_LOGINS_BUSY:

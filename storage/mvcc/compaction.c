@@ -23,6 +23,8 @@
 
 /* Events are read in groups, so that no cursor is open on the log table while it is changed. */
 #define GROUP_EVENTS 128
+/* A batch ends after this many links of long keys, because each changes a random page. */
+#define BATCH_LINKS 2048
 
 struct event {
     int64_t revision;
@@ -38,6 +40,7 @@ struct batch {
     int64_t target;
     int64_t limit; /* last revision to process */
     struct event *events;
+    size_t links; /* of the tombstones that were removed */
 };
 
 bool sr_compaction_is_pending(const struct sr_compaction *compaction)
@@ -222,6 +225,7 @@ static int remove_tombstone(struct batch *batch, const struct event *event,
         status = sr_links_prune(&store->lmdb, &store->decryptor, batch->idx,
                                 (struct sr_bytes){links.data, links.size}, err);
     }
+    batch->links += links.size / SR_LINK_BYTES;
     sr_buf_close(&links);
     return status;
 }
@@ -282,13 +286,16 @@ static int compact_events(struct batch *batch, struct sr_compaction *compaction,
 {
     size_t done = 0;
 
-    while (done < events_max) {
+    while (done < events_max && batch->links < BATCH_LINKS) {
         size_t want = events_max - done < GROUP_EVENTS ? events_max - done : GROUP_EVENTS;
         size_t count = 0;
         int status =
             read_group(batch, compaction->cursor_rev, compaction->cursor_sub, want, &count, err);
         for (size_t i = 0; status == SR_OK && i < count; i++) {
             status = compact_event(batch, &batch->events[i], err);
+            if (batch->links >= BATCH_LINKS) {
+                want = count = i + 1;
+            }
         }
         if (status != SR_OK) {
             return status;

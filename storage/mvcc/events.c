@@ -69,7 +69,8 @@ static bool is_wanted(const struct sr_events *events)
 }
 
 /* Advances one step in @table. SR_AGAIN: the event is filtered out, or the table is exhausted. */
-static int step_in_table(struct sr_events *events, const struct sr_memtable *table)
+static int step_in_table(struct sr_events *events, const struct sr_memtable *table,
+                         struct sr_work *work)
 {
     const struct sr_memtable_entry *entry =
         events->entry != NULL ? sr_memtable_log_next(events->entry)
@@ -85,6 +86,7 @@ static int step_in_table(struct sr_events *events, const struct sr_memtable *tab
     }
     events->version = entry->version;
     events->key = sr_memtable_key(entry);
+    sr_work_spend_key(work, events->key);
     events->value = sr_memtable_value(entry);
     move_to(events, entry->version.mod_revision, entry->version.sub + 1);
     return is_wanted(events) ? SR_OK : SR_AGAIN;
@@ -139,8 +141,8 @@ int sr_events_next(struct sr_events *events, struct sr_work *work, struct sr_err
             return SR_AGAIN;
         }
         sr_work_spend(work, 1);
-        status =
-            table != NULL ? step_in_table(events, table) : step_in_lmdb(events, work, &view->err);
+        status = table != NULL ? step_in_table(events, table, work)
+                               : step_in_lmdb(events, work, &view->err);
     }
     if (status != SR_OK) {
         return sr_view_failed(view, err);

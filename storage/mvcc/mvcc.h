@@ -9,6 +9,7 @@
 #ifndef SR_STORAGE_MVCC_MVCC_H
 #define SR_STORAGE_MVCC_MVCC_H
 
+#include "proto/limits.h"
 #include "storage/mvcc/interval.h"
 #include "storage/mvcc/view.h"
 
@@ -36,13 +37,9 @@ static inline uint32_t sr_version_plain_size(const struct sr_version *version)
     return version->plain_size > 0 ? version->plain_size : version->value_size;
 }
 
-/* A work budget. Each key examined costs one unit, and reading a value one more per KiB. A deleted
- * key counts only if it was deleted after @compacted, because older tombstones still exist on some
- * nodes but not on others. */
+/* A work budget. Each key examined costs its weight, and reading a value one unit per KiB. */
 struct sr_work {
     size_t left;
-    int64_t compacted; /* -1: all count */
-    size_t on_deleted; /* how much of the work so far was spent on deleted keys */
 };
 
 static inline void sr_work_spend(struct sr_work *work, size_t spent)
@@ -50,10 +47,17 @@ static inline void sr_work_spend(struct sr_work *work, size_t spent)
     work->left -= spent < work->left ? spent : work->left;
 }
 
-/* A long key counts as one more for each 512 bytes, about once for each of its links. */
+/* A long key also has a link for about each 465 bytes, which takes two searches of the index
+ * (decision 0086). */
+static inline size_t sr_key_weight(struct sr_bytes key)
+{
+    return 1 + key.size / SR_COST_UNIT_BYTES + key.size / 466 * 12;
+}
+
+/* Charges for the length of a key that has been charged one unit. */
 static inline void sr_work_spend_key(struct sr_work *work, struct sr_bytes key)
 {
-    sr_work_spend(work, key.size / 512);
+    sr_work_spend(work, sr_key_weight(key) - 1);
 }
 
 static inline void sr_work_spend_value(struct sr_work *work, const struct sr_version *version)
@@ -85,7 +89,8 @@ int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_versi
 /* Makes @scan return deleted keys too, each with its tombstone, as far as they are still stored. */
 void sr_scan_include_deleted(struct sr_scan *scan);
 /* As sr_scan_next, but returns SR_AGAIN when no work is left. To continue later, open another scan
- * after sr_scan_position. */
+ * after sr_scan_position. In the writer's view at INT64_MAX, the work is the same on all members.
+ */
 int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *ret_key,
                  struct sr_version *ret_version, struct sr_err *err);
 /* Returns the last key examined, or an empty one if there is none yet. Valid until the next

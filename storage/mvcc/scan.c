@@ -247,6 +247,12 @@ struct sr_scan {
     bool started;
     bool includes_deleted;
     struct sr_buf key_bytes;
+    /* In the writer's view. */
+    size_t opening_cost;  /* not charged yet */
+    size_t run_cost;      /* charged for tombstones since the last live key */
+    struct sr_gaps *gaps; /* where the current gap belongs; NULL: the scan is in none */
+    struct sr_buf gap_low;
+    size_t gap_weight; /* of the tombstones that were examined in it */
 };
 
 static bool is_single(const struct sr_interval *interval)
@@ -273,6 +279,22 @@ bool sr_interval_contains(const struct sr_interval *interval, struct sr_bytes ke
     return sr_bytes_compare(key, interval->begin) >= 0 && before_end(interval, key);
 }
 
+/* Moves all sources to the first key at or after @begin; with @above, after it. */
+static int seek_sources(struct sr_scan *scan, struct sr_bytes begin, bool above)
+{
+    for (int i = 0; i < SR_TABLES; i++) {
+        struct table *table = &scan->tables[i];
+        if (scan->view->tables[i] != NULL) {
+            sr_memtable_seek(&table->cursor, scan->view->tables[i], begin, above);
+            table->entry = sr_memtable_next(&table->cursor, scan->revision);
+        }
+    }
+    scan->started = false;
+    lmdb_scan_close(&scan->lmdb);
+    scan->lmdb = (struct lmdb_scan){0};
+    return lmdb_scan_open(&scan->lmdb, scan->view, begin, above, scan->revision);
+}
+
 int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64_t revision,
                  const struct sr_bytes *after, struct sr_scan **ret, struct sr_err *err)
 {
@@ -291,14 +313,8 @@ int sr_scan_open(struct sr_view *view, const struct sr_interval *interval, int64
     scan->view = view;
     scan->interval = interval;
     scan->revision = revision < view->visible ? revision : view->visible;
-    for (int i = 0; i < SR_TABLES; i++) {
-        struct table *table = &scan->tables[i];
-        if (view->tables[i] != NULL) {
-            sr_memtable_seek(&table->cursor, view->tables[i], begin, above);
-            table->entry = sr_memtable_next(&table->cursor, scan->revision);
-        }
-    }
-    status = lmdb_scan_open(&scan->lmdb, view, begin, above, scan->revision);
+    scan->opening_cost = view == view->store->writer ? SR_SCAN_COST : 0;
+    status = seek_sources(scan, begin, above);
     if (status != SR_OK) {
         sr_scan_close(scan);
         return sr_view_failed(view, err);
@@ -348,10 +364,77 @@ static bool smallest(const struct sr_scan *scan, struct sr_bytes *ret_key,
     return found;
 }
 
+/* Copies @key, because its source may move on while the caller still uses it. */
+static void set_key(struct sr_scan *scan, struct sr_bytes key)
+{
+    if (key.size >= scan->key_bytes.capacity) {
+        sr_buf_wipe(&scan->key_bytes); /* reallocation would leave a copy of the last key */
+    }
+    sr_buf_clear(&scan->key_bytes);
+    sr_buf_append(&scan->key_bytes, key.data, key.size);
+    scan->key = (struct sr_bytes){scan->key_bytes.data, key.size};
+}
+
+/* ---- Gaps ---- */
+
+/* Fewer tombstones are not worth a seek. */
+#define GAP_WEIGHT_MIN 16
+
+/* The writer does not pay for a compacted tombstone, which some members have already removed, nor
+ * for the rest of a long run, so that a write does not fail merely because the history has grown.
+ * Returns the gaps by which such tombstones are skipped, or NULL if @version is charged. */
+static struct sr_gaps *gaps_for(const struct sr_scan *scan, const struct sr_version *version)
+{
+    struct sr_store *store = scan->view->store;
+
+    if (!version->tombstone || scan->view != store->writer) {
+        return NULL;
+    }
+    if (scan->run_cost >= SR_TOMBSTONE_RUN_COST && scan->revision == INT64_MAX &&
+        !scan->includes_deleted) {
+        return &store->deleted_gaps;
+    }
+    return version->mod_revision < store->apply.compact_revision ? &store->compacted_gaps : NULL;
+}
+
+/* Passes the tombstone at the current key, and all that are known to follow it. */
+static int skip_gap(struct sr_scan *scan, struct sr_gaps *gaps)
+{
+    struct sr_bytes high;
+
+    if (scan->gaps == NULL) {
+        scan->gaps = gaps;
+        sr_buf_append(&scan->gap_low, scan->key.data, scan->key.size);
+    }
+    scan->gap_weight += sr_key_weight(scan->key);
+    if (!sr_gaps_find(gaps, scan->key, &high)) {
+        return SR_OK;
+    }
+    set_key(scan, high);
+    return seek_sources(scan, scan->key, false);
+}
+
+/* Ends the current gap, if any, at the current key. */
+static void end_gap(struct sr_scan *scan)
+{
+    if (scan->gaps == NULL) {
+        return;
+    }
+    if (scan->gap_weight >= GAP_WEIGHT_MIN && scan->revision == INT64_MAX) {
+        sr_gaps_add(scan->gaps, (struct sr_bytes){scan->gap_low.data, scan->gap_low.size},
+                    scan->key);
+    }
+    sr_buf_wipe(&scan->gap_low);
+    scan->gaps = NULL;
+    scan->gap_weight = 0;
+}
+
+/* ---- Steps ---- */
+
 int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_version *ret_version,
                  struct sr_err *err)
 {
-    struct sr_work unbounded = {.left = SIZE_MAX, .compacted = INT64_MAX};
+    struct sr_work unbounded = {.left = SIZE_MAX};
 
     return sr_scan_step(scan, &unbounded, ret_key, ret_version, err);
 }
@@ -362,6 +445,8 @@ int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *re
     struct sr_version version;
     struct sr_bytes key;
 
+    sr_work_spend(work, scan->opening_cost);
+    scan->opening_cost = 0;
     for (;;) {
         if (work->left == 0) {
             return SR_AGAIN;
@@ -372,20 +457,22 @@ int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *re
         if (!smallest(scan, &key, &version) || !before_end(scan->interval, key)) {
             return SR_NOT_FOUND;
         }
-        /* Copy the key: its source may move on while the caller still uses it. */
-        if (key.size >= scan->key_bytes.capacity) {
-            sr_buf_wipe(&scan->key_bytes); /* reallocation would leave a copy of the last key */
-        }
-        sr_buf_clear(&scan->key_bytes);
-        sr_buf_append(&scan->key_bytes, key.data, key.size);
-        scan->key = (struct sr_bytes){scan->key_bytes.data, key.size};
+        set_key(scan, key);
         scan->started = true;
-        size_t before = work->left;
-        if (!version.tombstone || version.mod_revision > work->compacted) {
-            sr_work_spend(work, 1);
-            sr_work_spend_key(work, key);
+        struct sr_gaps *gaps = gaps_for(scan, &version);
+        if (gaps != NULL) {
+            if (skip_gap(scan, gaps) != SR_OK) {
+                return sr_view_failed(scan->view, err);
+            }
+            continue;
         }
-        work->on_deleted += version.tombstone ? before - work->left : 0;
+        end_gap(scan);
+        sr_work_spend(work, sr_key_weight(key));
+        if (version.tombstone) {
+            scan->run_cost += sr_key_weight(key);
+        } else if (version.mod_revision <= scan->view->state.revision) {
+            scan->run_cost = 0; /* a transaction's own puts came after it paid for the run */
+        }
         if ((!version.tombstone || scan->includes_deleted) &&
             sr_view_hides(scan->view, key) == NULL) {
             break;
@@ -411,6 +498,7 @@ void sr_scan_close(struct sr_scan *scan)
     if (scan == NULL) {
         return;
     }
+    end_gap(scan);
     lmdb_scan_close(&scan->lmdb);
     sr_buf_wipe(&scan->key_bytes);
     sr_secret_wipe(scan, sizeof(*scan));

@@ -22,6 +22,7 @@
 #include "storage/erasure/subject_cipher.h"
 #include "storage/mvcc/compression.h"
 #include "storage/mvcc/erasure/subject_file.h"
+#include "storage/mvcc/gaps.h"
 #include "storage/mvcc/lmdb/index_buffer.h"
 #include "storage/mvcc/lmdb/lmdb.h"
 #include "storage/mvcc/memtable/memtable.h"
@@ -66,9 +67,11 @@ struct sr_store {
     struct sr_count_index *counts;                              /* likewise */
     struct sr_shares *shares;                                   /* likewise */
     struct sr_view *writer;
-    uint64_t frozen_index;     /* applied index of the last freeze */
-    uint64_t entry_time_ms;    /* of the entry that is being applied; 0: none */
-    int64_t notified_revision; /* at the last notification */
+    struct sr_gaps deleted_gaps;   /* of any tombstones */
+    struct sr_gaps compacted_gaps; /* of those before the compact revision */
+    uint64_t frozen_index;         /* applied index of the last freeze */
+    uint64_t entry_time_ms;        /* of the entry that is being applied; 0: none */
+    int64_t notified_revision;     /* at the last notification */
 
     /* Flush thread. */
     struct sr_compaction compaction;

@@ -68,18 +68,4 @@ void sr_txn_read_pack(struct sr_txn_read *read, struct sr_buf *body);
 int64_t sr_txn_read_header_revision(const struct sr_txn_read *read);
 size_t sr_txn_read_held_bytes(const struct sr_txn_read *read);
 
-/* Estimates the cost of a write transaction: how many keys its compares and ranges would examine
- * now. The node checks this before it proposes the transaction. */
-struct sr_txn_cost;
-
-/* Creates a cost estimate for a transaction. @request must be valid, and outlive the result. */
-struct sr_txn_cost *sr_txn_cost_new(const Etcdserverpb__TxnRequest *request);
-void sr_txn_cost_free(struct sr_txn_cost *cost); /* accepts NULL */
-/* As sr_range_step. SR_API_TXN_TOO_LONG: it would examine more than SR_TXN_COST_MAX keys.
- * SR_REJECTED: it exceeds SR_BUDGET_WRITE_KEYS, and @err has the text for the client. */
-int sr_txn_cost_step(struct sr_txn_cost *cost, struct sr_view *view, size_t work_max,
-                     enum sr_api_error *ret_error, struct sr_err *err);
-/* Whether @request has any key range. Only then does it need a cost estimate. */
-bool sr_txn_has_intervals(const Etcdserverpb__TxnRequest *request);
-
 #endif

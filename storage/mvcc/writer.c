@@ -6,7 +6,6 @@
  */
 #include "base/check.h"
 #include "storage/mvcc/count/count_index.h"
-#include "storage/mvcc/lease/leases.h"
 #include "storage/mvcc/store_internal.h"
 
 /* What a version takes in LMDB, in addition to its value and two copies of its key. */
@@ -38,15 +37,13 @@ void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes 
     sr_memtable_add(store->active, key, value, version);
     sr_count_index_apply(store->counts, key, version);
     store->active->version_bytes += 2 * key.size + value.size + VERSION_OVERHEAD_BYTES;
-    if (version->lease != 0) {
-        sr_lease_count_keys(store, version->lease, 1);
-    }
+    sr_gaps_split(&store->deleted_gaps, key);
+    sr_gaps_split(&store->compacted_gaps, key);
 }
 
 void sr_writer_detach(struct sr_store *store, int64_t lease)
 {
     if (lease != 0) {
         sr_memtable_detach(store->active, lease);
-        sr_lease_count_keys(store, lease, -1);
     }
 }

@@ -95,8 +95,10 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
         .origin = command->origin, .sequence = command->sequence, .term = term};
     struct sr_usage usage = sr_usage_begin(store, command);
     sr_audit_before(store);
+    context->cost = sr_cost_begin(store, context->entry_cost);
     int status = sr_execute_once(store, command, wanted, &outcome, err);
-    if (status == SR_OK) {
+    context->entry_cost += sr_cost_end(&context->cost);
+    if (status == SR_OK && outcome.error != SR_API_ENTRY_FULL) { /* its node proposes it again */
         status = sr_audit_after(store, command, outcome.error, err);
     }
     sr_usage_end(store, command, &usage, wanted);
@@ -146,6 +148,7 @@ static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
         status = enter_term(store, batch.term, err);
     }
     store->entry_time_ms = status == SR_OK ? batch.time_ms : 0;
+    store->apply_context->entry_cost = 0;
     struct sr_bytes packed;
     while (status == SR_OK && sr_batch_next(&batch, &packed)) {
         status = apply_packed(store, packed, batch.term, sink, err);

@@ -10,6 +10,7 @@
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/erasure/erasure_state.h"
+#include "storage/state/kv/cost.h"
 
 /* What the apply thread keeps between entries. */
 struct sr_apply_context {
@@ -21,7 +22,9 @@ struct sr_apply_context {
     struct sr_outcome *outcomes; /* the entry's wanted outcomes, held until it is visible */
     size_t outcome_count;
     size_t outcome_capacity;
-    size_t body_bytes; /* of all of them */
+    size_t body_bytes;   /* of all of them */
+    struct sr_cost cost; /* of the current command */
+    size_t entry_cost;   /* of the entry's earlier commands */
 };
 
 /* Returns store->apply_context, which the first call allocates. */

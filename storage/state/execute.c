@@ -43,7 +43,29 @@ static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *r
             return status;
         }
     }
-    return *ret_error == SR_API_NONE ? sr_change_put(change, request, reply, err) : SR_OK;
+    if (*ret_error != SR_API_NONE) {
+        return SR_OK;
+    }
+    int status = sr_cost_put(change->cost, request, err);
+    *ret_error = sr_cost_error(change->cost);
+    return status == SR_OK && *ret_error == SR_API_NONE ? sr_change_put(change, request, reply, err)
+                                                        : status;
+}
+
+static int apply_delete(struct sr_change *change, const Etcdserverpb__DeleteRangeRequest *request,
+                        struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+{
+    *ret_error = sr_validate_delete_range(request);
+    if (*ret_error != SR_API_NONE) {
+        return SR_OK;
+    }
+    const struct sr_interval keys = {sr_bytes_from(request->key),
+                                     sr_bytes_from(request->range_end)};
+    int status = sr_cost_delete(change->cost, &keys, request->prev_kv, err);
+    *ret_error = sr_cost_error(change->cost);
+    return status == SR_OK && *ret_error == SR_API_NONE
+               ? sr_change_delete_range(change, request, reply, err)
+               : status;
 }
 
 static int apply_compaction(struct sr_store *store, struct sr_statehash *hash,
@@ -96,6 +118,7 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
                          ? &store->apply_context->audit.description.keys
                          : NULL;
     change.patterns = &store->apply_context->patterns;
+    change.cost = &store->apply_context->cost;
     change.plain_sizes = plain_sizes;
     change.subjects_known = sr_subjects_are_known(store, command);
     switch (command->operation_case) {
@@ -103,16 +126,12 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
         status = apply_put(&change, command->put, reply, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_DELETE_RANGE:
-        outcome->error = sr_validate_delete_range(command->delete_range);
-        if (outcome->error == SR_API_NONE) {
-            status = sr_change_delete_range(&change, command->delete_range, reply, err);
-        }
+        status = apply_delete(&change, command->delete_range, reply, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_TXN:
         outcome->error = sr_validate_txn(command->txn);
         if (outcome->error == SR_API_NONE) {
-            status = sr_txn_execute(&change, command->txn, command->txn_max_cost, reply,
-                                    &outcome->error, err);
+            status = sr_txn_execute(&change, command->txn, reply, &outcome->error, err);
         }
         sr_count(&store->metrics.txns, 1);
         break;
@@ -191,8 +210,9 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
     }
     (void)sr_access_update(access, store->system_records[SR_SYSTEM_USERS], NULL);
     *ret_error = sr_access_authorize(access, command);
-    int status =
-        *ret_error == SR_API_NONE ? sr_lease_access(store, access, command, ret_error, err) : SR_OK;
+    int status = *ret_error == SR_API_NONE
+                     ? sr_lease_access(&store->apply_context->cost, access, command, ret_error, err)
+                     : SR_OK;
     if (status == SR_OK && *ret_error == SR_API_NONE) {
         sr_renewal_note_puts(store, access, command);
     }
@@ -267,9 +287,10 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
         reply.buf = (struct sr_buf){0};
     }
     sr_buf_close(&reply.buf);
-    /* After a membership change the request is retried, possibly with the same ID, so this outcome
+    /* After these errors the request is retried, possibly with the same ID, so this outcome
      * is not stored. */
-    if (status == SR_OK && has_id && outcome->error != SR_API_MEMBERSHIP_CHANGED) {
+    if (status == SR_OK && has_id && outcome->error != SR_API_MEMBERSHIP_CHANGED &&
+        outcome->error != SR_API_ENTRY_FULL) {
         status = sr_subject_result_store(store, &name, command->request_digest, outcome,
                                          reply.too_large, &subjects, err);
     }

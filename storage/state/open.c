@@ -176,6 +176,8 @@ void sr_store_close(struct sr_store *store)
     sr_leases_free(store->leases);
     sr_shares_free(store->shares);
     sr_count_index_free(store->counts);
+    sr_gaps_clear(&store->deleted_gaps);
+    sr_gaps_clear(&store->compacted_gaps);
     sr_subjects_free(store->subjects);
     sr_system_records_unref(store->system_records);
     sr_system_records_unref(store->published_records);

@@ -70,9 +70,9 @@ struct sr_usage sr_usage_begin(struct sr_store *store, const Strongroom__Command
     if (change->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT) {
         usage.lease_owner = usage.payer;
     } else if (change->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE) {
-        usage.lease_owner = sr_lease_use(store, change->revoke->id).owner;
+        usage.lease_owner = sr_lease_owner(store, change->revoke->id);
     } else if (change->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_EXPIRE) {
-        usage.lease_owner = sr_lease_use(store, change->expire->id).owner;
+        usage.lease_owner = sr_lease_owner(store, change->expire->id);
         usage.payer = usage.lease_owner != NULL ? usage.lease_owner : usage.payer;
         usage.payer->expiries -= usage.payer->expiries > 0;
     }

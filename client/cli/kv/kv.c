@@ -14,6 +14,9 @@
 
 #define UNCONFIRMED_DELETES_MAX 100 /* in a script */
 
+/* This many keys fit in the budget of one write, whatever their length and history. */
+#define BATCH_DELETES 64
+
 /* ---- get ---- */
 
 static int list_records(struct command_context *ctx);
@@ -122,6 +125,57 @@ static int confirm_range(struct command_context *ctx)
                                 "no record was deleted");
 }
 
+static int print_deleted(json_int_t count, json_int_t revision)
+{
+    output_result(json_pack("{sI sI}", "deleted", count, "revision", revision),
+                  "deleted %lld at revision %lld\n", count, revision);
+    return EXIT_DONE;
+}
+
+/* Deletes the range that the records of @page span, and adds their number to *@deleted. */
+static enum strongroom_code delete_page(struct command_context *ctx,
+                                        const struct strongroom_result *page, json_int_t *deleted)
+{
+    struct strongroom_options options = ctx->options;
+    enum strongroom_code code = STRONGROOM_OK;
+    struct sr_buf end = {0};
+    options.flags &= ~(unsigned)(STRONGROOM_PREFIX | STRONGROOM_FROM_KEY);
+    for (size_t at = 0; code == STRONGROOM_OK && at < page->record_count; at += BATCH_DELETES) {
+        size_t after =
+            at + BATCH_DELETES < page->record_count ? at + BATCH_DELETES : page->record_count;
+        struct strongroom_bytes last = page->records[after - 1].key;
+        sr_buf_clear(&end);
+        sr_buf_append(&end, last.data, last.size);
+        sr_buf_append_u8(&end, 0);
+        options.end = text_of(&end);
+        code = strongroom_delete(command_client(ctx), page->records[at].key, &options,
+                                 command_result(ctx));
+        *deleted += ctx->result->count;
+    }
+    sr_buf_wipe(&end);
+    return code;
+}
+
+static int delete_in_batches(struct command_context *ctx)
+{
+    struct strongroom *client = command_client(ctx);
+    struct strongroom_options keys = {.flags = ctx->options.flags | STRONGROOM_KEYS_ONLY,
+                                      .end = ctx->options.end};
+    json_int_t deleted = 0;
+    json_int_t revision = 0;
+    enum strongroom_code code =
+        strongroom_range(client, command_arg(ctx, 0), &ctx->stream, &keys, command_result(ctx));
+    while (code == STRONGROOM_OK &&
+           (code = strongroom_next(ctx->stream, NULL, command_result(ctx))) == STRONGROOM_OK) {
+        const struct strongroom_result *page = ctx->result;
+        ctx->result = NULL;
+        code = delete_page(ctx, page, &deleted);
+        revision = (ctx->result != NULL ? ctx->result : page)->revision;
+        strongroom_result_free(page);
+    }
+    return code == STRONGROOM_END ? print_deleted(deleted, revision) : command_fail(ctx);
+}
+
 static int delete_records(struct command_context *ctx)
 {
     if (*ctx->args[0] == 0) {
@@ -129,20 +183,23 @@ static int delete_records(struct command_context *ctx)
     }
     bool is_range = ctx->options.end.size > 0 ||
                     (ctx->options.flags & (STRONGROOM_PREFIX | STRONGROOM_FROM_KEY)) != 0;
+    bool in_batches = option_is_set(ctx, "--in-batches");
+    if (in_batches && (!is_range || option_is_set(ctx, "--request-id"))) {
+        return command_usage(ctx, "--in-batches requires a range, and excludes --request-id");
+    }
     int code = is_range && !option_is_set(ctx, "--yes") ? confirm_range(ctx) : EXIT_DONE;
     if (code != EXIT_DONE) {
         return code;
+    }
+    if (in_batches) {
+        return delete_in_batches(ctx);
     }
     struct strongroom *client = command_client(ctx);
     if (strongroom_delete(client, command_arg(ctx, 0), &ctx->options, command_result(ctx)) !=
         STRONGROOM_OK) {
         return command_fail(ctx);
     }
-    json_int_t count = ctx->result->count;
-    json_int_t revision = ctx->result->revision;
-    output_result(json_pack("{sI sI}", "deleted", count, "revision", revision),
-                  "deleted %lld at revision %lld\n", count, revision);
-    return EXIT_DONE;
+    return print_deleted(ctx->result->count, ctx->result->revision);
 }
 
 /* ---- list ---- */
@@ -211,13 +268,16 @@ const struct command kv_commands[] = {
             OPTIONS(OPTION("--file FILE", "read the value from FILE"),
                     OPTION("--lease ID", "attach the record to this lease")),
             fence_options, request_id_options, REMOTE_OPTIONS),
-    COMMAND("del", "KEY", delete_records, "delete records",
-            "Deletes a record, or a range atomically, and prints the count, which may be 0. An "
-            "empty KEY is rejected, so that an unset variable cannot delete everything.\n"
-            "A range is counted first. On a terminal, deleting several records needs confirmation; "
-            "in a script, deleting more than 100 needs --yes.",
-            OPTIONS(OPTION("--yes", "delete a range without counting or confirmation")),
-            key_range_options, fence_options, request_id_options, REMOTE_OPTIONS),
+    COMMAND(
+        "del", "KEY", delete_records, "delete records",
+        "Deletes a record, or a range atomically, and prints the count, which may be 0. An "
+        "empty KEY is rejected, so that an unset variable cannot delete everything.\n"
+        "A range is counted first. On a terminal, deleting several records needs confirmation; "
+        "in a script, deleting more than 100 needs --yes.",
+        OPTIONS(OPTION("--yes", "delete a range without counting or confirmation"),
+                OPTION("--in-batches",
+                       "delete a range of any size, but not atomically; needs read permission")),
+        key_range_options, fence_options, request_id_options, REMOTE_OPTIONS),
     COMMAND(
         "list", "[PREFIX]", list_records, "list the records whose keys start with a prefix",
         "Lists the records whose keys start with PREFIX, in key order, at one revision. A terminal "

@@ -166,12 +166,10 @@ bool api_audit_covers(struct sr_api *api, const struct sr_interval *interval)
     return covers(api, keys);
 }
 
-/* Whether this node evaluates @txn outside the log. That includes estimating the cost of a write
- * with ranges, whose result depends on the compares. */
+/* Whether this node evaluates @txn outside the log. */
 static bool is_evaluated_locally(const Etcdserverpb__TxnRequest *txn)
 {
-    return (sr_txn_is_read_only(txn) || sr_txn_has_intervals(txn)) &&
-           sr_validate_txn(txn) == SR_API_NONE;
+    return sr_txn_is_read_only(txn) && sr_validate_txn(txn) == SR_API_NONE;
 }
 
 static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message)

@@ -134,7 +134,6 @@ enum api_source {
 struct api_batch {
     size_t held_bytes;       /* of the response so far */
     enum sr_api_error error; /* for SR_INVALID */
-    bool exceeds_limit;      /* fail the call with RESOURCE_EXHAUSTED and the text of err */
     struct sr_err err;
 };
 

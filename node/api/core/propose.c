@@ -13,7 +13,8 @@
 
 /* Writes are rejected while more entries than this are committed but not applied, as in etcd. */
 #define BACKLOG_ENTRIES_MAX 5000
-/* Each retry of a write takes yet another concurrent state change, such as an erasure. */
+/* Each retry of a write takes yet another concurrent state change, such as an erasure, or another
+ * full log entry. */
 #define TRIES_MAX 64
 
 static bool is_apply_lagging(const struct sr_api *api)
@@ -129,8 +130,9 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
 static void on_applied(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
     unsigned tries = pending->tries + 1;
-    bool retries = result->error != SR_API_NONE && tries < TRIES_MAX &&
-                   api->hooks->is_stale(pending, result->error);
+    bool retries =
+        result->error != SR_API_NONE && tries < TRIES_MAX &&
+        (result->error == SR_API_ENTRY_FULL || api->hooks->is_stale(pending, result->error));
     struct sr_call *call = api_pending_drop(api, pending);
     if (retries) {
         api_dispatch(api, call, tries);

@@ -158,8 +158,6 @@ static void read_batch(struct sr_api *api, struct api_pending *pending, struct s
     size_t held = batch.held_bytes;
     if (status == SR_INVALID) {
         api_pending_fail(api, pending, batch.error);
-    } else if (batch.exceeds_limit) {
-        sr_call_fail(api_pending_drop(api, pending), SR_GRPC_RESOURCE_EXHAUSTED, batch.err.text);
     } else if (status != SR_OK && status != SR_AGAIN) {
         api_fail_read(api, api_pending_drop(api, pending), &batch.err);
     } else if (held > sr_budget(SR_BUDGET_RESPONSES)) { /* it would stall forever */

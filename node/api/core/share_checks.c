@@ -102,7 +102,7 @@ void api_fail_share(struct sr_call *call, enum sr_api_error error, enum sr_resou
                  api_share_message(call->identity, error, resource));
 }
 
-#define HIDDEN_COPY_BYTES_MAX (INT64_C(128) << 20)
+#define HIDDEN_COPY_BYTES_MAX ((int64_t)SR_COMMAND_COST_MAX * SR_COST_UNIT_BYTES)
 
 /* Hiding copies the records of a subject, and so does a cancellation, which must stay possible. */
 static bool can_hide(const struct sr_share *share)

@@ -2,9 +2,6 @@
  *
  * etcd's KV service. Writes are validated in etcd's order (space, arguments, backlog, size) and
  * proposed. Reads are authorized again for each batch.
- *
- * The cost of a transaction that writes and reads ranges is estimated, in batches like a read,
- * before it is proposed. On a node with little memory, so is that of a range delete.
  */
 #include "node/api/kv/kv.h"
 
@@ -12,11 +9,9 @@
 
 #include "node/api/auth/auth.h"
 #include "node/config/config.h"
-#include "proto/budgets.h"
 #include "proto/message.h"
 #include "proto/validate.h"
 #include "storage/state/kv/command_values.h"
-#include "storage/state/kv/response.h"
 
 /* ---- Writes ---- */
 
@@ -34,9 +29,14 @@ static void handle_put(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     api_propose(api, call, &command);
 }
 
-static void propose_delete(struct sr_api *api, struct sr_call *call,
-                           Etcdserverpb__DeleteRangeRequest *request)
+static void handle_delete_range(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
+    Etcdserverpb__DeleteRangeRequest *request = (Etcdserverpb__DeleteRangeRequest *)message;
+    enum sr_api_error error = sr_validate_delete_range(request);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+        return;
+    }
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_DELETE_RANGE;
     command.delete_range = request;
@@ -63,9 +63,6 @@ static void propose_txn(struct sr_api *api, struct sr_call *call,
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
     command.txn = api_unconst(request);
-    if (sr_txn_has_intervals(request)) {
-        command.txn_max_cost = SR_TXN_COST_MAX; /* the state may have grown since the estimate */
-    }
     api_propose(api, call, &command);
 }
 
@@ -191,43 +188,18 @@ static unsigned range_flags(unsigned flags, const ProtobufCMessage *message)
     return ((const Etcdserverpb__RangeRequest *)message)->serializable ? flags | ON_LEARNER : flags;
 }
 
-/* ---- Txn and DeleteRange ---- */
+/* ---- Txn ---- */
 
-/* A transaction that is being read, or whose cost is being estimated. */
+/* A read-only transaction. */
 struct txn_read {
     struct sr_arena arena;
     const Etcdserverpb__TxnRequest *request; /* in arena; NULL until the first batch */
     struct sr_txn_read *read;
-    struct sr_txn_cost *cost;
 };
-
-/* Field numbers in TxnRequest and RequestOp. */
-enum { TXN_SUCCESS = 2, OP_DELETE_RANGE = 3 };
 
 static struct txn_read *txn_of(struct api_pending *pending)
 {
     return API_PENDING_STATE(pending, struct txn_read);
-}
-
-static bool is_delete(const struct sr_call *call)
-{
-    return strcmp(call->path, "/etcdserverpb.KV/DeleteRange") == 0;
-}
-
-/* Unpacks the delete @message as a transaction with one operation. NULL: out of memory. */
-static const Etcdserverpb__TxnRequest *unpack_delete(struct sr_arena *arena,
-                                                     struct sr_bytes message)
-{
-    struct sr_buf txn = {0};
-    size_t op = sr_response_begin(&txn, SR_RESPONSE_BYTES(TXN_SUCCESS));
-    size_t request = sr_response_begin(&txn, SR_RESPONSE_BYTES(OP_DELETE_RANGE));
-    sr_buf_append(&txn, message.data, message.size);
-    sr_response_end(&txn, request);
-    sr_response_end(&txn, op);
-    ProtobufCMessage *unpacked =
-        sr_message_unpack(&etcdserverpb__txn_request__descriptor, arena, txn.data, txn.size, NULL);
-    sr_buf_close(&txn);
-    return (const Etcdserverpb__TxnRequest *)unpacked;
 }
 
 /* Unpacks the request again, unless that is done. An unpacked request can take far more memory than
@@ -238,11 +210,8 @@ static bool unpack_txn(struct api_pending *pending, struct api_batch *batch)
     struct sr_bytes message = pending->call->message;
     if (txn->request == NULL) {
         sr_arena_init(&txn->arena, SR_UNPACK_BYTES_MAX);
-        txn->request = is_delete(pending->call)
-                           ? unpack_delete(&txn->arena, message)
-                           : (const Etcdserverpb__TxnRequest *)sr_message_unpack(
-                                 &etcdserverpb__txn_request__descriptor, &txn->arena, message.data,
-                                 message.size, NULL);
+        txn->request = (const Etcdserverpb__TxnRequest *)sr_message_unpack(
+            &etcdserverpb__txn_request__descriptor, &txn->arena, message.data, message.size, NULL);
     }
     batch->error = txn->request == NULL ? SR_API_TOO_MANY_REQUESTS : SR_API_NONE;
     return txn->request != NULL;
@@ -252,7 +221,6 @@ static void reset_txn(struct api_pending *pending)
 {
     struct txn_read *txn = txn_of(pending);
     sr_txn_read_free(txn->read);
-    sr_txn_cost_free(txn->cost);
     sr_arena_close(&txn->arena);
     *txn = (struct txn_read){0};
 }
@@ -271,6 +239,7 @@ static int read_txn(struct sr_api *api, struct api_pending *pending, struct sr_v
     int status = sr_txn_read_step(txn->read, view, SR_READ_BATCH_KEYS, &batch->error, &batch->err);
     batch->held_bytes =
         status == SR_OK || status == SR_AGAIN ? sr_txn_read_held_bytes(txn->read) : 0;
+    batch->held_bytes += status == SR_AGAIN ? txn->arena.used_bytes : 0;
     return status;
 }
 
@@ -283,53 +252,6 @@ static void finish_txn(struct sr_api *api, struct api_pending *pending, uint64_t
     sr_buf_close(&body);
 }
 
-/* Not authorized again here, since apply authorizes the command. */
-static int estimate_cost(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
-                         struct api_batch *batch)
-{
-    (void)api;
-    struct txn_read *txn = txn_of(pending);
-    if (!unpack_txn(pending, batch)) {
-        return SR_INVALID;
-    }
-    if (txn->cost == NULL) {
-        txn->cost = sr_txn_cost_new(txn->request);
-    }
-    int status = sr_txn_cost_step(txn->cost, view, SR_READ_BATCH_KEYS, &batch->error, &batch->err);
-    batch->exceeds_limit = status == SR_REJECTED;
-    return status;
-}
-
-static void propose_estimated(struct sr_api *api, struct api_pending *pending, uint64_t term)
-{
-    (void)term;
-    const Etcdserverpb__TxnRequest *request = txn_of(pending)->request;
-    struct sr_arena arena = txn_of(pending)->arena; /* the request must outlive the slot */
-    sr_arena_init(&txn_of(pending)->arena, 0);
-    struct sr_call *call = api_pending_drop(api, pending);
-    if (is_delete(call)) {
-        propose_delete(api, call, request->success[0]->request_delete_range);
-    } else {
-        propose_txn(api, call, request);
-    }
-    sr_arena_close(&arena);
-}
-
-static void start_txn(struct sr_api *api, struct sr_call *call, bool writes, bool is_serializable)
-{
-    static const struct api_pending_ops read_ops = {
-        .source = API_FROM_CLUSTER, .read = read_txn, .finish = finish_txn, .reset = reset_txn};
-    static const struct api_pending_ops cost_ops = {.source = API_FROM_NONE,
-                                                    .read = estimate_cost,
-                                                    .finish = propose_estimated,
-                                                    .reset = reset_txn};
-    struct api_pending *pending = api_suspend(api, call, writes ? &cost_ops : &read_ops);
-    if (pending != NULL) {
-        *txn_of(pending) = (struct txn_read){0};
-        start_read(api, pending, writes || is_serializable);
-    }
-}
-
 static void handle_txn(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Etcdserverpb__TxnRequest *request = (Etcdserverpb__TxnRequest *)message;
@@ -339,26 +261,16 @@ static void handle_txn(struct sr_api *api, struct sr_call *call, ProtobufCMessag
         sr_call_fail_api(call, error);
         return;
     }
-    bool writes = !sr_txn_is_read_only(request);
-    if (writes && !sr_txn_has_intervals(request)) {
+    if (!sr_txn_is_read_only(request)) {
         propose_txn(api, call, request);
-    } else {
-        start_txn(api, call, writes, sr_txn_is_serializable(request));
-    }
-}
-
-static void handle_delete_range(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
-{
-    Etcdserverpb__DeleteRangeRequest *request = (Etcdserverpb__DeleteRangeRequest *)message;
-    enum sr_api_error error = sr_validate_delete_range(request);
-    if (error != SR_API_NONE) {
-        sr_call_fail_api(call, error);
         return;
     }
-    if (request->range_end.len == 0 || sr_budget(SR_BUDGET_WRITE_KEYS) == SIZE_MAX) {
-        propose_delete(api, call, request);
-    } else {
-        start_txn(api, call, true, true);
+    static const struct api_pending_ops ops = {
+        .source = API_FROM_CLUSTER, .read = read_txn, .finish = finish_txn, .reset = reset_txn};
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending != NULL) {
+        *txn_of(pending) = (struct txn_read){0};
+        start_read(api, pending, sr_txn_is_serializable(request));
     }
 }
 

@@ -28,16 +28,20 @@ struct batch {
     size_t events;
 };
 
-/* Sends the first @size bytes of the body. False: the client cannot receive them yet. */
+/* Removes the first @size bytes from the body, and sends them. False: the client cannot receive
+ * them yet. */
 static bool send_events(struct batch *batch, size_t size, bool is_fragment)
 {
     struct sr_buf *message = api_reply_buffer(batch->watches->api);
-    sr_buf_append(message, batch->body.data, size);
+    struct sr_buf rest = *message; /* the body may be large, so only its rest is copied */
+    sr_buf_append(&rest, batch->body.data + size, batch->body.size - size);
+    *message = batch->body;
+    message->size = size;
+    batch->body = rest;
     if (!watch_send_events(batch->watches, batch->watcher, batch->view_revision, message,
                            is_fragment)) {
         return false;
     }
-    sr_buf_consume(&batch->body, size);
     sr_count(&batch->watches->api->env->watch_metrics->events, batch->events);
     batch->events = 0;
     return true;
@@ -97,15 +101,10 @@ static void save_partial(struct batch *batch, struct sr_event_position next)
 {
     struct api_watches *watches = batch->watches;
     struct watcher *watcher = batch->watcher;
-    if (batch->body.size > SR_RESPONSE_BYTES_MAX ||
-        batch->body.size > sr_budget(SR_BUDGET_RESPONSES)) {
+    if (batch->body.size > sr_budget(SR_BUDGET_RESPONSES) / 2) {
         watcher_abort(
             watches, watcher, 0,
             "strongroom: one revision has more events than a message can hold: request fragments");
-        return;
-    }
-    if (watches->long_read.watcher != NULL && watches->long_read.watcher != watcher) {
-        watcher_stall(watches, watcher);
         return;
     }
     if (!sr_call_reserve(watcher->stream->stream.call, batch->body.size)) {
@@ -185,6 +184,9 @@ void watch_history_read(struct api_watches *watches, struct sr_view *view)
         watcher_set_unsynced(watches, watcher);
     } else if (watcher->position.revision < sr_view_watch_revision(view)) {
         watcher_abort(watches, watcher, sr_view_watch_revision(view), "");
+    } else if (watcher->reads_alone && watches->long_read.watcher != NULL &&
+               watches->long_read.watcher != watcher) {
+        watcher_stall(watches, watcher);
     } else {
         sr_count(&watches->api->env->watch_metrics->history_batches, 1);
         if (watcher->reads_alone) {

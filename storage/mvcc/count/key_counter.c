@@ -154,7 +154,7 @@ static int scan_piece(struct sr_key_counter *counter, struct sr_view *view, stru
     struct sr_interval interval = {bytes_of(&counter->position),
                                    ends_block ? block_end : counter->end};
     size_t budget = work->left < counter->piece.work_left ? work->left : counter->piece.work_left;
-    struct sr_work part = {.left = budget, .compacted = -1};
+    struct sr_work part = {.left = budget};
     struct sr_scan *scan = NULL;
     int status = sr_scan_open(view, &interval, counter->revision, NULL, &scan, err);
 

@@ -248,3 +248,37 @@ struct sr_bytes *sr_lease_names_sort(const struct sr_lease_names *names, size_t 
     *ret_count = count;
     return sorted;
 }
+
+/* ---- Summaries ---- */
+
+int sr_lease_summarize(struct sr_view *view, int64_t id, struct sr_lease_summary **ret,
+                       struct sr_err *err)
+{
+    struct sr_lease_summary *summary = *ret = sr_lease_summary_of(view->store, id);
+    if (summary == NULL || summary->is_known) {
+        return SR_OK;
+    }
+    struct sr_lease_search search = {.lease = id};
+    int status = sr_lease_search_step(&search, view, SIZE_MAX, err);
+    size_t count = 0;
+    struct sr_bytes *keys = sr_lease_names_sort(&search.names, &count);
+    summary->is_known = true;
+    for (size_t i = 0; i < count; i++) {
+        summary->weight += (uint32_t)sr_key_weight(keys[i]);
+    }
+    sr_free(keys);
+    sr_lease_search_close(&search);
+    return status;
+}
+
+void sr_lease_move_key(struct sr_store *store, struct sr_bytes key, int64_t from, int64_t to)
+{
+    struct sr_lease_summary *source = sr_lease_summary_of(store, from);
+    struct sr_lease_summary *destination = sr_lease_summary_of(store, to);
+    if (source != NULL && source->is_known) {
+        source->weight -= (uint32_t)sr_key_weight(key);
+    }
+    if (destination != NULL && destination->is_known) {
+        destination->weight += (uint32_t)sr_key_weight(key);
+    }
+}

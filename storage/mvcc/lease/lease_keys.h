@@ -7,6 +7,7 @@
 #ifndef SR_STORAGE_MVCC_LEASE_LEASE_KEYS_H
 #define SR_STORAGE_MVCC_LEASE_LEASE_KEYS_H
 
+#include "storage/mvcc/lease/leases.h"
 #include "storage/mvcc/store_internal.h"
 
 /* Names, in one buffer: size u16 and bytes of each. */
@@ -37,6 +38,15 @@ void sr_lease_search_close(struct sr_lease_search *search);
 /* Get the names in ascending order, each once. They point into @names. Free the result with
  * sr_free. */
 struct sr_bytes *sr_lease_names_sort(const struct sr_lease_names *names, size_t *ret_count);
+
+/* ---- Apply thread ---- */
+
+/* As sr_lease_summary_of, but the weight is known. @view is the writer's. Fails only if the store
+ * fails. */
+int sr_lease_summarize(struct sr_view *view, int64_t id, struct sr_lease_summary **ret,
+                       struct sr_err *err);
+/* Updates the summaries after @key has moved from lease @from to lease @to. 0: no lease. */
+void sr_lease_move_key(struct sr_store *store, struct sr_bytes key, int64_t from, int64_t to);
 
 /* ---- Flush thread ---- */
 

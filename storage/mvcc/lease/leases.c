@@ -24,7 +24,8 @@
 struct entry {
     struct sr_lease lease;
     uint64_t expiry_ms; /* 0: not known yet */
-    struct sr_lease_use use;
+    struct sr_lease_summary summary;
+    struct sr_share *owner;
     uint64_t renewer; /* from hash_renewer */
     uint64_t renewer_index;
     bool is_expired;
@@ -261,6 +262,13 @@ bool sr_lease_has_renewer(struct sr_store *store, int64_t id, const char *user, 
     return has;
 }
 
+/* Needs no mutex, because only this thread changes the table. */
+struct sr_lease_summary *sr_lease_summary_of(struct sr_store *store, int64_t id)
+{
+    struct entry *entry = id != 0 ? find(store->leases, id) : NULL;
+    return entry != NULL ? &entry->summary : NULL;
+}
+
 size_t sr_lease_count(const struct sr_store *store)
 {
     pthread_mutex_lock(&store->leases->mutex);
@@ -269,15 +277,15 @@ size_t sr_lease_count(const struct sr_store *store)
     return count;
 }
 
-/* ---- Use ---- */
+/* ---- Owners ---- */
 
-struct sr_lease_use sr_lease_use(const struct sr_store *store, int64_t id)
+struct sr_share *sr_lease_owner(const struct sr_store *store, int64_t id)
 {
     pthread_mutex_lock(&store->leases->mutex);
     const struct entry *entry = find(store->leases, id);
-    struct sr_lease_use use = entry != NULL ? entry->use : (struct sr_lease_use){0};
+    struct sr_share *owner = entry != NULL ? entry->owner : NULL;
     pthread_mutex_unlock(&store->leases->mutex);
-    return use;
+    return owner;
 }
 
 void sr_lease_set_owner(struct sr_store *store, int64_t id, struct sr_share *owner)
@@ -285,17 +293,7 @@ void sr_lease_set_owner(struct sr_store *store, int64_t id, struct sr_share *own
     pthread_mutex_lock(&store->leases->mutex);
     struct entry *entry = find(store->leases, id);
     if (entry != NULL) {
-        entry->use.owner = owner;
-    }
-    pthread_mutex_unlock(&store->leases->mutex);
-}
-
-void sr_lease_count_keys(struct sr_store *store, int64_t id, int change)
-{
-    pthread_mutex_lock(&store->leases->mutex);
-    struct entry *entry = find(store->leases, id);
-    if (entry != NULL && (int64_t)entry->use.keys + change >= 0) {
-        entry->use.keys += (uint32_t)change;
+        entry->owner = owner;
     }
     pthread_mutex_unlock(&store->leases->mutex);
 }
@@ -376,8 +374,8 @@ static bool check_heap_top(struct sr_leases *leases, uint64_t now_ms, uint64_t r
     entry->is_expired = is_expired;
     *ret = entry->lease;
     timer.at_ms = is_expired ? now_ms + retry_ms : entry->expiry_ms;
-    bool waits = is_expired && entry->use.owner != NULL &&
-                 !sr_share_admit_expiry(entry->use.owner, entry->use.keys);
+    bool waits = is_expired && entry->owner != NULL &&
+                 !sr_share_admit_expiry(entry->owner, entry->summary.weight);
     if (waits) {
         /* Spread out, so that a tick does not check all of them again. */
         timer.at_ms = now_ms + POSTPONE_MS + timer.number % (leases->count / POSTPONED_PER_MS + 1);

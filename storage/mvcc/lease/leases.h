@@ -32,6 +32,18 @@ struct sr_lease {
 
 /* ---- Apply thread ---- */
 
+/* What apply remembers about the keys of a lease, so that a put need not visit them. It is not
+ * stored; sr_lease_summarize derives it. */
+struct sr_lease_summary {
+    _Atomic uint32_t weight; /* the sum of their sr_key_weight; expiry reads it too */
+    bool is_known;           /* whether weight is set */
+    uint64_t writer;         /* identifies a caller that may write all of them; 0: none is known */
+    uint64_t writer_index;   /* the last log entry in which that caller was charged for the check */
+};
+
+/* Returns NULL if lease @id does not exist. Valid until a lease is added or removed. */
+struct sr_lease_summary *sr_lease_summary_of(struct sr_store *store, int64_t id);
+
 /* Add a lease, whose id must be free. Its number is lease->number, or the next one if that is 0. */
 void sr_lease_add(struct sr_store *store, const struct sr_lease *lease);
 /* Removes an existing lease. Its keys must be deleted before or in the same entry. */
@@ -51,16 +63,9 @@ bool sr_lease_has_renewer(struct sr_store *store, int64_t id, const char *user, 
 
 /* ---- For shares (storage/mvcc/shares/shares.h); any thread ---- */
 
-/* What this node has seen of a lease since it started. It is not replicated. */
-struct sr_lease_use {
-    struct sr_share *owner; /* who granted it; NULL: unknown */
-    uint32_t keys;          /* an estimate */
-};
-
-/* These accept a lease that does not exist. */
-struct sr_lease_use sr_lease_use(const struct sr_store *store, int64_t id);
+/* Who granted the lease. NULL if it does not exist, or is older than this process. */
+struct sr_share *sr_lease_owner(const struct sr_store *store, int64_t id);
 void sr_lease_set_owner(struct sr_store *store, int64_t id, struct sr_share *owner);
-void sr_lease_count_keys(struct sr_store *store, int64_t id, int change);
 
 /* ---- Expiry, in milliseconds of the node's monotonic clock; any thread ---- */
 

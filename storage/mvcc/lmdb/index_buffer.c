@@ -6,6 +6,7 @@
 #include "storage/mvcc/lmdb/index_buffer.h"
 
 #include "base/check.h"
+#include "proto/budgets.h"
 #include "storage/mvcc/event.h"
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/store_internal.h"
@@ -83,6 +84,8 @@ static bool at_limit(const struct sr_store *store)
     const struct sr_index_buffer *index_buffer = &store->index_buffer;
 
     return entries_of(index_buffer->filling) >= store->options.index_buffer_entries_max ||
+           atomic_load(&index_buffer->filling->bytes) >=
+               sr_budget_cap(SR_BUDGET_MEMTABLE, SIZE_MAX / 2) * 2 ||
            index_buffer->filling_value_bytes >= SR_INDEX_BUFFER_VALUE_BYTES_MAX;
 }
 
@@ -197,8 +200,12 @@ static int put_batch(struct sr_store *store, MDB_cursor *cursor, struct sr_index
         struct sr_memtable_cursor later;
         sr_memtable_seek(&later, after->flushing, sr_memtable_key(first), true);
         after->next = first;
-        for (count = 0; status == SR_OK && count < max_entries && after->next != NULL; count++) {
+        size_t links = 0; /* each changes a random leaf */
+        for (count = 0;
+             status == SR_OK && count < max_entries && links < BATCH_LEAVES && after->next != NULL;
+             count++) {
             const struct sr_memtable_entry *entry = after->next;
+            links += entry->key_size / (SR_SHORT_NAME_BYTES_MAX + 1);
             after->next = entry->older != NULL ? entry->older : sr_memtable_next(&later, INT64_MAX);
             sr_memtable_prefetch(after->next);
             if (count % 5 % 2 == round) {

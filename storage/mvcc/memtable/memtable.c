@@ -38,6 +38,7 @@ struct sr_memtable_index {
     _Atomic uint64_t *buckets;
     struct sr_memtable_entry *log_last;
     size_t log_size;
+    size_t shared_key_bytes; /* of versions that share a slot; a flush writes the key for each */
     _Atomic(const struct sample *) newest_sample; /* the oldest one is at the first entry */
     pthread_mutex_t tree_mutex;                   /* held for one root-to-leaf descent */
     struct sr_memtable_node *root;                /* NULL: the table is empty */
@@ -352,6 +353,7 @@ struct sr_memtable *sr_memtable_new(const uint8_t hash_key[16])
     index->buckets = sr_huge_map(BUCKET_BYTES);
     sr_check(pthread_mutex_init(&index->tree_mutex, NULL) == 0);
     memtable->index = index;
+    memtable->by_lease.hash_key = index->hash_key;
     atomic_store_explicit(&memtable->references, 1, memory_order_relaxed);
     return memtable;
 }
@@ -497,6 +499,7 @@ static void publish(struct sr_memtable *memtable, struct sr_memtable_entry *entr
     if (is_new) {
         slot = slot_new(index, key, hash);
     } else {
+        index->shared_key_bytes += key.size;
         link_older(entry, atomic_load_explicit(&slot->newest, memory_order_relaxed));
     }
     entry->key = slot->bytes;
@@ -510,7 +513,7 @@ static void publish(struct sr_memtable *memtable, struct sr_memtable_entry *entr
     atomic_store_explicit(&memtable->entries, entries + 1, memory_order_relaxed);
     atomic_store_explicit(&memtable->bytes,
                           sr_plain_bytes(&index->arena) + sr_plain_bytes(&index->values) +
-                              sr_plain_bytes(&index->nodes) +
+                              sr_plain_bytes(&index->nodes) + index->shared_key_bytes +
                               sr_plain_bytes(&memtable->by_lease.arena),
                           memory_order_relaxed);
 }
@@ -528,7 +531,8 @@ void sr_memtable_add(struct sr_memtable *memtable, struct sr_bytes key, struct s
     }
     publish(memtable, entry, key, hash_of(memtable, key));
     log_append(index, entry);
-    if (version->lease != 0) {
+    if (version->lease != 0 &&
+        (entry->older == NULL || entry->older->version.lease != version->lease)) {
         sr_memtable_leases_add(&memtable->by_lease, entry);
     }
 }

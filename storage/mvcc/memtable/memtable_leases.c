@@ -5,6 +5,7 @@
  */
 #include "storage/mvcc/memtable/memtable_leases.h"
 
+#include "base/siphash.h"
 #include "storage/mvcc/memtable/memtable.h"
 
 #define BUCKETS ((size_t)16384)
@@ -15,21 +16,21 @@ struct sr_memtable_lease {
     _Atomic(struct sr_memtable_entry *) newest;
 };
 
-/* IDs are random, or small numbers chosen by clients. */
-static size_t bucket_of(int64_t id)
+/* The hash is keyed, because clients choose IDs. */
+static size_t bucket_of(const struct sr_memtable_leases *leases, int64_t id)
 {
-    return (size_t)(((uint64_t)id * UINT64_C(0x9e3779b97f4a7c15)) >> 50);
+    return sr_siphash(leases->hash_key, (struct sr_bytes){(const uint8_t *)&id, sizeof(id)}) %
+           BUCKETS;
 }
-
-_Static_assert(BUCKETS == (size_t)1 << (64 - 50), "a bucket for each hash");
 
 static struct sr_memtable_lease *find(const struct sr_memtable_leases *leases, int64_t id)
 {
     _Atomic(struct sr_memtable_lease *) *buckets =
         atomic_load_explicit(&leases->buckets, memory_order_acquire);
     struct sr_memtable_lease *lease =
-        buckets == NULL ? NULL
-                        : atomic_load_explicit(&buckets[bucket_of(id)], memory_order_acquire);
+        buckets == NULL
+            ? NULL
+            : atomic_load_explicit(&buckets[bucket_of(leases, id)], memory_order_acquire);
     while (lease != NULL && lease->id != id) {
         lease = lease->next;
     }
@@ -46,8 +47,8 @@ static struct sr_memtable_lease *add_lease(struct sr_memtable_leases *leases, in
     }
     struct sr_memtable_lease *lease = sr_plain_alloc(&leases->arena, sizeof(*lease));
     lease->id = id;
-    lease->next = atomic_load_explicit(&buckets[bucket_of(id)], memory_order_relaxed);
-    atomic_store_explicit(&buckets[bucket_of(id)], lease, memory_order_release);
+    lease->next = atomic_load_explicit(&buckets[bucket_of(leases, id)], memory_order_relaxed);
+    atomic_store_explicit(&buckets[bucket_of(leases, id)], lease, memory_order_release);
     return lease;
 }
 

@@ -15,13 +15,14 @@
 struct sr_memtable_entry;
 struct sr_memtable_lease;
 
-/* Zero-initialize before use. */
+/* Set hash_key, and zero the rest. */
 struct sr_memtable_leases {
+    const uint8_t *hash_key; /* of SipHash; borrowed */
     struct sr_plain_arena arena;
     _Atomic(_Atomic(struct sr_memtable_lease *) *) buckets; /* NULL: no entry has a lease */
 };
 
-/* Add @entry, whose version has a lease. */
+/* Add @entry, whose version attaches its key to a lease. */
 void sr_memtable_leases_add(struct sr_memtable_leases *leases, struct sr_memtable_entry *entry);
 /* The newest entry with lease @id; NULL: there is none. Continue with lease_next. The key of each
  * may have a newer version, under another lease or under none. */

@@ -55,15 +55,19 @@ static int has_legacy(const struct sr_change *change, const struct sr_interval *
     struct sr_scan *scan = NULL;
     int status = sr_scan_open(change->view, interval, revision, NULL, &scan, err);
     *ret = false;
+    if (status == SR_OK) {
+        sr_scan_include_deleted(scan);
+    }
     while (status == SR_OK && !*ret) {
-        struct sr_work one_name = {.left = 1, .compacted = change->compact_revision};
         struct sr_bytes key;
         struct sr_version version;
-        status = sr_scan_step(scan, &one_name, &key, &version, err);
-        *ret = status == SR_AGAIN || (status == SR_OK && !version.encrypted);
+        status = sr_scan_next(scan, &key, &version, err);
+        *ret = status == SR_OK && version.mod_revision <= revision &&
+               (version.tombstone ? version.mod_revision > change->compact_revision
+                                  : !version.encrypted);
     }
     sr_scan_close(scan);
-    return status == SR_NOT_FOUND || status == SR_AGAIN ? SR_OK : status;
+    return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
 /* Whether the cluster may have had a record below the new pattern @text. */
@@ -186,6 +190,18 @@ static void remove_hidden(struct step *step)
     }
 }
 
+/* Charges for the subject's records. Only a request can be too large: a hidden subject cannot grow,
+ * and its erasure must end one way or the other. */
+static int charge(struct step *step, bool rewrites, struct sr_err *err)
+{
+    int status = sr_cost_subject(step->change.cost, &step->keys, rewrites, err);
+    step->error = sr_cost_error(step->change.cost);
+    if (step->error == SR_API_TOO_EXPENSIVE) {
+        step->error = step->hidden == NULL ? SR_API_SUBJECT_TOO_LARGE : SR_API_NONE;
+    }
+    return status;
+}
+
 /* ---- Hiding ---- */
 
 /* Puts @key again, with its value and its lease. Chunks are too large to copy, and the event of
@@ -224,20 +240,7 @@ static int check_limits(struct step *step, struct sr_err *err)
         step->error = SR_API_TOO_MANY_HIDDEN;
         return SR_OK;
     }
-    struct sr_scan *scan = NULL;
-    size_t bytes = 0;
-    int status = sr_scan_open(step->change.view, &step->keys, INT64_MAX, NULL, &scan, err);
-    while (status == SR_OK && bytes <= SR_HIDDEN_SUBJECT_BYTES_MAX) {
-        struct sr_bytes key;
-        struct sr_version version;
-        status = sr_scan_next(scan, &key, &version, err);
-        if (status == SR_OK && !sr_key_is_blob_chunk(key)) {
-            bytes += key.size + sr_version_plain_size(&version);
-        }
-    }
-    sr_scan_close(scan);
-    step->error = status == SR_OK ? SR_API_SUBJECT_TOO_LARGE : SR_API_NONE;
-    return status == SR_NOT_FOUND ? SR_OK : status;
+    return charge(step, true, err);
 }
 
 static int hide(struct step *step, struct sr_err *err)
@@ -325,13 +328,17 @@ static int destroy(struct step *step, struct sr_err *err)
     struct erasure_builder *builder = step->builder;
     Strongroom__ErasureState *state = &builder->state;
     Strongroom__ErasureEntry *entry = &builder->entry;
+    int status = charge(step, false, err);
+    if (status != SR_OK || step->error != SR_API_NONE) {
+        return status;
+    }
     struct sr_subject subject =
         sr_subject_named(sr_view_cipher(step->change.view), step->keys.begin);
     strongroom__erasure_entry__init(entry);
     entry->number = ++state->erasures;
     entry->subject = step->command->subject;
     entry->time_ms = step->wall_ms;
-    int status = find_legacy(&step->change, state, &step->keys, entry, err);
+    status = find_legacy(&step->change, state, &step->keys, entry, err);
     status = status == SR_OK ? delete_records(step, entry, err) : status;
     status = status == SR_OK ? remove_legacy(step, entry, err) : status;
     if (status != SR_OK) {
@@ -370,6 +377,10 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
     if (hidden == NULL) {
         step->error = SR_API_SUBJECT_NOT_HIDDEN;
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
+        int status = charge(step, true, err);
+        if (status != SR_OK || step->error != SR_API_NONE) {
+            return status;
+        }
         remove_hidden(step);
         return emit_events(step, hidden, err);
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) {
@@ -626,7 +637,15 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
                      struct sr_err *err)
 {
     struct sr_store *store = change->store;
-    Strongroom__ErasureState *old = sr_erasure_unpack(store->system_records[SR_SYSTEM_ERASURE]);
+    const struct sr_system_record *record = store->system_records[SR_SYSTEM_ERASURE];
+    if (record != NULL && (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE ||
+                           command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL)) {
+        sr_cost_bytes(change->cost, record->size); /* even a rejected request unpacks it */
+        if ((*ret_error = sr_cost_error(change->cost)) != SR_API_NONE) {
+            return SR_OK;
+        }
+    }
+    Strongroom__ErasureState *old = sr_erasure_unpack(record);
     struct erasure_builder *builder = builder_of(store, old);
     int status = SR_OK;
     if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {

@@ -133,7 +133,7 @@ static int list_keys(struct page *page, const struct sr_interval *interval,
                      const struct sr_bytes *after, struct sr_err *err)
 {
     struct sr_scan *scan = NULL;
-    struct sr_work work = {.left = SR_READ_BATCH_KEYS, .compacted = -1};
+    struct sr_work work = {.left = SR_READ_BATCH_KEYS};
     int status = sr_scan_open(page->view, interval, page->revision, after, &scan, err);
 
     if (status == SR_OK) {

@@ -393,7 +393,7 @@ int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_wo
 int sr_range_step(struct sr_range *range, struct sr_view *view, size_t work_max,
                   enum sr_api_error *ret_error, struct sr_err *err)
 {
-    struct sr_work work = {.left = work_max, .compacted = -1};
+    struct sr_work work = {.left = work_max};
     if (range->phase != PHASE_START && range->revision < sr_view_compact_revision(view) &&
         restart(range, SR_API_COMPACTED, ret_error, err) != SR_OK) {
         return SR_INVALID;

@@ -10,6 +10,7 @@
 #include "proto/limits.h"
 #include "proto/reserved_keys.h"
 #include "storage/audit/key_list.h"
+#include "storage/mvcc/lease/lease_keys.h"
 #include "storage/state/erasure/subject_command.h"
 #include "storage/state/kv/command_values.h"
 #include "storage/state/kv/response.h"
@@ -73,6 +74,7 @@ static void add_event(struct sr_change *change, struct sr_bytes key, struct sr_b
     }
     sr_writer_add(change->store, key, value, &version);
     sr_writer_detach(change->store, lease_before);
+    sr_lease_move_key(change->store, key, lease_before, version.lease);
     sr_statehash_event(change->hash, key, value, &version);
     change->events++;
 }
@@ -281,24 +283,14 @@ int sr_change_delete_range(struct sr_change *change,
     return status;
 }
 
-int sr_change_delete_chunks(struct sr_change *change, struct sr_bytes key, struct sr_err *err)
+int sr_change_delete_interval(struct sr_change *change, const struct sr_interval *keys,
+                              struct sr_err *err)
 {
-    if (!sr_key_is_upload_marker(key)) {
-        return SR_OK;
-    }
     struct sr_reply unwanted = {0};
-    struct sr_buf end = {0};
-    sr_buf_append(&end, key.data, key.size - 1);
-    sr_buf_append(&end, "0", 1); /* follows the slash */
-    struct sr_interval chunks = {key, {end.data, end.size}};
-    change->view->shows_hidden = true; /* the marker expires in a grace period too */
-    int status = delete_interval(change, &chunks, false, &unwanted, err);
-    change->view->shows_hidden = false;
     if (change->touched != NULL) {
-        sr_audit_keys_add(change->touched, SR_AUDIT_DELETE, chunks.begin, chunks.end);
+        sr_audit_keys_add(change->touched, SR_AUDIT_DELETE, keys->begin, keys->end);
     }
-    sr_buf_close(&end);
-    return status;
+    return delete_interval(change, keys, false, &unwanted, err);
 }
 
 int sr_change_delete_index_entry(struct sr_change *change, struct sr_bytes key, struct sr_err *err)

@@ -8,7 +8,7 @@
 
 #include "storage/mvcc/state_hash.h"
 #include "storage/mvcc/store_internal.h"
-#include "storage/state/kv/range.h"
+#include "storage/state/kv/cost.h"
 
 /* A response under construction. If it exceeds its limit, it is discarded. The change still takes
  * effect, because not all nodes build responses. */
@@ -36,6 +36,7 @@ struct sr_change {
     struct sr_store *store; /* NULL: only reads */
     struct sr_statehash *hash;
     struct sr_view *view;
+    struct sr_cost *cost;   /* of the command */
     struct sr_buf *touched; /* for the audit log: keys not named in the request; or NULL */
     int64_t base_revision;  /* before it */
     int64_t read_revision;  /* of a Range without one */
@@ -57,8 +58,8 @@ static inline int64_t sr_change_revision(const struct sr_change *change)
     return change->base_revision + (change->events > 0);
 }
 
-/* Execute a request that has been validated, so that only a failure of the store can stop it. The
- * fields of the response, except its header, go to @reply. */
+/* Execute a request that has been validated and charged, so that only a failure of the store can
+ * stop it. The fields of the response, except its header, go to @reply. */
 int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *request,
                   struct sr_reply *reply, struct sr_err *err);
 int sr_change_delete_range(struct sr_change *change,
@@ -70,8 +71,9 @@ typedef int sr_change_visitor(struct sr_change *change, struct sr_bytes key, str
 int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
                    sr_change_visitor *visit, struct sr_err *err);
 
-/* If @key is a blob's upload marker, deletes the upload's chunks (decision 0111). */
-int sr_change_delete_chunks(struct sr_change *change, struct sr_bytes key, struct sr_err *err);
+/* Deletes @keys, which the request does not name, and adds them to the audit entry. */
+int sr_change_delete_interval(struct sr_change *change, const struct sr_interval *keys,
+                              struct sr_err *err);
 /* If @key is an index link, deletes its index entry (decision 0112). */
 int sr_change_delete_index_entry(struct sr_change *change, struct sr_bytes key, struct sr_err *err);
 

@@ -2,10 +2,11 @@
  *
  * Executes a write transaction:
  *
- *    compares ──path──► estimate cost ──► check puts ──► check ranges ──► execute
+ *    compares ──path──► check puts ──► check ranges ──► charge ──► execute
  *
  * The entire path (txn_path.h), including nested transactions, is chosen on the state before the
- * transaction. Execution starts only if everything on the path is valid and fits the work budget.
+ * transaction. Execution starts only if everything on the path is valid and fits the budget
+ * (cost.h).
  *
  * All walks recurse into nested transactions. The limit on operations also limits the depth.
  */
@@ -16,6 +17,7 @@
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/lease/leases.h"
+#include "storage/state/kv/command_values.h"
 #include "storage/state/kv/response.h"
 #include "storage/state/kv/txn_path.h"
 
@@ -28,27 +30,6 @@ struct run {
     struct sr_reply *reply;
     struct sr_txn_path path;
 };
-
-/* Choose the path, and check that it needs no more work than @work_max, unless that is 0. */
-static int find_path(struct run *run, const Etcdserverpb__TxnRequest *txn, size_t work_max,
-                     enum sr_api_error *ret_error, struct sr_err *err)
-{
-    struct sr_change *change = run->change;
-    struct sr_work work = {.left = work_max > 0 ? work_max : SIZE_MAX, .compacted = INT64_MAX};
-    if (work_max > 0 && sr_txn_counts_deleted(txn)) {
-        work.compacted = change->compact_revision;
-    }
-    int status =
-        sr_txn_path_decide(&run->path, txn, change->view, change->read_revision, &work, err);
-    if (status == SR_OK && work_max > 0) {
-        status = sr_txn_path_estimate(&run->path, txn, change->view, &work, err);
-    }
-    if (status == SR_AGAIN) {
-        *ret_error = SR_API_TXN_TOO_LONG;
-        return SR_OK;
-    }
-    return status;
-}
 
 static int check_put(struct run *run, const Etcdserverpb__PutRequest *put,
                      enum sr_api_error *ret_error, struct sr_err *err)
@@ -105,6 +86,34 @@ static int check_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
         }
     }
     return SR_OK;
+}
+
+/* Charges the operations on the path. */
+static int charge_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
+                      struct sr_plain_sizes *sizes, struct sr_err *err)
+{
+    struct sr_cost *cost = run->change->cost;
+    struct sr_txn_branch branch = sr_txn_branch_of(txn, sr_txn_path_next(&run->path));
+    int status = SR_OK;
+    for (size_t i = 0; status == SR_OK && cost->work.left > 0 && i < branch.count; i++) {
+        const Etcdserverpb__RequestOp *op = branch.ops[i];
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            status = charge_all(run, op->request_txn, sizes, err);
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE) {
+            status = sr_cost_range(cost, op->request_range, err);
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            const Etcdserverpb__PutRequest *put = op->request_put;
+            size_t size = sr_plain_sizes_next(sizes, put);
+            status = sr_cost_put(cost, put, err);
+            sr_cost_note_put(cost, sr_bytes_from(put->key), size > 0 ? size : put->value.len);
+        } else {
+            const Etcdserverpb__DeleteRangeRequest *request = op->request_delete_range;
+            const struct sr_interval keys = {sr_bytes_from(request->key),
+                                             sr_bytes_from(request->range_end)};
+            status = sr_cost_delete(cost, &keys, request->prev_kv, err);
+        }
+    }
+    return status;
 }
 
 /* Begin a nested response. Its header will have a revision only. */
@@ -231,12 +240,13 @@ static int execute(struct run *run, const Etcdserverpb__TxnRequest *txn, struct 
 }
 
 int sr_txn_execute(struct sr_change *change, const Etcdserverpb__TxnRequest *request,
-                   size_t work_max, struct sr_reply *reply, enum sr_api_error *ret_error,
-                   struct sr_err *err)
+                   struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct run run = {.change = change, .reply = reply};
-    enum sr_api_error error = SR_API_NONE;
-    int status = find_path(&run, request, work_max, &error, err);
+    int status = sr_txn_path_decide(&run.path, request, change->view, change->read_revision,
+                                    &change->cost->work, err);
+    enum sr_api_error error = sr_cost_error(change->cost);
+    status = status == SR_AGAIN ? SR_OK : status;
     if (status == SR_OK && error == SR_API_NONE) {
         run.path.offset = 0;
         status =
@@ -246,6 +256,12 @@ int sr_txn_execute(struct sr_change *change, const Etcdserverpb__TxnRequest *req
         run.path.offset = 0;
         status =
             check_all(&run, request, ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE, &error, err);
+    }
+    if (status == SR_OK && error == SR_API_NONE) {
+        struct sr_plain_sizes sizes = *change->plain_sizes; /* execution reads them again */
+        run.path.offset = 0;
+        status = charge_all(&run, request, &sizes, err);
+        error = sr_cost_error(change->cost);
     }
     if (status == SR_OK && error == SR_API_NONE) {
         run.path.offset = 0;

@@ -9,10 +9,9 @@
 #include "storage/state/kv/revision.h"
 
 /* Executes @request, which must be valid (proto/validate.h), as part of @change. Writes the fields
- * of its TxnResponse except the header. @work_max is how many keys it may examine (see sr_work); 0:
- * unlimited. If *ret_error is set, nothing was changed. Fails only if the store fails. */
+ * of its TxnResponse except the header. If *ret_error is set, nothing was changed. Fails only if
+ * the store fails. */
 int sr_txn_execute(struct sr_change *change, const Etcdserverpb__TxnRequest *request,
-                   size_t work_max, struct sr_reply *reply, enum sr_api_error *ret_error,
-                   struct sr_err *err);
+                   struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err);
 
 #endif

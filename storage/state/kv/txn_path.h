@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Computes the path of a transaction (whether the compares hold, for each transaction reached,
- * including nested ones) and the cost of the operations on that path. Both can be interrupted and
- * resumed in another view.
+ * Computes the path of a transaction: whether the compares hold, for each transaction reached,
+ * including nested ones. That can be interrupted, and resumed in another view.
  */
 #ifndef SR_STORAGE_STATE_KV_TXN_PATH_H
 #define SR_STORAGE_STATE_KV_TXN_PATH_H
@@ -14,11 +13,6 @@ struct sr_txn_path {
     struct sr_buf taken; /* 1 or 0 for each transaction reached */
     size_t offset;       /* the next transaction in the current walk */
     struct sr_compares compares;
-    /* The number of operations estimated so far, and the last key examined for the current one. */
-    size_t estimated;
-    struct sr_buf last;
-    struct sr_buf deletes; /* the intervals of earlier deletes (struct sr_interval) */
-    bool for_memory;       /* count only what apply holds in memory: deletes, and sorts by value */
 };
 
 struct sr_txn_branch {
@@ -38,18 +32,8 @@ static inline struct sr_txn_branch sr_txn_branch_of(const Etcdserverpb__TxnReque
 int sr_txn_path_decide(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *txn,
                        struct sr_view *view, int64_t revision, struct sr_work *work,
                        struct sr_err *err);
-/* Charges to @work the keys that the operations on the path examine. Deletes count only where they
- * overlap an earlier one, since otherwise each key is deleted only once. Returns as above. */
-int sr_txn_path_estimate(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *txn,
-                         struct sr_view *view, struct sr_work *work, struct sr_err *err);
 /* Whether the compares of the next transaction hold. Set offset to 0 to walk from the beginning. */
 bool sr_txn_path_next(struct sr_txn_path *path);
 void sr_txn_path_close(struct sr_txn_path *path);
-
-/* Whether deleted keys count toward the work of @txn: only if more than SR_TXN_FREE_PASSES_MAX of
- * its intervals cover one key, or if it has more intervals than are possible without nesting. This
- * depends on the request alone, so an ordinary transaction never fails because history has grown.
- */
-bool sr_txn_counts_deleted(const Etcdserverpb__TxnRequest *txn);
 
 #endif

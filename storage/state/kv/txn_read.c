@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs read-only transactions and cost estimates in batches on the client event loops:
+ * Runs read-only transactions in batches on the client event loops:
  *
- *    sr_txn_read   compares ──path──► check ranges ──► each range in order ──► done
- *    sr_txn_cost   compares ──path──► count the keys examined ──► count memory ──► done
+ *    compares ──path──► check ranges ──► each range in order ──► done
  *
  * A read uses one revision, although each batch may have a different view. If compaction removes
  * that revision, or an erasure some of its records, the read restarts at a newer one. Nothing has
@@ -11,7 +10,6 @@
  */
 #include "base/alloc.h"
 #include "base/check.h"
-#include "proto/budgets.h"
 #include "proto/limits.h"
 #include "proto/validate.h"
 #include "storage/mvcc/erasure/hidden.h"
@@ -161,7 +159,7 @@ static int read_ranges(struct sr_txn_read *read, struct sr_view *view, struct sr
 int sr_txn_read_step(struct sr_txn_read *read, struct sr_view *view, size_t work_max,
                      enum sr_api_error *ret_error, struct sr_err *err)
 {
-    struct sr_work work = {.left = work_max, .compacted = -1};
+    struct sr_work work = {.left = work_max};
     int status = start_or_restart(read, view, ret_error, err);
     sr_view_guard(view, &read->guard);
     if (status == SR_OK && !read->decided) {
@@ -192,72 +190,4 @@ int64_t sr_txn_read_header_revision(const struct sr_txn_read *read)
 size_t sr_txn_read_held_bytes(const struct sr_txn_read *read)
 {
     return read->body.size + (read->range == NULL ? 0 : sr_range_held_bytes(read->range));
-}
-
-/* ---- Cost estimation ---- */
-
-struct sr_txn_cost {
-    const Etcdserverpb__TxnRequest *request;
-    struct sr_txn_path path;
-    bool decided;
-    bool counts_deleted;
-    size_t left;
-};
-
-struct sr_txn_cost *sr_txn_cost_new(const Etcdserverpb__TxnRequest *request)
-{
-    struct sr_txn_cost *cost = sr_zalloc(sizeof(*cost));
-    cost->request = request;
-    cost->counts_deleted = sr_txn_counts_deleted(request);
-    cost->left = SR_TXN_COST_MAX;
-    return cost;
-}
-
-void sr_txn_cost_free(struct sr_txn_cost *cost)
-{
-    if (cost != NULL) {
-        sr_txn_path_close(&cost->path);
-        sr_free(cost);
-    }
-}
-
-/* On a node with little memory, begin a second pass. Apply holds all keys of a delete in memory, on
- * every member and again after a restart, so a delete that does not fit must not reach the log. */
-static bool begin_memory_pass(struct sr_txn_cost *cost)
-{
-    size_t keys_max = sr_budget(SR_BUDGET_WRITE_KEYS);
-    if (cost->path.for_memory || keys_max == SIZE_MAX) {
-        return false;
-    }
-    cost->path.for_memory = true;
-    cost->path.estimated = 0;
-    cost->counts_deleted = false;
-    cost->left = keys_max;
-    return true;
-}
-
-int sr_txn_cost_step(struct sr_txn_cost *cost, struct sr_view *view, size_t work_max,
-                     enum sr_api_error *ret_error, struct sr_err *err)
-{
-    size_t granted = work_max < cost->left ? work_max : cost->left;
-    struct sr_work work = {.left = granted, .compacted = sr_view_compact_revision(view)};
-    int status = SR_OK;
-    if (!cost->decided) {
-        status = sr_txn_path_decide(&cost->path, cost->request, view, INT64_MAX, &work, err);
-        cost->decided = status == SR_OK;
-    }
-    if (status == SR_OK) {
-        status = sr_txn_path_estimate(&cost->path, cost->request, view, &work, err);
-    }
-    /* Deleted keys always count toward the batch, so that it finishes in time. */
-    cost->left -= granted - work.left - (cost->counts_deleted ? 0 : work.on_deleted);
-    if (status != SR_AGAIN || cost->left > 0) {
-        return status == SR_OK && begin_memory_pass(cost) ? SR_AGAIN : status;
-    }
-    return cost->path.for_memory
-               ? sr_err_set(err, SR_REJECTED,
-                            "strongroom: this node has memory for a write that deletes or sorts "
-                            "fewer than %zu keys: use smaller ranges",
-                            sr_budget(SR_BUDGET_WRITE_KEYS))
-               : reject_read(SR_API_TXN_TOO_LONG, ret_error, err);
 }

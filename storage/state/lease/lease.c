@@ -6,6 +6,7 @@
 #include "storage/state/lease/lease.h"
 
 #include "base/alloc.h"
+#include "proto/reserved_keys.h"
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/mvcc/lease/leases.h"
 #include "storage/state/kv/response.h"
@@ -50,24 +51,69 @@ static int grant(struct sr_change *change, const Etcdserverpb__LeaseGrantRequest
     return hash_lease(change, &lease, false, err);
 }
 
-static int revoke_lease(struct sr_change *change, const struct sr_lease *lease, struct sr_err *err)
+/* If @key is a blob's upload marker, returns true and the interval of its chunks, whose end is kept
+ * in @end (decision 0111). */
+static bool chunks_of(struct sr_bytes key, struct sr_buf *end, struct sr_interval *ret)
 {
-    struct sr_lease_search search = {.lease = lease->id};
-    int status = sr_lease_search_step(&search, change->view, SIZE_MAX, err);
-    if (status == SR_OK) {
-        status = hash_lease(change, lease, true, err);
+    if (!sr_key_is_upload_marker(key)) {
+        return false;
     }
-    if (status == SR_OK) {
-        size_t count = 0;
-        struct sr_bytes *keys = sr_lease_names_sort(&search.names, &count);
-        sr_change_delete_keys(change, keys, count, lease->id);
-        for (size_t i = 0; status == SR_OK && i < count; i++) {
-            status = sr_change_delete_chunks(change, keys[i], err);
+    sr_buf_clear(end);
+    sr_buf_append(end, key.data, key.size - 1);
+    sr_buf_append(end, "0", 1); /* follows the slash */
+    *ret = (struct sr_interval){key, {end->data, end->size}};
+    return true;
+}
+
+/* Removes @lease with its @keys, and the chunks of its uploads as far as the budget allows. Chunks
+ * beyond it remain as ordinary records, because an expiry cannot be rejected. */
+static int remove_lease(struct sr_change *change, const struct sr_lease *lease,
+                        const struct sr_bytes *keys, size_t count, struct sr_err *err)
+{
+    struct sr_buf end = {0};
+    struct sr_interval chunks;
+    size_t affordable = 0;
+    int status = SR_OK;
+    while (status == SR_OK && affordable < count && change->cost->work.left > 0) {
+        if (chunks_of(keys[affordable], &end, &chunks)) {
+            status = sr_cost_delete(change->cost, &chunks, false, err);
         }
-        sr_free(keys);
+        affordable += change->cost->work.left > 0;
+    }
+    if (status == SR_OK && sr_cost_error(change->cost) != SR_API_ENTRY_FULL &&
+        (status = hash_lease(change, lease, true, err)) == SR_OK) {
+        sr_change_delete_keys(change, keys, count, lease->id);
+        for (size_t i = 0; status == SR_OK && i < affordable; i++) {
+            if (chunks_of(keys[i], &end, &chunks)) {
+                status = sr_change_delete_interval(change, &chunks, err);
+            }
+        }
         sr_lease_remove(change->store, lease->id);
     }
+    sr_buf_close(&end);
+    return status;
+}
+
+static int revoke_lease(struct sr_change *change, const struct sr_lease *lease,
+                        struct sr_counter *revoked, enum sr_api_error *ret_error,
+                        struct sr_err *err)
+{
+    struct sr_lease_search search = {.lease = lease->id};
+    struct sr_lease_summary *summary = NULL;
+    int status = sr_lease_summarize(change->view, lease->id, &summary, err);
+    sr_cost_lease(change->cost, summary, SR_LEASE_REVOKE);
+    if (status == SR_OK && sr_cost_error(change->cost) != SR_API_ENTRY_FULL &&
+        (status = sr_lease_search_step(&search, change->view, SIZE_MAX, err)) == SR_OK) {
+        size_t count = 0;
+        struct sr_bytes *keys = sr_lease_names_sort(&search.names, &count);
+        change->view->shows_hidden = true; /* an upload expires in a grace period too */
+        status = remove_lease(change, lease, keys, count, err);
+        change->view->shows_hidden = false;
+        sr_free(keys);
+    }
     sr_lease_search_close(&search);
+    *ret_error = sr_cost_error(change->cost) == SR_API_ENTRY_FULL ? SR_API_ENTRY_FULL : SR_API_NONE;
+    sr_count(revoked, *ret_error == SR_API_NONE);
     return status;
 }
 
@@ -84,14 +130,12 @@ int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *comm
             *ret_error = SR_API_LEASE_NOT_FOUND;
             return SR_OK;
         }
-        sr_count(&store->metrics.leases_revoked, 1);
-        return revoke_lease(change, &lease, err);
+        return revoke_lease(change, &lease, &store->metrics.leases_revoked, ret_error, err);
     }
     const Strongroom__LeaseExpiry *expire = command->expire;
     if (expire->term != term || !sr_lease_find(store, expire->id, &lease) ||
         lease.number != expire->number) {
         return SR_OK;
     }
-    sr_count(&store->metrics.leases_expired, 1);
-    return revoke_lease(change, &lease, err);
+    return revoke_lease(change, &lease, &store->metrics.leases_expired, ret_error, err);
 }

@@ -3,14 +3,18 @@
  * Authorizes operations on leases that have other users' keys. Revoking a lease deletes its keys,
  * so it needs write permission on all of them. So does attaching a key: that key would expire with
  * the others, and could prevent their owner from revoking the lease.
+ *
+ * A lease remembers the last caller that passed this check, so that its puts do not visit the keys
+ * again. A restart forgets that, so the charge is the same either way: once in each log entry.
  */
 #include "storage/state/lease/lease_access.h"
 
 #include "base/alloc.h"
+#include "base/siphash.h"
 #include "storage/mvcc/lease/lease_keys.h"
 
 struct access_check {
-    struct sr_view *view;
+    struct sr_cost *cost;
     struct sr_access *access;
     const Strongroom__Caller *caller;
     bool is_denied;
@@ -29,18 +33,57 @@ bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_acces
     return permitted;
 }
 
-static int check_lease(struct access_check *access_check, int64_t lease, struct sr_err *err)
+/* Returns a nonzero keyed hash of all that the caller's permissions depend on. */
+static uint64_t fingerprint_of(const struct access_check *check)
 {
-    struct sr_lease_search search = {.lease = lease};
-    if (lease == 0 || access_check->is_denied) {
-        return SR_OK;
-    }
-    int status = sr_lease_search_step(&search, access_check->view, SIZE_MAX, err);
+    const uint8_t *key = check->cost->view->store->hash_key;
+    const uint64_t parts[] = {sr_siphash(key, sr_bytes_of(check->caller->user)),
+                              (uint64_t)check->caller->is_attributed,
+                              sr_access_auth_state(check->access)->epoch};
+    return sr_siphash(key, (struct sr_bytes){(const uint8_t *)parts, sizeof(parts)}) | 1;
+}
+
+static int check_keys(struct access_check *check, int64_t id, struct sr_err *err)
+{
+    struct sr_lease_search search = {.lease = id};
+    int status = sr_lease_search_step(&search, check->cost->view, SIZE_MAX, err);
     if (status == SR_OK) {
-        access_check->is_denied = !sr_lease_keys_permitted(&search.names, access_check->access,
-                                                           access_check->caller, SR_RIGHT_WRITE);
+        check->is_denied =
+            !sr_lease_keys_permitted(&search.names, check->access, check->caller, SR_RIGHT_WRITE);
     }
     sr_lease_search_close(&search);
+    return status;
+}
+
+static int check_lease(struct access_check *check, int64_t id, struct sr_err *err)
+{
+    static const struct sr_bytes zero = {(const uint8_t *)"", 1};
+    struct sr_cost *cost = check->cost;
+    struct sr_lease_summary *lease = NULL;
+    int status = check->is_denied || cost->work.left == 0
+                     ? SR_OK
+                     : sr_lease_summarize(cost->view, id, &lease, err);
+    if (status != SR_OK || lease == NULL) {
+        return status;
+    }
+    /* Not even root may write all keys if a rule requires attribution and the call lacks it. */
+    if (sr_access_permits(check->access, check->caller, SR_RIGHT_WRITE, zero, zero)) {
+        lease->writer = 0; /* it may attach a key that the last writer may not write */
+        return SR_OK;
+    }
+    uint64_t writer = fingerprint_of(check);
+    uint64_t index = cost->view->store->apply.applied_index + 1;
+    if (lease->writer != writer || lease->writer_index != index) {
+        sr_cost_lease(cost, lease, SR_LEASE_AUTHORIZE);
+    }
+    if (cost->work.left == 0) {
+        return SR_OK;
+    }
+    status = lease->writer == writer ? SR_OK : check_keys(check, id, err);
+    if (status == SR_OK && !check->is_denied) {
+        lease->writer = writer;
+        lease->writer_index = index;
+    }
     return status;
 }
 
@@ -68,16 +111,13 @@ static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnR
     return status == SR_OK ? check_ops(access_check, txn->failure, txn->n_failure, err) : status;
 }
 
-int sr_lease_access(struct sr_store *store, struct sr_access *access,
+int sr_lease_access(struct sr_cost *cost, struct sr_access *access,
                     const Strongroom__Command *command, enum sr_api_error *ret_error,
                     struct sr_err *err)
 {
-    struct access_check access_check = {.view = sr_writer_view(store), .access = access};
+    struct access_check access_check = {.cost = cost, .access = access};
     int status = SR_OK;
-    /* Not even root may write all keys if a rule requires attribution and the call lacks it. */
-    static const struct sr_bytes zero = {(const uint8_t *)"", 1};
-    if (command->user == NULL ||
-        sr_access_permits(access, command->user, SR_RIGHT_WRITE, zero, zero)) {
+    if (command->user == NULL) {
         return SR_OK;
     }
     access_check.caller = command->user;
@@ -89,8 +129,6 @@ int sr_lease_access(struct sr_store *store, struct sr_access *access,
                command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE) {
         status = check_lease(&access_check, command->lease->revoke->id, err);
     }
-    if (access_check.is_denied) {
-        *ret_error = SR_API_PERMISSION_DENIED;
-    }
+    *ret_error = access_check.is_denied ? SR_API_PERMISSION_DENIED : sr_cost_error(cost);
     return status;
 }

@@ -7,12 +7,14 @@
 
 #include "proto/api_error.h"
 #include "storage/state/auth/users.h"
+#include "storage/state/kv/cost.h"
 
 struct sr_lease_names;
 
 /* Apply thread: denies @command if its user may not write all keys of the leases in it. The command
- * must otherwise be authorized. Fails only if the store does. */
-int sr_lease_access(struct sr_store *store, struct sr_access *access,
+ * must otherwise be authorized. The check is charged to @cost, and may exceed it. Fails only if the
+ * store does. */
+int sr_lease_access(struct sr_cost *cost, struct sr_access *access,
                     const Strongroom__Command *command, enum sr_api_error *ret_error,
                     struct sr_err *err);
 bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_access *access,

@@ -6,6 +6,7 @@
 #include "storage/state/watch/events.h"
 
 #include "base/alloc.h"
+#include "proto/reserved_keys.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/kv/response.h"
@@ -17,6 +18,7 @@ enum { TYPE_DELETE = 1 };
 struct sr_event_iter {
     struct sr_events events;
     struct sr_buf decrypted; /* the current event's value, if it was encrypted */
+    size_t previous_bytes;   /* packed since the last event was read, and not charged yet */
 };
 
 bool sr_event_iter_is_available(const struct sr_view *view, int64_t revision)
@@ -29,6 +31,7 @@ struct sr_event_iter *sr_event_iter_open(struct sr_view *view, struct sr_event_p
 {
     struct sr_event_iter *iter = sr_alloc(sizeof(*iter));
     iter->decrypted = (struct sr_buf){0};
+    iter->previous_bytes = 0;
     sr_events_open(&iter->events, view, position.revision, position.sub, filter);
     return iter;
 }
@@ -75,6 +78,8 @@ int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch
                        struct sr_err *err)
 {
     struct sr_work left = {.left = *work};
+    sr_work_spend(&left, iter->previous_bytes / 1024);
+    iter->previous_bytes = 0;
     int status = sr_events_next(&iter->events, &left, err);
     while (status == SR_OK && !prepare_event(iter)) {
         status = sr_events_next(&iter->events, &left, err);
@@ -92,7 +97,8 @@ struct sr_event_position sr_event_position(const struct sr_event_iter *iter)
     return (struct sr_event_position){iter->events.revision, iter->events.sub};
 }
 
-/* Append the version of the current key before the event, if it may still be read. */
+/* Append the version of the current key before the event, if it may still be read. A chunk has no
+ * value here, because an entire blob is deleted in one revision. */
 static int pack_previous(struct sr_events *events, struct sr_buf *buf, struct sr_err *err)
 {
     const struct sr_version *version = &events->version;
@@ -104,8 +110,9 @@ static int pack_previous(struct sr_events *events, struct sr_buf *buf, struct sr
     }
     int status = sr_view_get(events->view, events->key, before, &previous, err);
     if (status == SR_OK) {
-        status = sr_response_key_value(buf, SR_RESPONSE_BYTES(EVENT_PREV_KV), events->view,
-                                       events->key, &previous, true, err);
+        status =
+            sr_response_key_value(buf, SR_RESPONSE_BYTES(EVENT_PREV_KV), events->view, events->key,
+                                  &previous, !sr_key_is_blob_chunk(events->key), err);
     }
     return status == SR_NOT_FOUND || status == SR_KEY ? SR_OK : status;
 }
@@ -124,11 +131,13 @@ int sr_event_iter_pack(struct sr_event_iter *iter, struct sr_buf *buf, bool with
         buf->size = before; /* an invalid frame is skipped, like an invalid ciphertext */
         return SR_OK;
     }
+    size_t plain_end = buf->size;
     int status = with_previous ? pack_previous(events, buf, err) : SR_OK;
     if (status != SR_OK) {
         buf->size = before;
         return status;
     }
+    iter->previous_bytes += buf->size - plain_end;
     sr_response_end(buf, event);
     return SR_OK;
 }

@@ -50,9 +50,9 @@ struct sr_event_iter *sr_event_iter_open(struct sr_view *view, struct sr_event_p
                                          const struct sr_event_filter *filter);
 void sr_event_iter_close(struct sr_event_iter *iter); /* before its view; accepts NULL */
 
-/* Reads the next event. *work is charged for the events examined and the KiB of values read.
- * SR_AGAIN: *work is exhausted. SR_NOT_FOUND: the view has no more events. Any other error means
- * that the store has failed. */
+/* Reads the next event. *work is charged for the events examined and the KiB of values read,
+ * including previous values that were packed since the last call. SR_AGAIN: *work is exhausted.
+ * SR_NOT_FOUND: the view has no more events. Any other error means that the store has failed. */
 int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch_event *ret,
                        struct sr_err *err);
 /* Returns where to resume: after the current event, or after the last one examined. */
