@@ -40,7 +40,7 @@ def test_a_small_transaction_cannot_hold_up_all_writes(node, scanning, record_pr
     assert error is None
     error, rejected_s = processor_time(node, scanning(127))
     assert error.code() == grpc.StatusCode.INVALID_ARGUMENT
-    assert "a writing transaction may examine at most 250000 keys" in error.details()
+    assert "a write may examine about 250000 keys" in error.details()
     record_property("figures", f"{rejected_s:.2f} s of processor time, and {two_scans_s:.2f} s for two scans")
     assert rejected_s < 16 * (two_scans_s + 0.01)  # all scans would take 63 times as long; times are rounded to 10 ms
     node.cluster.still_serves()

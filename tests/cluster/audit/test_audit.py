@@ -89,7 +89,6 @@ def test_every_way_of_reading_has_an_entry(audited):
     lease = m.LeaseGrantResponse.FromString(send(audited, "Lease/LeaseGrant", m.LeaseGrantRequest(TTL=600))).ID
     send(audited, "v3electionpb.Election/Campaign", m.CampaignRequest(name=b"person/e", lease=lease))
     one = m.RangeRequest(key=b"person/1")
-    # The node evaluates the compares of a transaction with a range before it proposes it.
     delete_many = m.RequestOp(request_delete_range=m.DeleteRangeRequest(key=b"x", range_end=b"y"))
     for method, request, operation in (
             ("KV/Range", one, "range"),
@@ -111,7 +110,8 @@ def test_every_way_of_reading_has_an_entry(audited):
         last = status(audited)["log"]["last"]
         send(audited, method, request)
         found = [(entry["operation"], entry["outcome"], bool(entry["address"])) for entry in after(audited, last)]
-        assert found[:1] == ([(operation, "admitted", True)] if operation else []), method
+        outcome = "ok" if delete_many in getattr(request, "success", []) else "admitted"  # apply audits a write
+        assert found[:1] == ([(operation, outcome, True)] if operation else []), method
         assert bool(after(audited, last, "--reads", "--prefix", "person/")) == bool(operation), method
 
     last = status(audited)["log"]["last"]

@@ -61,7 +61,7 @@ def test_one_watch_too_many_fails_and_other_calls_work(node):
 
 
 @pytest.mark.parametrize("in_txn, count", [(False, 200), (True, 120)])
-def test_a_delete_takes_effect_without_a_response_that_does_not_fit(node, in_txn, count):
+def test_a_delete_whose_response_does_not_fit_is_rejected(node, in_txn, count):
     delete = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"l", prev_kv=True)
     halves = [rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=key, range_end=end, prev_kv=True))
               for key, end in [(b"k", b"k060"), (b"k060", b"l")]]
@@ -73,8 +73,8 @@ def test_a_delete_takes_effect_without_a_response_that_does_not_fit(node, in_txn
             kv.DeleteRange.future(delete, timeout=LONG_TIMEOUT_S)
         failure = call.exception()
         assert peak_mib(node) < 200
-        assert failure is not None and "took effect" in failure.details()
-        assert kv.Range(rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=WAIT_TIMEOUT_S).count == 0
+        assert failure is not None and "nothing was written" in failure.details()
+        assert kv.Range(rpc_pb2.RangeRequest(key=b"k", range_end=b"l", count_only=True), timeout=WAIT_TIMEOUT_S).count == count
 
 
 def test_a_write_that_members_could_not_apply_is_rejected(node):
@@ -85,17 +85,18 @@ def test_a_write_that_members_could_not_apply_is_rejected(node):
     delete = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"l")
     with node.channel() as channel:
         kv = rpc_pb2_grpc.KVStub(channel)
-        for call in [kv.Txn.future(puts(first), timeout=LONG_TIMEOUT_S) for first in range(0, 110000, 100)]:
+        for call in [kv.Txn.future(puts(first), timeout=LONG_TIMEOUT_S) for first in range(0, 130000, 100)]:
             call.result()
         by_value = rpc_pb2.RangeRequest(key=b"k", range_end=b"l", limit=1, sort_target=rpc_pb2.RangeRequest.VALUE)
-        sort = rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_range=by_value), puts(0).success[0]])
+        sort = rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_range=by_value)] * 2 + [puts(0).success[0]])
         in_txn = rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_delete_range=delete)])
         for method, request in [(kv.DeleteRange, delete), (kv.Txn, in_txn), (kv.Txn, sort)]:
-            with pytest.raises(grpc.RpcError, match="(?s)RESOURCE_EXHAUSTED.*use smaller ranges"):
+            with pytest.raises(grpc.RpcError, match="(?s)INVALID_ARGUMENT.*use smaller ranges"):
                 method(request, timeout=LONG_TIMEOUT_S)
         part = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"k100000")
         assert kv.DeleteRange(part, timeout=LONG_TIMEOUT_S).deleted == 100000
-        assert kv.DeleteRange(delete, timeout=LONG_TIMEOUT_S).deleted == 10000  # deleted keys do not count
+        assert node.cluster.strongroom("del", "k10", "--prefix", "--yes", "--in-batches").stdout.startswith("deleted 10000 ")
+        assert kv.DeleteRange(delete, timeout=LONG_TIMEOUT_S).deleted == 20000  # despite the deleted keys
     assert peak_mib(node) < 200
 
 

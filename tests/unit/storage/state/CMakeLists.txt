@@ -9,6 +9,7 @@ strongroom_test(state_history history/test_history.c sr_archive LABELS single-th
 strongroom_test(compression kv/test_compression.c sr_archive LABELS single-threaded)
 strongroom_test(range kv/test_range.c sr_archive LABELS single-threaded)
 strongroom_test(count kv/test_count.c sr_archive)
+strongroom_test(cost kv/test_cost.c sr_archive LABELS single-threaded)
 strongroom_test(txn kv/test_txn.c sr_archive LABELS single-threaded)
 strongroom_test(determinism test_determinism.c sr_archive LABELS single-threaded unsanitized)
 strongroom_test(txn_model kv/test_txn_model.c sr_archive LABELS single-threaded)

@@ -211,8 +211,8 @@ static void large_leases_expire_in_steps_and_do_not_delay_those_of_others(void *
         expect_served(world, call_as(world, grant.id < 3 ? "jobs" : "care",
                                      "/etcdserverpb.Lease/LeaseGrant", &grant.base));
         expect_served(world, put_as(world, "jobs", grant.id));
-        assert_int_equal(sr_lease_use(world->store, grant.id).keys, 1);
-        sr_lease_count_keys(world->store, grant.id, SR_SHARE_EXPIRING_KEYS_MAX);
+        assert_int_equal(sr_lease_summary_of(world->store, grant.id)->weight, 1);
+        sr_lease_summary_of(world->store, grant.id)->weight += SR_SHARE_EXPIRING_KEYS_MAX;
     }
     sr_leases_promote(world->store, 1);
     assert_int_equal(sr_leases_find_expired(world->store, 20000, 6000, found, 8), 2);

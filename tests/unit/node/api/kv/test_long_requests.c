@@ -81,65 +81,17 @@ static void transactions_that_would_block_all_writes_are_rejected(void **state)
     struct world *world = *state;
     struct txn txn;
     put_many(world, "key", KEYS);
-    size_t proposals = consensus.proposal_count;
     txn_init(&txn, SR_TXN_OPS_MAX, 0, true);
     struct test_call *compares = call(world, TXN, &txn.request.base);
     txn_init(&txn, 0, SR_TXN_OPS_MAX - 1, true);
     struct test_call *ranges = call(world, TXN, &txn.request.base);
-    iterate_until_idle(world);
-    expect_error(compares, SR_API_TXN_TOO_LONG);
-    expect_error(ranges, SR_API_TXN_TOO_LONG);
-    assert_int_equal(consensus.proposal_count, proposals);
-}
-
-/* Every holder of a lock leaves a deleted key behind. */
-static void deleted_keys_do_not_disable_an_ordinary_transaction(void **state)
-{
-    struct world *world = *state;
-    struct txn txn;
-    Etcdserverpb__DeleteRangeRequest all = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    all.key = bytes("key");
-    all.range_end = bytes("l");
-    put_many(world, "key", SR_TXN_COST_MAX / SR_TXN_FREE_PASSES_MAX + 1);
-    struct test_call *test = call(world, "/etcdserverpb.KV/DeleteRange", &all.base);
     commit(world);
     iterate_until_idle(world);
-    protobuf_c_message_free_unpacked(
-        expect_reply(test, &etcdserverpb__delete_range_response__descriptor), NULL);
-
-    txn_init(&txn, 0, SR_TXN_FREE_PASSES_MAX, true);
-    test = call(world, TXN, &txn.request.base);
-    iterate_until_idle(world);
-    expect_open(test);
+    expect_error(compares, SR_API_TOO_EXPENSIVE);
+    expect_open(ranges); /* the entry was full, so it was proposed again */
     commit(world);
     iterate_until_idle(world);
-    protobuf_c_message_free_unpacked(expect_reply(test, &etcdserverpb__txn_response__descriptor),
-                                     NULL);
-
-    txn_init(&txn, 0, SR_TXN_FREE_PASSES_MAX + 1, true);
-    test = call(world, TXN, &txn.request.base);
-    iterate_until_idle(world);
-    expect_error(test, SR_API_TXN_TOO_LONG);
-}
-
-/* The state may have grown until a transaction is applied. */
-static void a_transaction_carries_its_cost_limit(void **state)
-{
-    struct world *world = *state;
-    struct txn txn;
-    put_many(world, "key", KEYS);
-    txn_init(&txn, 1, 1, true);
-    size_t proposals = consensus.proposal_count;
-    struct test_call *test = call(world, TXN, &txn.request.base);
-    iterate_until_idle(world);
-    assert_int_equal(consensus.proposal_count, proposals + 1);
-    struct sr_proposal *proposal = take_proposal();
-    Strongroom__Command *command =
-        strongroom__command__unpack(NULL, proposal->command.size, proposal->command.data);
-    assert_int_equal(command->txn_max_cost, SR_TXN_COST_MAX);
-    strongroom__command__free_unpacked(command, NULL);
-    sr_proposal_free(proposal);
-    call_cancel(world, test);
+    expect_error(ranges, SR_API_TOO_EXPENSIVE);
 }
 
 /* While other clients leave their responses unread, a large read waits until they read them or are
@@ -174,9 +126,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(read_only_transactions_yield_to_other_calls),
         TEST(transactions_that_would_block_all_writes_are_rejected),
-        TEST(deleted_keys_do_not_disable_an_ordinary_transaction),
         TEST(large_responses_wait_for_memory),
-        TEST(a_transaction_carries_its_cost_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,6 +9,7 @@
 #include "proto/limits.h"
 #include "storage/mvcc/system_record.h"
 #include "storage/snapshot/snapshot.h"
+#include "storage/state/apply_internal.h"
 
 enum { READ, WRITE, READWRITE };
 
@@ -482,6 +483,36 @@ static void root_needs_attribution_to_revoke_a_lease_with_guarded_keys(void **st
     applied(fixture, revocation);
 }
 
+static void the_keys_of_a_lease_are_checked_once_until_they_or_the_permissions_change(void **state)
+{
+    struct fixture *fixture = *state;
+    configure(fixture);
+    applied(fixture, as("root", grant(7, 60)));
+    applied(fixture, as("root", require_attribution("care", "a")));
+    applied(fixture, as("root", grant_role("root", "care")));
+    applied(fixture, as("root", under_lease(put_text("y", ""), 7)));
+    applied(fixture, as("root", under_lease(put_text("z", ""), 7)));
+    Etcdserverpb__TxnRequest *untaken = txn_request();
+    otherwise(untaken, op_put(under_lease(put_text("y", ""), 7)->put));
+    otherwise(untaken, op_put(under_lease(put_text("z", ""), 7)->put));
+    for (int restarts = 0; restarts < 2; restarts++) {
+        applied(fixture, as("root", txn(untaken)));
+        assert_int_equal(fixture->store->apply_context->entry_cost, 2);
+        fixture_flush(fixture);
+        fixture_reopen(fixture);
+    }
+    applied(fixture, as("root", txn(untaken)));
+    Strongroom__Command *guarded = as("root", under_lease(put_text("a", ""), 7));
+    guarded->user->is_attributed = true;
+    applied(fixture, guarded);
+    apply_fails(fixture, as("root", txn(untaken)), SR_API_PERMISSION_DENIED);
+    guarded->put->lease = 0;
+    applied(fixture, guarded);
+    applied(fixture, as("root", txn(untaken)));
+    applied(fixture, as("root", require_attribution("care", "y")));
+    apply_fails(fixture, as("root", revoke_lease(7)), SR_API_PERMISSION_DENIED);
+}
+
 /* The node that receives the call may not have applied the rule yet. */
 static void an_administrator_needs_attribution_to_erase_guarded_keys(void **state)
 {
@@ -534,6 +565,7 @@ int main(void)
         TEST(backups_have_users_but_no_sessions),
         TEST(two_nodes_reach_the_same_state),
         TEST(root_needs_attribution_to_revoke_a_lease_with_guarded_keys),
+        TEST(the_keys_of_a_lease_are_checked_once_until_they_or_the_permissions_change),
         TEST(an_administrator_needs_attribution_to_erase_guarded_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

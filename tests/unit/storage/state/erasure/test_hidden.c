@@ -276,11 +276,12 @@ static void test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values(voi
     sr_erasure_free(record);
 }
 
-#define UPLOAD "p/1/scan/.sr-blob/0123456789abcdef0123456789abcdef/"
+#define TOO_LARGE_BYTES (32 << 20)
+#define UPLOAD          "p/1/scan/.sr-blob/0123456789abcdef0123456789abcdef/"
 
 static void test_chunks_are_hidden_without_being_copied_or_counted(void **state)
 {
-    enum { VALUE_BYTES = 1024 * 1024, CHUNKS = SR_HIDDEN_SUBJECT_BYTES_MAX / VALUE_BYTES + 1 };
+    enum { VALUE_BYTES = 1024 * 1024, CHUNKS = TOO_LARGE_BYTES / VALUE_BYTES + 1 };
     struct fixture *fixture = *state;
     char key[100];
     char *value = memset(sr_zalloc(VALUE_BYTES + 1), 'v', VALUE_BYTES);
@@ -318,14 +319,14 @@ static void test_requests_beyond_the_limits_change_nothing(void **state)
     struct fixture *fixture = *state;
     char key[SR_KEY_BYTES_MAX + 1];
     char *value = memset(sr_zalloc(VALUE_BYTES + 1), 'v', VALUE_BYTES);
-    for (size_t i = 0; i < SR_HIDDEN_SUBJECT_BYTES_MAX / VALUE_BYTES; i++) {
+    for (size_t i = 0; i < TOO_LARGE_BYTES / VALUE_BYTES; i++) {
         (void)snprintf(key, sizeof(key), "p/large/%zu", i);
         applied(fixture, encrypted(fixture, put_text(key, value)));
         commands_reset();
     }
     sr_free(value);
     apply_fails(fixture, hide("p/large/"), SR_API_SUBJECT_TOO_LARGE);
-    assert_int_equal(count_at(fixture, 0), SR_HIDDEN_SUBJECT_BYTES_MAX / VALUE_BYTES);
+    assert_int_equal(count_at(fixture, 0), TOO_LARGE_BYTES / VALUE_BYTES);
     applied(fixture, del(delete_request("p/large/", "p/large0")));
     applied(fixture, hide("p/large/"));
 

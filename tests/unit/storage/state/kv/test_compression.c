@@ -5,6 +5,7 @@
  */
 #include "proto/watch.pb-c.h"
 #include "storage/encryption/aead.h"
+#include "storage/state/apply_internal.h"
 #include "storage/state/kv/command_values.h"
 #include "storage/state/watch/events.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
@@ -177,8 +178,9 @@ static void test_limits_count_the_plain_size(void **state)
     then(command->txn, op_put(put_request("x", "")));
     when(command->txn, compare_value("k", 0, text('a')));
     when(command->txn, compare_value("k", 0, text('a')));
-    command->txn_max_cost = TEXT_BYTES / 1024;
-    apply_fails(*state, command, SR_API_TXN_TOO_LONG);
+    applied(*state, command);
+    assert_true(((struct fixture *)*state)->store->apply_context->entry_cost >=
+                SR_SCAN_COST + TEXT_BYTES / SR_COST_UNIT_BYTES + TEXT_BYTES / 1024 * 2);
 }
 
 static Strongroom__Command *claiming(ProtobufCBinaryData value, uint32_t plain_size)

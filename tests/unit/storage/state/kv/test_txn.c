@@ -415,8 +415,7 @@ static void responses_of_any_size_and_depth_are_well_formed(void **state)
     }
 }
 
-/* A read-only transaction whose response is too large is rejected. One that writes still takes
- * effect on every node, and its result reports that, also on a retry. */
+/* A transaction whose response is too large is rejected, and one that writes has no effect. */
 static void the_response_size_is_limited(void **state)
 {
     struct fixture *fixture = *state;
@@ -435,89 +434,18 @@ static void the_response_size_is_limited(void **state)
     int64_t revision = 0;
     assert_int_equal(read_txn_batched(fixture, reads, 1000, &ignored, &revision),
                      SR_API_RESPONSE_TOO_LARGE);
-    apply_fails(fixture, txn(then(txn_request(), op_txn(reads))), SR_API_RESPONSE_TOO_LARGE);
+    apply_fails(fixture, txn(then(txn_request(), op_txn(reads))), SR_API_TOO_EXPENSIVE);
 
     Etcdserverpb__TxnRequest *writes = then(txn_request(), op_put(put_request("done", "1")));
     then(writes, op_txn(reads));
     then(writes, op_put(put_request("last", "1")));
     for (int retry = 0; retry < 2; retry++) {
-        const struct sr_outcome *outcome = apply(fixture, with_id(txn(writes), 1));
-        assert_int_equal(outcome->error, SR_API_RESULT_NOT_STORED);
-        assert_int_equal(outcome->revision, 22);
-        assert_int_equal(outcome->body.size, 0);
-        assert_string_equal(pair_of(fixture, "last"), "last=1 22/22/1");
+        apply_fails(fixture, with_id(txn(writes), 1), SR_API_TOO_EXPENSIVE);
+        assert_string_equal(pair_of(fixture, "done"), "none");
     }
-    reads->n_success = 9;
+    reads->n_success = 1;
     applied(fixture, txn(then(txn_request(), op_txn(reads))));
-    assert_true(outcomes.list[0].body.size > (size_t)9 * 20 * 1400 * 1000);
-}
-
-static const struct sr_outcome *apply_within(struct fixture *fixture,
-                                             Etcdserverpb__TxnRequest *request, uint64_t work_max)
-{
-    Strongroom__Command *command = txn(request);
-    command->txn_max_cost = work_max;
-    return apply(fixture, command);
-}
-
-/* Asserts that a transaction that scans the keys "k..." @passes times costs exactly @work. */
-static void expect_work(struct fixture *fixture, size_t passes, uint64_t work)
-{
-    Etcdserverpb__TxnRequest *request = txn_request();
-    when(request, compare_new("k", "l", VERSION, GREATER));
-    for (size_t i = 1; i < passes; i++) {
-        then(request, op_range(range_request("k", "l")));
-    }
-    then(request, op_delete(delete_request("x", "y")));
-    then(request, op_put(put_request("done", "1")));
-    int64_t revision = sr_store_revision(fixture->store);
-    assert_int_equal(apply_within(fixture, request, work)->error, SR_API_TXN_TOO_LONG);
-    assert_int_equal(sr_store_revision(fixture->store), revision);
-    assert_int_equal(apply_within(fixture, request, work + 1)->error, SR_API_NONE);
-    assert_int_equal(sr_store_revision(fixture->store), revision + 1);
-}
-
-/* There are ten keys, five of them deleted. Wherever they are stored, each scan costs five, or ten
- * in a transaction with too many scans. */
-static void the_cost_of_a_transaction_is_the_same_on_all_nodes(void **state)
-{
-    struct fixture *fixture = *state;
-    char key[4] = "k?";
-    for (key[1] = 'a'; key[1] < 'a' + 10; key[1]++) {
-        applied(fixture, put_text(key, "v"));
-    }
-    applied(fixture, del(delete_request("kc", "kh")));
-    for (int round = 0; round < 3; round++) {
-        expect_work(fixture, 2, 10);
-        expect_work(fixture, SR_TXN_FREE_PASSES_MAX, UINT64_C(5) * SR_TXN_FREE_PASSES_MAX);
-        expect_work(fixture, SR_TXN_FREE_PASSES_MAX + 1,
-                    UINT64_C(10) * (SR_TXN_FREE_PASSES_MAX + 1));
-        if (round == 0) {
-            fixture_flush(fixture);
-        } else {
-            fixture_finish_compaction(fixture);
-        }
-    }
-}
-
-/* A single delete of a range is not charged per key, so all keys of a tenant can be deleted at
- * once. Overlapping deletes are charged. */
-static void deletes_count_where_they_overlap(void **state)
-{
-    struct fixture *fixture = *state;
-    char key[4] = "k?";
-    for (key[1] = 'a'; key[1] < 'a' + 10; key[1]++) {
-        applied(fixture, put_text(key, "v"));
-    }
-    Etcdserverpb__TxnRequest *twice = txn_request();
-    then(twice, op_delete(delete_request("k", "kf")));
-    then(twice, op_delete(delete_request("kd", "l")));
-    assert_int_equal(apply_within(fixture, twice, 7)->error, SR_API_TXN_TOO_LONG);
-    Etcdserverpb__TxnRequest *once = txn_request();
-    then(once, op_delete(delete_request("k", "kf")));
-    then(once, op_delete(delete_request("kf", "l")));
-    assert_int_equal(apply_within(fixture, once, 1)->error, SR_API_NONE);
-    assert_int_equal(txn_response()->responses[1]->response_delete_range->deleted, 5);
+    assert_true(outcomes.list[0].body.size > (size_t)20 * 1400 * 1000);
 }
 
 int main(void)
@@ -538,8 +466,6 @@ int main(void)
         commands_test(a_reading_transaction_is_overtaken_by_compaction),
         commands_test(responses_of_any_size_and_depth_are_well_formed),
         commands_test(the_response_size_is_limited),
-        commands_test(the_cost_of_a_transaction_is_the_same_on_all_nodes),
-        commands_test(deletes_count_where_they_overlap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
