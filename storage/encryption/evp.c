@@ -98,6 +98,12 @@ bool sr_gcm_decrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES],
 
 /* ---- SHA-256 ---- */
 
+bool sr_digest_of(struct sr_bytes message, uint8_t ret[SR_DIGEST_BYTES])
+{
+    pthread_once(&fetched, fetch);
+    return EVP_Digest(message.data, message.size, ret, NULL, sha_256, NULL) == 1;
+}
+
 struct sr_digest *sr_digest_new(void)
 {
     pthread_once(&fetched, fetch);

@@ -30,6 +30,9 @@ bool sr_gcm_encrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES],
 bool sr_gcm_decrypt(struct sr_gcm *gcm, const uint8_t nonce[SR_GCM_NONCE_BYTES],
                     struct sr_bytes aad, struct sr_bytes ciphertext, uint8_t *out);
 
+/* SHA-256 of @message. Any thread. */
+bool sr_digest_of(struct sr_bytes message, uint8_t ret[SR_DIGEST_BYTES]);
+
 /* SHA-256 of one message after the other: begin, add any number of times, end. */
 struct sr_digest;
 

@@ -5,13 +5,13 @@
  */
 #include "storage/encryption/name_cipher.h"
 
-#include <openssl/evp.h>
 #include <stdatomic.h>
 #include <string.h>
 
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/secret.h"
+#include "storage/encryption/evp.h"
 #include "storage/encryption/name_cipher_impl.h"
 
 #define DATA_BYTES   15 /* bytes of the name in each block */
@@ -97,9 +97,9 @@ size_t sr_encrypted_name_size(size_t size)
 /* Computes the plaintext prefix of the group of @link. @ret may be @link. */
 static void begin_group(const uint8_t link[SR_LINK_BYTES], uint8_t ret[SR_GROUP_BYTES])
 {
-    uint8_t digest[EVP_MAX_MD_SIZE];
+    uint8_t digest[SR_DIGEST_BYTES];
 
-    sr_check(EVP_Digest(link, SR_LINK_BYTES, digest, NULL, EVP_sha256(), NULL) == 1);
+    sr_check(sr_digest_of((struct sr_bytes){link, SR_LINK_BYTES}, digest));
     memset(ret, GROUP_FILL, SR_NAME_BLOCK_BYTES);
     memcpy(ret + SR_NAME_BLOCK_BYTES, digest, SR_NAME_BLOCK_BYTES);
 }

@@ -382,6 +382,7 @@ static void set_key(struct sr_scan *scan, struct sr_bytes key)
 
 /* The writer does not pay for a compacted tombstone, which some members have already removed, nor
  * for the rest of a long run, so that a write does not fail merely because the history has grown.
+ * Long keys are excepted from the latter, because even one scan of them can take seconds.
  * Returns the gaps by which such tombstones are skipped, or NULL if @version is charged. */
 static struct sr_gaps *gaps_for(const struct sr_scan *scan, const struct sr_version *version)
 {
@@ -391,27 +392,10 @@ static struct sr_gaps *gaps_for(const struct sr_scan *scan, const struct sr_vers
         return NULL;
     }
     if (scan->run_cost >= SR_TOMBSTONE_RUN_COST && scan->revision == INT64_MAX &&
-        !scan->includes_deleted) {
+        !scan->includes_deleted && scan->key.size <= SR_SHORT_NAME_BYTES_MAX) {
         return &store->deleted_gaps;
     }
     return version->mod_revision < store->apply.compact_revision ? &store->compacted_gaps : NULL;
-}
-
-/* Passes the tombstone at the current key, and all that are known to follow it. */
-static int skip_gap(struct sr_scan *scan, struct sr_gaps *gaps)
-{
-    struct sr_bytes high;
-
-    if (scan->gaps == NULL) {
-        scan->gaps = gaps;
-        sr_buf_append(&scan->gap_low, scan->key.data, scan->key.size);
-    }
-    scan->gap_weight += sr_key_weight(scan->key);
-    if (!sr_gaps_find(gaps, scan->key, &high)) {
-        return SR_OK;
-    }
-    set_key(scan, high);
-    return seek_sources(scan, scan->key, false);
 }
 
 /* Ends the current gap, if any, at the current key. */
@@ -427,6 +411,24 @@ static void end_gap(struct sr_scan *scan)
     sr_buf_wipe(&scan->gap_low);
     scan->gaps = NULL;
     scan->gap_weight = 0;
+}
+
+/* Passes the tombstone at the current key, and all that are known to follow it. */
+static int skip_gap(struct sr_scan *scan, struct sr_gaps *gaps)
+{
+    struct sr_bytes high;
+
+    if (scan->gaps != gaps) {
+        end_gap(scan);
+        scan->gaps = gaps;
+        sr_buf_append(&scan->gap_low, scan->key.data, scan->key.size);
+    }
+    scan->gap_weight += sr_key_weight(scan->key);
+    if (!sr_gaps_find(gaps, scan->key, &high)) {
+        return SR_OK;
+    }
+    set_key(scan, high);
+    return seek_sources(scan, scan->key, false);
 }
 
 /* ---- Steps ---- */

@@ -14,9 +14,6 @@
 
 #define UNCONFIRMED_DELETES_MAX 100 /* in a script */
 
-/* This many keys fit in the budget of one write, whatever their length and history. */
-#define BATCH_DELETES 64
-
 /* ---- get ---- */
 
 static int list_records(struct command_context *ctx);
@@ -140,9 +137,9 @@ static enum strongroom_code delete_page(struct command_context *ctx,
     enum strongroom_code code = STRONGROOM_OK;
     struct sr_buf end = {0};
     options.flags &= ~(unsigned)(STRONGROOM_PREFIX | STRONGROOM_FROM_KEY);
-    for (size_t at = 0; code == STRONGROOM_OK && at < page->record_count; at += BATCH_DELETES) {
-        size_t after =
-            at + BATCH_DELETES < page->record_count ? at + BATCH_DELETES : page->record_count;
+    size_t size = page->record_count;
+    for (size_t at = 0; code == STRONGROOM_OK && at < page->record_count;) {
+        size_t after = at + size < page->record_count ? at + size : page->record_count;
         struct strongroom_bytes last = page->records[after - 1].key;
         sr_buf_clear(&end);
         sr_buf_append(&end, last.data, last.size);
@@ -150,7 +147,13 @@ static enum strongroom_code delete_page(struct command_context *ctx,
         options.end = text_of(&end);
         code = strongroom_delete(command_client(ctx), page->records[at].key, &options,
                                  command_result(ctx));
-        *deleted += ctx->result->count;
+        if (code == STRONGROOM_INVALID && size > 1) { /* over the budget of one write */
+            size /= 2;
+            code = STRONGROOM_OK;
+        } else {
+            *deleted += ctx->result->count;
+            at = after;
+        }
     }
     sr_buf_wipe(&end);
     return code;

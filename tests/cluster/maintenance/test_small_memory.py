@@ -100,6 +100,18 @@ def test_a_write_that_members_could_not_apply_is_rejected(node):
     assert peak_mib(node) < 200
 
 
+def test_a_delete_in_batches_passes_any_history(node):
+    keys = [b"k%03d" % i + b"x" * 32000 for i in range(240)]
+    with node.channel() as channel:
+        kv = rpc_pb2_grpc.KVStub(channel)
+        for key in [b"k", *keys, b"kz"]:
+            kv.Put(rpc_pb2.PutRequest(key=key), timeout=LONG_TIMEOUT_S)
+        for key in keys:
+            kv.DeleteRange(rpc_pb2.DeleteRangeRequest(key=key), timeout=LONG_TIMEOUT_S)
+    assert "--in-batches" in node.cluster.strongroom("del", "k", "--prefix", check=False).stderr
+    assert node.cluster.strongroom("del", "k", "--prefix", "--in-batches").stdout.startswith("deleted 2 ")
+
+
 def test_a_small_address_space_limits_only_the_size_of_the_database(one_node):
     """39 bits, as on some arm64 kernels, cannot hold the default map of 1 TiB."""
     node = one_node.nodes[0]

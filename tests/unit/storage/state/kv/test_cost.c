@@ -57,6 +57,9 @@ static void a_delete_beyond_the_budget_changes_nothing(void **state)
     assert_int_equal(count_of(*state, "k", "l"), count);
     applied(*state, del(delete_request("k", key_of("k", 50, 0))));
     applied(*state, del(delete_request("k", "l")));
+    /* Tombstones of long keys are never free. */
+    Etcdserverpb__RequestOp *all = op_range(range_request("k", "l"));
+    apply_fails(*state, txn(then(then(txn_request(), all), all)), SR_API_TOO_EXPENSIVE);
 }
 
 static void copied_and_returned_values_are_charged(void **state)
@@ -157,13 +160,14 @@ static void a_long_history_has_a_fixed_cost(void **state)
 /* Members differ in what they have flushed, removed, and remembered. */
 static void costs_and_results_are_the_same_on_all_members(void **state)
 {
-    enum { KEYS = 300, SIZE = 500 };
+    enum { KEYS = 300, SIZE = 440 };
     struct fixture *fixture = *state;
     unsigned seed = 1;
     for (int round = 0; round < 200; round++) {
         size_t first = (size_t)rand_r(&seed) % KEYS;
         if (round % 25 == 0) {
             put_keys(fixture, "k", KEYS, SIZE, 0);
+            applied(fixture, put_text(key_of("k", first, 1000), ""));
         }
         int64_t revision =
             applied(fixture, put_text(key_of("k", (size_t)rand_r(&seed) % KEYS, SIZE), ""));
