@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Searches for valid calls by which a user with one prefix costs a node with 256 MiB the most.
 
-A plan says which data the user stores, and which calls it then makes. Each plan runs on a new node, which is killed and
+A plan defines which data the user stores, and which calls it then makes. Each plan runs on a new node, which is killed and
 restarted at the end. The search alternates between random plans and mutations of the most expensive ones."""
 
 import contextlib
