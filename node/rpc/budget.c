@@ -217,6 +217,7 @@ bool rpc_call_reserve(struct sr_call *public_call, size_t size)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     size_t half = sr_budget(SR_BUDGET_RESPONSES) / 2;
+    size += call->streams ? call->reply.size : 0; /* its earlier messages, until they are sent */
     size_t others = held(&metrics_of(call)->response_bytes) - call->response_bytes;
     bool fits = size <= call->response_bytes ||
                 (others + size <= half + (size < half ? size : half) && fits_quota(call, size));
@@ -276,7 +277,7 @@ static bool is_response_too_slow(const struct rpc_call *call, uint64_t now_ns)
     uint64_t rate = call->quota != NULL && sr_quota_is_exceeded(call->quota)
                         ? PRESSURE_RATE_MAX
                         : call->connection->loop->responses.rate;
-    bool is_sending = call->state == RPC_CALL_RESPONDED || call->streams;
+    bool is_sending = call->state == RPC_CALL_RESPONDED || (call->streams && call->reply_left > 0);
     return rate > 0 && is_sending && call->response_bytes > 0 &&
            is_slower(call->reply_offset, now_ns - call->transfer_started_ns, PRESSURE_GRACE_NS,
                      rate);

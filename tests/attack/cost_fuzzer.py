@@ -27,18 +27,20 @@ TIMEOUT_S = 60
 ALL = {"key": b"jobs/", "range_end": b"jobs0"}
 MARKER = b"jobs/a/.sr-blob/" + b"0" * 32 + b"/"
 
-CALLS = ["delete", "delete_previous", "revoke", "attach", "attach_untaken", "copy", "put_previous", "compare", "count",
-         "list", "sort", "past", "own_puts", "read_only", "lease_keys"]
+CALLS = ["attach", "attach_untaken", "copy", "put_previous", "compare", "count", "list", "sort", "past", "own_puts",
+         "read_only", "lease_keys"]
+DELETES = ["delete", "delete_previous", "revoke"]
 GENES = {
-    "names": ["plain", "common_prefix", "chunks", "subjects"],
+    "names": ["chunks", "common_prefix", "subjects"],
     "key_bytes": [0, 0, 0, 120, 460, 4000, 32000],
     "value_bytes": [0, 0, 0, 1000, 60000, 1000000],
     "compressible": [False, True],
-    "keys": [400, 4000, 45000, 120000, 600000],
+    "keys": [400, 4000, 45000, 120000, 600000, 600000],
     "leases": [0, 1, 16],
-    "history": ["none", "none", "rewritten", "deleted", "mostly_deleted", "compacted"],
+    "history": ["none", "none", "none", "rewritten", "deleted", "mostly_deleted", "compacted"],
     "watchers": [0, 0, 1, 50],
-    "first": CALLS, "second": CALLS, "last": ["delete", "delete_previous", "revoke"],
+    "calls": [(), *itertools.permutations(CALLS, 4)],
+    "deletes": list(itertools.permutations(DELETES)),
     "operations": [1, 16, 2000, 30000],
     "concurrency": [1, 4, 32],
     "request_ids": [False, True],
@@ -100,12 +102,13 @@ class Attacker:
         self.key_bytes = len(self.key(0)) + 16
         self.count = min(plan["keys"], 300 * MIB // (4 * self.key_bytes + plan["value_bytes"]))
         self.leases = range(1, max(plan["leases"], 1) + 1)
+        self.watchers = []
         self.sent_bytes = self.calls = self.accepted = self.revision = 0
 
     def key(self, i):
         padding, number = b"x" * self.plan["key_bytes"], b"%08x" % i
-        return {"plain": b"jobs/" + number + padding, "common_prefix": b"jobs/" + padding + number,
-                "chunks": MARKER + number + padding, "subjects": b"jobs/s/" + number + b"/" + padding}[self.plan["names"]]
+        return {"chunks": MARKER + number + padding, "common_prefix": MARKER + padding + number,
+                "subjects": b"jobs/s/" + number + b"/" + padding}[self.plan["names"]]
 
     def send(self, method, requests, concurrency):
         requests = iter(requests)
@@ -140,7 +143,7 @@ class Attacker:
         return revision
 
     def watch(self):
-        """Opens watchers with previous values, and reads from them until the channel closes."""
+        """Opens watchers with previous values, and reads from every other one until the channel closes."""
         def drain(responses):
             with contextlib.suppress(grpc.RpcError):
                 for _ in responses:
@@ -148,8 +151,11 @@ class Attacker:
 
         request = pb.WatchRequest(create_request=pb.WatchCreateRequest(**ALL, prev_kv=True))
         call = self.channel.unary_stream("/etcdserverpb.Watch/Watch", pb.WatchRequest.SerializeToString)
-        for _ in range(self.plan["watchers"]):
-            threading.Thread(target=drain, args=(call(request),), daemon=True).start()
+        self.watchers = [call(request) for _ in range(self.plan["watchers"])]
+        for responses in self.watchers:
+            next(responses)  # it is created
+        for responses in self.watchers[::2]:
+            threading.Thread(target=drain, args=(responses,), daemon=True).start()
 
     def transaction(self, kind, past):
         width = self.plan["operations"]
@@ -218,9 +224,9 @@ def run(plan, directory):
                 cluster.etcdctl("compact", str(attacker.revision))
             attacker.watch()
             calls = attacker.calls
-            for kind in (plan["first"], plan["second"], plan["last"]):
+            for kind in plan["calls"] + plan["deletes"]:
                 attacker.attack(kind, past)
-            time.sleep(0.5)  # a part of the cost follows the response: the flush, and the watchers' events
+            time.sleep(3 if plan["watchers"] else 0.5)  # the watchers' events and the flush follow the response
         cluster.check_alive()
         if not exceeded(cost):
             node.kill()
