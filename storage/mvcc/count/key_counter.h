@@ -20,8 +20,8 @@ void sr_key_counter_free(struct sr_key_counter *counter); /* accepts NULL */
 
 /* Continues the count in @view, which must be able to read the revision and must not be the
  * writer's: the work depends on earlier reads, so it differs between nodes. Adds the keys that it
- * finds to @count. SR_OK: finished. SR_AGAIN:
- * @work is exhausted. Any other error means that the store has failed. */
+ * finds to @count. SR_OK: finished. SR_AGAIN: @work is exhausted. Any other error means that the
+ * store has failed. */
 int sr_key_counter_step(struct sr_key_counter *counter, struct sr_view *view, struct sr_work *work,
                         int64_t *count, struct sr_err *err);
 

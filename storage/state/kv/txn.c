@@ -152,7 +152,8 @@ static int execute_range(struct run *run, const Etcdserverpb__RangeRequest *requ
     enum sr_api_error error = SR_API_NONE;
     struct sr_range *range =
         sr_range_new_at(request, revision, &run->reply->buf, run->reply->limit);
-    int status = sr_range_step(range, run->change->view, SIZE_MAX, &error, err);
+    struct sr_work charged = {.left = SIZE_MAX};
+    int status = sr_range_continue(range, run->change->view, &charged, &error, err);
     if (status == SR_INVALID) {
         sr_check(error == SR_API_RESPONSE_TOO_LARGE); /* everything else was checked before */
         sr_reply_discard(run->reply);
