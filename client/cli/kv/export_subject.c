@@ -120,8 +120,8 @@ static int write_history(struct subject_export *export)
 
 /* ---- Accesses ---- */
 
-/* Reduces @item, the JSON form of @key, to what concerns the subject. False: nothing does. The
- * access to a blob's manifest stands for those to its chunks. */
+/* Reduces @item, the JSON form of @key, to what concerns the subject. False: nothing does. A chunk
+ * appears as its blob. */
 static bool narrow_key(const struct subject_export *export, struct sr_bytes encoded,
                        const struct sr_audit_key *key, json_t *item)
 {
@@ -134,14 +134,17 @@ static bool narrow_key(const struct subject_export *export, struct sr_bytes enco
         json_object_del(item, "range_end_base64");
         json_object_set_new(item, "range", json_true());
     }
-    if (key->begin.size < subject.size ||
-        memcmp(key->begin.data, subject.data, subject.size) != 0) {
-        json_object_del(item, "key");
-        json_object_del(item, "key_base64");
-        text_to_json(item, "key", strongroom_text(export->subject));
-        return true;
+    struct strongroom_bytes name = {(const char *)key->begin.data, key->begin.size};
+    if (name.size < subject.size || memcmp(name.data, subject.data, subject.size) != 0) {
+        name = strongroom_text(export->subject);
+    } else if (sr_key_is_blob_chunk(key->begin) || sr_key_is_upload_marker(key->begin)) {
+        const char *infix = memmem(name.data, name.size, SR_BLOB_INFIX, strlen(SR_BLOB_INFIX));
+        name.size = (size_t)(infix - name.data);
     }
-    return !sr_key_is_blob_chunk(key->begin) && !sr_key_is_upload_marker(key->begin);
+    json_object_del(item, "key");
+    json_object_del(item, "key_base64");
+    text_to_json(item, "key", name);
+    return true;
 }
 
 static void write_access(void *arg, const struct sr_audit_entry *entry)

@@ -12,6 +12,7 @@ from harness.audit.cluster import INCOMPLETE, configure, now, search
 from harness.audit.report import Report
 from harness.cluster import ROOT, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import cli_json
+from harness.erasure.cluster import call
 from harness.settings import reload
 
 
@@ -82,6 +83,19 @@ def test_an_earlier_watcher_and_a_replayed_response_are_reads(audited):
     assert operations(audited, "--key", "person/3", "--reads", "--since", since) == ["watch", "repeated"]
     assert operations(audited, "--key", "person/3", "--writes", "--since", since) == ["put"]
     assert Report(audited, "--record", "person/3", "--since", since)["Calls"][0]["operation"] == "watch"
+
+
+def test_a_read_that_starts_at_a_chunk_is_an_access(audited):
+    chunk = b"person/5/scan/.sr-blob/" + b"0" * 32 + b"/00000000"
+    audited.pki.client("intruder")
+    with audited.nodes[0].channel(client="intruder") as channel:
+        call(channel, m.RangeRequest(key=chunk))
+        call(channel, m.RangeRequest(key=chunk, range_end=b"person/50"))
+    assert operations(audited, "--key", "person/5/scan", "--reads") == ["range", "range"]
+    assert operations(audited, "--key", "person/5/sca", "--reads") == []
+    read = {"use": "read", "key": "person/5/scan"}
+    lines = cli_json(audited, "export", "--subject", "person/5/")
+    assert [line["keys"] for line in lines if line.get("certificate") == "intruder"] == [[read], [{**read, "range": True}]]
 
 
 def test_an_export_ends_when_it_was_made(audited, tmp_path):

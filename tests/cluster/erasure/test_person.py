@@ -120,7 +120,7 @@ def test_an_export_has_everything_of_one_person_only(deployment, client, tmp_pat
     assert ("app", [{"use": "read", "key": PLAN}]) in accesses
     assert ("app", [{"use": "read", "key": "person/1/", "range": True}]) in accesses
     assert [(line["purpose"], line["keys"]) for line in lines if line.get("on_behalf_of") == "dr-bo"] == [
-        ("direct-care", [{"use": "read", "key": SCAN}])]
+        ("direct-care", [{"use": "read", "key": SCAN}])] * 2  # the manifest and the chunk
     assert (lines[-1]["type"], lines[-1]["audit"], lines[-1]["accesses"]) == ("summary", "complete", len(accesses))
 
 
