@@ -53,6 +53,14 @@ static bool parse_bound(const char *text, bool is_end, uint64_t *ret_ms)
 /* Rejects filters that can never match. */
 static int check_query(const struct command_context *ctx, const struct audit_query *query)
 {
+    static const char *const filters[] = {"--actor", "--end-user", "--with-purpose",
+                                          "--correlation-id", "--operation"};
+    for (size_t i = 0; i < sizeof(filters) / sizeof(filters[0]); i++) {
+        if (option_at(ctx, filters[i], 1) != NULL) {
+            return command_usage(
+                ctx, "specify each filter only once; --operation takes a comma-separated list");
+        }
+    }
     if (query->until_ms != 0 && query->since_ms > query->until_ms) {
         return command_usage(ctx, "--since is later than --until");
     }
@@ -105,7 +113,10 @@ bool audit_entry_is_denial(const struct sr_audit_entry *entry)
 
 bool audit_query_includes_watchers(const struct audit_query *query)
 {
-    return (query->reads || (query->key != NULL && !query->writes)) && !query->only_denied &&
+    bool names_key_or_caller = query->key != NULL || query->user != NULL ||
+                               query->on_behalf_of != NULL || query->purpose != NULL ||
+                               query->correlation_id != NULL;
+    return (query->reads || (names_key_or_caller && !query->writes)) && !query->only_denied &&
            (query->operation == NULL ||
             audit_operations_match(query->operation, sr_bytes_of("watch")));
 }

@@ -27,7 +27,8 @@ static const struct {
         {"Changes of access, and copies of all records",
          {.operation = "auth.enable,auth.disable,auth.user_grant,auth.user_revoke,"
                        "auth.user_delete,auth.user_password,auth.role_grant,auth.role_revoke,"
-                       "auth.role_delete,cluster.add,cluster.remove,maintenance.snapshot"}},
+                       "auth.role_rule,auth.role_delete,cluster.add,cluster.remove,"
+                       "maintenance.snapshot"}},
 };
 
 static struct audit_query query_of(const struct report *report, enum report_topic topic)

@@ -39,6 +39,8 @@ def test_filters_that_cannot_match_are_rejected(audited):
                  "backup.claim", "auth.authenticate", "cluster.member_add", "range,get"):
         expect(audited, 2, "unknown operation", "--operation", name)
     expect(audited, 2, "add --denied", "--operation", "lock")
+    for option in ("--user", "--on-behalf-of", "--purpose", "--correlation-id", "--operation"):
+        expect(audited, 2, "only once", option, "put", option, "txn")
     expect(audited, 2, "later than", "--since", "1d", "--until", "2d")
     expect(audited, 2, "7d", "--since", "7")
 
@@ -82,6 +84,7 @@ def test_an_earlier_watcher_and_a_replayed_response_are_reads(audited):
         assert b"seen" in next(events) and b"person/3" in swap()
     assert operations(audited, "--key", "person/3", "--reads", "--since", since) == ["watch", "repeated"]
     assert operations(audited, "--key", "person/3", "--writes", "--since", since) == ["put"]
+    assert operations(audited, "--user", "app", "--since", since)[0] == "watch"
     assert Report(audited, "--record", "person/3", "--since", since)["Calls"][0]["operation"] == "watch"
 
 
@@ -96,6 +99,12 @@ def test_a_read_that_starts_at_a_chunk_is_an_access(audited):
     read = {"use": "read", "key": "person/5/scan"}
     lines = cli_json(audited, "export", "--subject", "person/5/")
     assert [line["keys"] for line in lines if line.get("certificate") == "intruder"] == [[read], [{**read, "range": True}]]
+
+
+def test_a_rule_is_a_change_of_access(audited):
+    audited.strongroom("role", "add", "nurse")
+    audited.strongroom("role", "require-attribution", "nurse", "care/", "--prefix")
+    assert Report(audited)["Changes of access, and copies of all records"][-1]["operation"] == "auth.role_rule"
 
 
 def test_an_export_ends_when_it_was_made(audited, tmp_path):
