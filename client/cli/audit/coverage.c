@@ -8,8 +8,12 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/rfc3339.h"
 #include "client/cli/util/output.h"
+
+/* Entries are dated before they are committed, so their times may be this far out of order. */
+#define DISORDER_MS_MAX 60000
 
 /* ---- Details ---- */
 
@@ -185,16 +189,44 @@ struct search {
     struct audit_coverage *coverage;
     sr_audit_each *each;
     void *arg;
+    uint64_t now_ms;
+    uint64_t latest_ms;   /* of the entries so far, except those that are dated in the future */
+    uint64_t excluded_ms; /* the latest of those that only the end of the period excludes */
 };
+
+/* Each node dates entries by its own clock. Finds those that are excluded only by their time,
+ * although their position in the log is within the period. */
+static void add_misdated(struct search *search, const struct sr_audit_entry *entry)
+{
+    const struct audit_query *query = search->coverage->query;
+    struct audit_query any_time = *search->filter;
+    uint64_t time_ms = entry->time_ms;
+    any_time.since_ms = any_time.until_ms = 0;
+    if (time_ms < query->since_ms && time_ms + DISORDER_MS_MAX < search->latest_ms &&
+        audit_query_matches(&any_time, entry)) {
+        add_gap(search->coverage, AUDIT_GAP_MISDATED, time_ms, search->latest_ms);
+    }
+    if (time_ms + DISORDER_MS_MAX < search->excluded_ms) {
+        add_gap(search->coverage, AUDIT_GAP_MISDATED, time_ms, search->excluded_ms);
+    }
+    if (query->until_ms != 0 && time_ms > query->until_ms && time_ms > search->excluded_ms &&
+        audit_query_matches(&any_time, entry)) {
+        search->excluded_ms = time_ms;
+    }
+    if (time_ms > search->latest_ms && time_ms <= search->now_ms + DISORDER_MS_MAX) {
+        search->latest_ms = time_ms;
+    }
+}
 
 static void search_entry(void *arg, const struct sr_audit_entry *entry)
 {
-    const struct search *search = arg;
+    struct search *search = arg;
     struct audit_coverage *coverage = search->coverage;
     if (coverage->first_ms == 0) {
         coverage->first_ms = entry->time_ms;
     }
     (audit_entry_is_denial(entry) ? add_denial : add_change)(coverage, entry);
+    add_misdated(search, entry);
     coverage->last_ms = entry->time_ms;
     if (audit_query_matches(search->filter, entry)) {
         search->each(search->arg, entry);
@@ -210,8 +242,8 @@ int audit_log_search(struct audit_log *log, const struct audit_query *filter,
                      struct audit_coverage *coverage, sr_audit_each *each, void *arg,
                      struct sr_err *err)
 {
-    int status =
-        audit_log_verify(log, search_block, &(struct search){filter, coverage, each, arg}, err);
+    struct search search = {filter, coverage, each, arg, .now_ms = sr_clock_wall_ms()};
+    int status = audit_log_verify(log, search_block, &search, err);
     if (status == SR_OK) {
         add_ends(coverage, log->copies[0]);
     }
@@ -231,6 +263,8 @@ static const char *const texts[AUDIT_GAP_COUNT][2] = {
     [AUDIT_GAP_RESTORED] = {"A restore or promotion may have dropped entries",
                             ". Only the previous cluster and its backups have them."},
     [AUDIT_GAP_EXPORTED] = {"The export does not cover the time", "."},
+    [AUDIT_GAP_MISDATED] = {"A node's clock was wrong: entries are out of order",
+                            ". Extend the period to include that time."},
     [AUDIT_GAP_READS] = {"Reads of this key or prefix were not audited",
                          ": its readers are unknown. See audit.read_prefixes."},
     [AUDIT_GAP_WATCHERS] = {"Watchers that were created",

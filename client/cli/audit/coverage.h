@@ -17,6 +17,7 @@ enum audit_gap {
     AUDIT_GAP_EXPIRED,
     AUDIT_GAP_RESTORED,
     AUDIT_GAP_EXPORTED,
+    AUDIT_GAP_MISDATED,
     /* These concern reads. */
     AUDIT_GAP_READS, /* of the query's key */
     AUDIT_GAP_WATCHERS,

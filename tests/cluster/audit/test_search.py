@@ -13,6 +13,7 @@ from harness.audit.report import Report
 from harness.cluster import ROOT, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import call
+from harness.faults.inject import give_clocks, set_clock
 from harness.settings import reload
 
 
@@ -151,3 +152,21 @@ def test_the_time_before_auditing_started(one_node):
     one_node.strongroom("audit", "apply-policy")
     expect(one_node, INCOMPLETE, "Auditing was disabled until", "--key", "a", "--writes")
     expect(one_node, 0, "", "--key", "a", "--writes", "--since", now())
+
+
+def test_a_wrong_clock_does_not_hide_an_entry(one_node):
+    [node] = one_node.nodes
+    give_clocks(one_node)
+    configure([node])
+    one_node.start()
+    with node.channel() as channel:
+        for key, shift_s in ((b"first", 0), (b"behind", -7200), (b"ahead", 7200), (b"last", 0)):
+            set_clock(node, shift_s)
+            call(channel, m.PutRequest(key=key))
+    period = ("--since", "1h", "--until", now())
+    for key in ("behind", "ahead"):
+        expect(one_node, INCOMPLETE, "clock was wrong", "--writes", "--key", key, *period)
+        assert operations(one_node, "--writes", "--key", key, "--since", "3h") == ["put"]
+    assert operations(one_node, "--writes", "--key", "last", *period) == ["put"]
+    assert operations(one_node, "--writes", "--key", "last", "--since", now()) == []
+    Report(one_node, *period).expect("log", "unknown", "clock was wrong")
