@@ -287,7 +287,7 @@ static const struct api_method methods[] = {
     {"/strongroom.v1.Erasure/RecordWipe", &strongroom__v1__record_wipe_request__descriptor,
      handle_record_wipe, .flags = ADMIN_ONLY},
     {"/strongroom.v1.Erasure/Status", &strongroom__v1__erasure_status_request__descriptor,
-     handle_erasure_status, .flags = ADMIN_ONLY},
+     handle_erasure_status, .flags = ADMIN_ONLY | LINEARIZABLE},
     {"/strongroom.v1.Erasure/Query", &strongroom__v1__erasure_query_request__descriptor,
      handle_erasure_query, .flags = ADMIN_ONLY | ERASES | LINEARIZABLE},
     {0},

@@ -13,7 +13,7 @@ from harness.audit import cluster as audited
 from harness.backup.recover import RecoverySource, move, recover
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.encryption.seal import unseal, wait_sealed
-from harness.erasure.cluster import put, records, send, start_with_subjects, status, wait_complete
+from harness.erasure.cluster import put, records, rejection, send, start_with_subjects, status, wait_complete
 from harness.failover import lose, promote
 from harness.settings import reload
 
@@ -97,3 +97,11 @@ def test_a_new_cluster_restarts_the_grace_period(tmp_path, way):
             wait_for(lambda: status(first).state.previous_clusters, "the new cluster to take over the state")
         [hidden] = status(survivor).state.hidden
         assert hidden.elapsed_ms == 0 or ELAPSE_INTERVAL_MS <= hidden.elapsed_ms <= (time.monotonic() - started) * 1000
+
+
+def test_the_status_needs_a_quorum(tmp_path):
+    """A node that is cut off would omit the requests whose grace period is running elsewhere."""
+    with contextlib.closing(Cluster(tmp_path, 3)) as cluster:
+        start_with_subjects(cluster)
+        lose(cluster.nodes[1:])
+        assert "etcdserver: " in rejection(cluster.nodes[0], messages.ErasureStatusRequest())
