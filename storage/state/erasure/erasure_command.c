@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/check.h"
+#include "proto/cluster.pb-c.h"
 #include "proto/reserved_keys.h"
 #include "proto/subject.h"
 #include "storage/mvcc/store_internal.h"
@@ -519,6 +521,23 @@ static void inherit(struct erasure_builder *builder)
     sr_grace_periods_restart(state);
 }
 
+/* Members that left before the first pattern have no subject keys, but may have legacy values. */
+static void add_earlier_members(struct erasure_builder *builder)
+{
+    const struct sr_system_record *record = builder->store->system_records[SR_SYSTEM_MEMBERSHIP];
+    if (record == NULL || builder->store->apply.revision <= 1) {
+        return;
+    }
+    Strongroom__Membership *membership =
+        strongroom__membership__unpack(NULL, record->size, record->packed);
+    sr_check(membership != NULL);
+    for (size_t i = 0; i < membership->n_removed; i++) {
+        (void)sr_key_copies_add(&builder->state, STRONGROOM__KEY_COPY__KIND__MEMBER,
+                                membership->removed[i]);
+    }
+    strongroom__membership__free_unpacked(membership, NULL);
+}
+
 static enum sr_api_error configure(struct erasure_builder *builder,
                                    const Strongroom__ErasureConfigure *command)
 {
@@ -535,6 +554,7 @@ static enum sr_api_error configure(struct erasure_builder *builder,
         }
     }
     if (state->epoch == 0) {
+        add_earlier_members(builder);
         state->lineage = command->lineage;
         state->key_index = store->apply.applied_index + 1;
     } else if (sr_erasure_is_inherited(store, state)) {

@@ -5,11 +5,12 @@ import shutil
 
 import pytest
 
+from harness import messages
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import wait_for
 from harness.erasure.cluster import deployment  # noqa: F401
-from harness.erasure.cluster import erase, put, record_wipes, start_with_subjects, status, wait_complete
+from harness.erasure.cluster import PATTERN, erase, put, record_wipes, send, start_with_subjects, status, wait_complete
 from harness.erasure.investigator import Investigator
 
 SUBJECT = "person/1/"
@@ -85,3 +86,26 @@ def test_the_cluster_destroys_the_keys_at_a_location_that_returns(deployment):  
     cluster.start()
     wait_complete(node, 1)
     assert not Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
+
+
+def test_an_erasure_waits_for_a_member_that_left_before_the_pattern(deployment):  # noqa: F811
+    cluster = deployment.cluster
+    for node in cluster.nodes:
+        node.backup, node.subjects = None, []
+        node.write_config()
+    cluster.start()
+    removed, node = cluster.followers()
+    put(removed, b"person/1/notes", b"gout")
+    assert removed.stop() == 0
+    node.subjects = [PATTERN]
+    node.write_config()
+    cluster.nodes.remove(removed)
+    cluster.strongroom("member", "remove", removed.name, "--force")
+    node.kill()
+    node.start()
+    cluster.wait_ready()
+    send(node, messages.EraseRequest(subject=SUBJECT.encode(), reason="article 17"))
+    wait_for(lambda: status(node).destroyed == 1, "the members to destroy the key")
+    assert status(node).state.completed == 0
+    assert record_wipes(cluster) == [("member", "")]
+    wait_complete(node, 1)
