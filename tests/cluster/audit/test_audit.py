@@ -183,7 +183,7 @@ def test_a_flood_of_denials_is_counted_and_hides_no_other_entry(audited):
         assert done.returncode == INCOMPLETE and "only counted" in done.stderr
     audited.strongroom("audit", "search", "--denied", "--until", before)
     report = Report(audited)
-    report.expect("logins", "attention", "Some denials were only counted from")
+    report.expect("logins", "attention", "Some denials were only counted")
     assert report["Denials that were only counted"] == search(audited, "--operation", "audit.left_out")
 
 

@@ -53,7 +53,7 @@ def test_the_library_reports_an_erasure_between_pages(node):
 def test_the_history_reports_an_erasure_between_pages(node):
     for value in (b"gout", b"flu"):
         put(node, b"person/2/notes", value)
-    request = messages.HistoryRequest(key=b"person/2/", range_end=b"person/20", limit=1)
+    request = messages.HistoryRequest(key=b"person/", range_end=b"person0", limit=1)
     with node.channel() as channel:
         history = method(channel, "/strongroom.v1.History/List", request)
         request.page_token = history(request, timeout=WAIT_TIMEOUT_S).next_page_token
