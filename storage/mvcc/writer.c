@@ -6,10 +6,8 @@
  */
 #include "base/check.h"
 #include "storage/mvcc/count/count_index.h"
+#include "storage/mvcc/shares/shares.h"
 #include "storage/mvcc/store_internal.h"
-
-/* What a version takes in LMDB, in addition to its value and two copies of its key. */
-#define VERSION_OVERHEAD_BYTES 140
 
 struct sr_view *sr_writer_view(struct sr_store *store)
 {
@@ -36,7 +34,7 @@ void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes 
     sr_check(key.size <= SR_KEY_BYTES_MAX);
     sr_memtable_add(store->active, key, value, version);
     sr_count_index_apply(store->counts, key, version);
-    store->active->version_bytes += 2 * key.size + value.size + VERSION_OVERHEAD_BYTES;
+    store->active->version_bytes += sr_share_version_bytes(key.size, value.size);
     sr_gaps_split(&store->deleted_gaps, key);
     sr_gaps_split(&store->compacted_gaps, key);
 }

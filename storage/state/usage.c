@@ -93,6 +93,7 @@ void sr_usage_end(struct sr_store *store, const Strongroom__Command *command,
             sr_share_charge(share, i, added[i]);
         }
     }
+    usage->payer->obsolete_bytes += (int64_t)store->apply_context->cost.obsolete_bytes;
     store->active->charged_bytes += added[SR_RESOURCE_DATABASE];
     store->active->charged_audit_bytes += added[SR_RESOURCE_AUDIT];
     if (added[SR_RESOURCE_LEASES] > 0) {

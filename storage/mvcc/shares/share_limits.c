@@ -68,7 +68,19 @@ static int64_t sum_of(const struct sr_shares *shares, size_t resource)
     return sum;
 }
 
-/* Returns what was freed, as by a compaction, to all accounts in proportion to their use. */
+void sr_shares_compact(struct sr_shares *shares, double fraction)
+{
+    pthread_mutex_lock(&shares->mutex);
+    for (size_t i = 0; i < shares->count; i++) {
+        struct sr_share *share = shares->list[i];
+        int64_t freed = (int64_t)((double)share->obsolete_bytes * fraction);
+        share->obsolete_bytes -= freed;
+        reduce(&share->quotas[SR_RESOURCE_DATABASE].used, freed);
+    }
+    pthread_mutex_unlock(&shares->mutex);
+}
+
+/* Returns what else was freed to all accounts in proportion to their use. */
 static void reconcile(struct sr_shares *shares, size_t resource, int64_t total)
 {
     int64_t sum = sum_of(shares, resource);

@@ -59,6 +59,7 @@ struct sr_share {
     struct sr_log_rate reports[SR_RESOURCES];
     atomic_bool has_active_neighbor;
     _Atomic int64_t recent_calls; /* decays like a stored resource */
+    int64_t obsolete_bytes;       /* replaced or deleted by it, and not compacted; apply thread */
     /* Since the last refresh. */
     _Atomic int64_t calls;
     _Atomic int64_t time_ns[2];    /* apply time and loop time */
@@ -95,6 +96,12 @@ struct sr_shares {
     _Atomic uint16_t slots[2 * SR_SHARES_MAX]; /* by name: 1 + the position in the list */
 };
 
+/* Estimates what a version takes in LMDB, which stores its key twice. */
+static inline size_t sr_share_version_bytes(size_t key_size, size_t value_size)
+{
+    return 2 * key_size + value_size + 140;
+}
+
 /* ---- shares.c ---- */
 
 struct sr_shares *sr_shares_new(void);
@@ -120,6 +127,9 @@ bool sr_share_admit_expiry(struct sr_share *share, uint32_t keys);
 
 /* Sets the kind of @share, and its limits on space, which must not wait for the next refresh. */
 void sr_share_set_kind(struct sr_share *share, enum sr_identity_kind kind);
+/* Returns space to the identities that replaced or deleted records, when @fraction of the history
+ * is compacted. Apply thread. */
+void sr_shares_compact(struct sr_shares *shares, double fraction);
 /* Recomputes all limits, unless that was just done. Call it about ten times a second. */
 void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t now_ns);
 

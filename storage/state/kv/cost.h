@@ -17,9 +17,10 @@ struct sr_cost {
     struct sr_view *view;
     struct sr_work work; /* exceeded when nothing is left */
     size_t budget;
-    size_t attached;    /* the weight of the keys that the command attaches to leases */
-    bool is_lease_full; /* one of them does not fit */
-    struct sr_buf puts; /* of a transaction so far, which its later operations see */
+    size_t attached;       /* the weight of the keys that the command attaches to leases */
+    bool is_lease_full;    /* one of them does not fit */
+    size_t obsolete_bytes; /* what compacting the command will free; only for the shares */
+    struct sr_buf puts;    /* of a transaction so far, which its later operations see */
 };
 
 /* Starts the budget of a command whose predecessors in the log entry cost @entry_cost. */

@@ -11,6 +11,7 @@
 #include "proto/reserved_keys.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/lease/lease_keys.h"
+#include "storage/mvcc/shares/shares.h"
 #include "storage/state/erasure/subject_command.h"
 #include "storage/state/kv/command_values.h"
 #include "storage/state/kv/response.h"
@@ -54,6 +55,13 @@ int sr_change_end(struct sr_change *change, struct sr_err *err)
              change->base_revision); /* no other change meanwhile */
     change->store->apply.revision = sr_change_revision(change);
     return sr_statehash_end(change->hash, change->store->apply.hash, err);
+}
+
+static void note_obsolete(struct sr_change *change, struct sr_bytes key, size_t value_size)
+{
+    if (change->cost != NULL) {
+        change->cost->obsolete_bytes += sr_share_version_bytes(key.size, value_size);
+    }
 }
 
 /* @lease_before: that of the version which this one replaces. */
@@ -128,6 +136,9 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
                 change->plain_sizes == NULL ? 0 : sr_plain_sizes_next(change->plain_sizes, request);
         }
         add_event(change, key, value, version, old.lease);
+        if (exists) {
+            note_obsolete(change, key, old.value_size);
+        }
         sr_count(&change->store->metrics.puts, 1);
     }
     sr_buf_close(&kept);
@@ -184,10 +195,13 @@ static int batch_collect(struct batch *batch, struct sr_change *change,
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-static void add_tombstone(struct sr_change *change, struct sr_bytes key, int64_t lease)
+static void add_tombstone(struct sr_change *change, struct sr_bytes key,
+                          const struct sr_version *old)
 {
     add_event(change, key, (struct sr_bytes){NULL, 0}, (struct sr_version){.tombstone = true},
-              lease);
+              old->lease);
+    note_obsolete(change, key, old->value_size);
+    note_obsolete(change, key, 0); /* the tombstone */
     sr_count(&change->store->metrics.deletes, 1);
 }
 
@@ -199,21 +213,27 @@ static int delete_one(struct sr_change *change, struct sr_bytes key,
                                           version, reply, err)
                          : SR_OK;
     if (status == SR_OK) {
-        add_tombstone(change, key, version->lease);
+        add_tombstone(change, key, version);
     }
     return status;
 }
 
-void sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys, size_t count,
-                           int64_t lease)
+int sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys, size_t count,
+                          struct sr_err *err)
 {
     for (size_t i = 0; i < count; i++) {
         sr_check(i == 0 || sr_bytes_compare(keys[i - 1], keys[i]) < 0);
-        add_tombstone(change, keys[i], lease);
+        struct sr_version old;
+        int status = sr_view_get_any(change->view, keys[i], INT64_MAX, &old, err);
+        if (status != SR_OK) {
+            return status;
+        }
+        add_tombstone(change, keys[i], &old);
         if (change->touched != NULL) {
             sr_audit_keys_add(change->touched, SR_AUDIT_DELETE, keys[i], (struct sr_bytes){0});
         }
     }
+    return SR_OK;
 }
 
 static int delete_interval(struct sr_change *change, const struct sr_interval *interval,
@@ -252,6 +272,11 @@ int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
 int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,
                struct sr_err *err)
 {
+    int64_t before = store->apply.compact_revision;
+    if (revision > before) {
+        sr_shares_compact(sr_store_shares(store),
+                          (double)(revision - before) / (double)(store->apply.revision - before));
+    }
     store->apply.compact_revision = revision;
     sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
     sr_statehash_compaction(hash, revision);

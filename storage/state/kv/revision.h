@@ -83,7 +83,7 @@ int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revisi
                struct sr_err *err);
 
 /* Deletes @keys, which exist, are in ascending order, and are attached to @lease. */
-void sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys, size_t count,
-                           int64_t lease);
+int sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys, size_t count,
+                          struct sr_err *err);
 
 #endif

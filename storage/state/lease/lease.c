@@ -82,7 +82,7 @@ static int remove_lease(struct sr_change *change, const struct sr_lease *lease,
     }
     if (status == SR_OK && sr_cost_error(change->cost) != SR_API_ENTRY_FULL &&
         (status = hash_lease(change, lease, true, err)) == SR_OK) {
-        sr_change_delete_keys(change, keys, count, lease->id);
+        status = sr_change_delete_keys(change, keys, count, err);
         for (size_t i = 0; status == SR_OK && i < affordable; i++) {
             if (chunks_of(keys[i], &end, &chunks)) {
                 status = sr_change_delete_interval(change, &chunks, err);

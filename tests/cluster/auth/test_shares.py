@@ -118,6 +118,22 @@ def test_compaction_returns_a_share_of_the_database(one_node):
     assert jobs.is_served()
 
 
+def test_compaction_returns_space_to_the_identity_that_freed_it(one_node):
+    def used_ratio():
+        return metric(care.node, 'share_used_ratio{identity="care",resource="database_bytes"}')
+
+    care, jobs = start(one_node, {"storage.quota_bytes": 16 * MIB})
+    assert not any(jobs.put(i, MIB // 2) for i in range(20))
+    assert not any(care.put(key, MIB * 3 // 4) for key in ("replaced", "replaced", "deleted"))
+    assert not care.call("KV/DeleteRange", messages.DeleteRangeRequest(key=b"care/deleted"))
+    assert not care.call("Lease/LeaseGrant", messages.LeaseGrantRequest(ID=1, TTL=600))
+    assert not care.call("KV/Put", messages.PutRequest(key=b"care/leased", value=os.urandom(MIB * 3 // 4), lease=1))
+    assert not care.call("Lease/LeaseRevoke", messages.LeaseRevokeRequest(ID=1))
+    wait_for(lambda: used_ratio() > 0.6, "four values to be charged")
+    one_node.etcdctl("compact", str(one_node.revision()))
+    wait_for(lambda: used_ratio() < 0.25, "three of them to be returned")
+
+
 def test_erasures_fill_neither_the_database_nor_the_list_of_hidden_subjects(one_node):
     care, jobs = start(one_node, {"storage.quota_bytes": 32 * MIB})
     jobs.exhaust("hidden_subjects", lambda i: jobs.erasure("Erase", f"{i}{'x' * 30000}"), 20)
