@@ -165,8 +165,18 @@ void sr_share_set_kind(struct sr_share *share, enum sr_identity_kind kind)
 
 /* ---- Time and calls ---- */
 
+/* No one yields to a user without a role, who could otherwise slow down every application. */
+static bool is_neighbor(const struct sr_share *share)
+{
+    return share->kind != SR_IDENTITY_WITHOUT_ROLE;
+}
+
 static void add_activity(struct activity *all, struct sr_share *share)
 {
+    if (!is_neighbor(share)) {
+        share->activity = 0;
+        return;
+    }
     int64_t calls = share->calls;
     share->recent_calls += calls;
     share->activity =
@@ -210,7 +220,7 @@ static void limit_expiry(struct sr_share *share, bool others_are_busy, int64_t e
 static void limit_rates(struct sr_share *share, const struct activity *all, int64_t elapsed_ns)
 {
     int64_t calls = atomic_exchange(&share->calls, 0);
-    int64_t other_calls = larger(all->calls - calls, 0);
+    int64_t other_calls = larger(all->calls - (is_neighbor(share) ? calls : 0), 0);
     uint64_t others = all->several | (all->any & ~share->activity);
     share->has_active_neighbor = all->active_count > (share->recent_calls >= ACTIVE_CALLS);
     bool is_contended =

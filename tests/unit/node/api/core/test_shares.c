@@ -133,6 +133,16 @@ static void a_neighbor_that_waits_still_counts_as_busy(void **state)
     expect_served(world, waiting);
 }
 
+static void no_one_yields_to_a_user_without_a_role(void **state)
+{
+    struct world *world = *state;
+    keep_neighbor_busy(world, 1);
+    sr_share_set_kind(share_of(world, "care"), SR_IDENTITY_WITHOUT_ROLE);
+    keep_neighbor_busy(world, 20);
+    put_slowly(world, 300);
+    expect_served(world, put_as(world, "jobs", 0));
+}
+
 static void equally_expensive_identities_do_not_limit_each_other(void **state)
 {
     struct world *world = *state;
@@ -245,6 +255,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(expensive_writes_wait_only_while_others_are_busy),
         TEST(a_neighbor_that_waits_still_counts_as_busy),
+        TEST(no_one_yields_to_a_user_without_a_role),
         TEST(equally_expensive_identities_do_not_limit_each_other),
         TEST(a_burst_of_unknown_cost_is_proposed_in_steps_even_if_it_is_canceled),
         TEST(expensive_watchers_pause_and_lose_no_event),
