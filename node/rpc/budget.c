@@ -38,6 +38,55 @@ static size_t held(const struct sr_gauge *gauge)
     return (size_t)sr_gauge_read(gauge);
 }
 
+/* ---- Accounts of identities ---- */
+
+static struct sr_rpc_account *account_of(const struct rpc_loop *loop, const struct sr_call *call)
+{
+    const struct sr_rpc_handler *handler = &loop->handler;
+    return handler->account_of != NULL ? handler->account_of(handler->arg, call) : NULL;
+}
+
+void rpc_budget_close_connection(struct rpc_connection *connection)
+{
+    if (connection->account != NULL) {
+        connection->account->connections->used--;
+    }
+}
+
+static void move_connection(struct rpc_connection *connection, struct sr_rpc_account *account)
+{
+    rpc_budget_close_connection(connection);
+    connection->account = account;
+    connection->exceeds_share = account->connections->used++ > account->connections->limit;
+    if (connection->exceeds_share) {
+        sr_count(&connection->loop->rpc->metrics.rejected, 1);
+        (void)account->report(account, account->connections);
+    }
+}
+
+void rpc_budget_open_connection(struct rpc_connection *connection)
+{
+    const struct sr_call call = {.actor = connection->actor, .token = ""};
+    struct sr_rpc_account *account =
+        connection->is_anonymous ? NULL : account_of(connection->loop, &call);
+    if (account != NULL) {
+        move_connection(connection, account);
+    }
+}
+
+/* Applications with passwords may share a certificate, so a connection moves to its first user. */
+static void assign_account(struct rpc_call *call)
+{
+    struct rpc_connection *connection = call->connection;
+    struct sr_rpc_account *user =
+        call->call.token[0] != 0 ? account_of(connection->loop, &call->call) : NULL;
+    call->account = user != NULL ? user : connection->account;
+    if (user != NULL && user != connection->account && !connection->has_user_account) {
+        connection->has_user_account = true;
+        move_connection(connection, user);
+    }
+}
+
 /* ---- Flow control for large messages ---- */
 
 static bool is_large(const struct rpc_call *call)
@@ -100,8 +149,7 @@ void rpc_budget_admit(struct rpc_connection *connection)
 
 void rpc_budget_arrived(struct rpc_call *call, size_t size)
 {
-    call->arriving_bytes += size;
-    sr_gauge_add(&metrics_of(call)->arriving_bytes, (int64_t)size);
+    rpc_budget_set_buffered(call, call->arriving_bytes + size);
 }
 
 /* Flow control cannot limit a stream's initial window or the one large message per connection, so
@@ -113,8 +161,14 @@ bool rpc_budget_overflows(const struct rpc_call *call, size_t size)
         call->state == RPC_CALL_BODY || (call->is_stream && call->state == RPC_CALL_DISPATCHED);
     size_t half = sr_budget(SR_BUDGET_BODIES) / 2;
     size_t limit = rpc_is_unauthenticated(call->connection) ? half : 3 * half;
-    return is_arriving && call->arriving_bytes + size > TINY_BYTES &&
-           held(&metrics_of(call)->arriving_bytes) + size > limit;
+    if (!is_arriving || call->arriving_bytes + size <= TINY_BYTES) {
+        return false;
+    }
+    if (call->account != NULL && sr_quota_is_exceeded(call->account->arriving_bytes)) {
+        (void)call->account->report(call->account, call->account->arriving_bytes);
+        return true;
+    }
+    return held(&metrics_of(call)->arriving_bytes) + size > limit;
 }
 
 bool rpc_budget_can_dispatch(const struct rpc_call *call)
@@ -143,15 +197,18 @@ void rpc_budget_inflated(struct rpc_call *call, size_t size)
 void rpc_budget_dispatch(struct rpc_call *call)
 {
     sr_check(call->served_bytes == 0 && call->read_bytes == 0);
-    sr_gauge_add(&metrics_of(call)->arriving_bytes, -(int64_t)call->arriving_bytes);
-    call->arriving_bytes = 0;
+    rpc_budget_set_buffered(call, 0);
     call->served_bytes = call->body.size;
     sr_gauge_add(&metrics_of(call)->served_bytes, (int64_t)call->served_bytes);
 }
 
 void rpc_budget_set_buffered(struct rpc_call *call, size_t size)
 {
-    sr_gauge_add(&metrics_of(call)->arriving_bytes, (int64_t)size - (int64_t)call->arriving_bytes);
+    int64_t added = (int64_t)size - (int64_t)call->arriving_bytes;
+    sr_gauge_add(&metrics_of(call)->arriving_bytes, added);
+    if (call->account != NULL && added != 0) {
+        call->account->arriving_bytes->used += added;
+    }
     call->arriving_bytes = size;
 }
 
@@ -175,12 +232,11 @@ void rpc_budget_release(struct rpc_call *call)
     struct rpc_connection *connection = call->connection;
     sr_check(connection->large_bytes >= call->large_bytes);
     sr_check(connection->unadmitted_count >= call->unadmitted);
-    sr_gauge_add(&metrics_of(call)->arriving_bytes, -(int64_t)call->arriving_bytes);
+    rpc_budget_set_buffered(call, 0);
     sr_gauge_add(&metrics_of(call)->served_bytes, -(int64_t)call->served_bytes);
     sr_gauge_add(&metrics_of(call)->read_bytes, -(int64_t)call->read_bytes);
     connection->large_bytes -= call->large_bytes;
     connection->unadmitted_count -= call->unadmitted;
-    call->arriving_bytes = 0;
     call->served_bytes = 0;
     call->read_bytes = 0;
     call->large_bytes = 0;
@@ -356,14 +412,42 @@ static bool fits_budget(const struct rpc_call *call, size_t size, bool is_stream
            (total + size <= limit && connection->call_bytes + size <= limit / 4 * 3);
 }
 
+/* Returns why the identity of @call may not open it, or NULL. Unary calls may exceed the share a
+ * little, and a connection can always have one call. */
+static const char *check_share(const struct rpc_call *call, bool is_stream)
+{
+    const struct rpc_connection *connection = call->connection;
+    if (connection->exceeds_share) {
+        return connection->account->report(connection->account, connection->account->connections);
+    }
+    if (call->account == NULL || connection->call_count == 1) {
+        return NULL;
+    }
+    const struct sr_quota *quota = call->account->call_bytes;
+    int64_t used = quota->used;
+    return used - (is_stream ? 0 : used / 8) > quota->limit
+               ? call->account->report(call->account, quota)
+               : NULL;
+}
+
+static void add_call_bytes(struct rpc_call *call, int64_t size)
+{
+    sr_gauge_add(&metrics_of(call)->call_bytes, size);
+    if (call->account != NULL) {
+        call->account->call_bytes->used += size;
+    }
+}
+
 bool rpc_budget_open_call(struct rpc_call *call, bool is_stream)
 {
     struct rpc_connection *connection = call->connection;
     size_t size = CALL_BYTES + call->header_bytes;
-    if (fits_budget(call, size, is_stream)) {
+    assign_account(call);
+    const char *share_error = check_share(call, is_stream);
+    if (share_error == NULL && fits_budget(call, size, is_stream)) {
         call->call_bytes = size;
         connection->call_bytes += size;
-        sr_gauge_add(&connection->loop->rpc->metrics.call_bytes, (int64_t)size);
+        add_call_bytes(call, (int64_t)size);
         return true;
     }
     rpc_loop_log_client(connection->loop, "call rejected",
@@ -372,7 +456,9 @@ bool rpc_budget_open_call(struct rpc_call *call, bool is_stream)
     if (grpc_is_content_type((struct sr_bytes){call->content_type.data, call->content_type.size})) {
         rpc_respond_status(
             call, "200", SR_GRPC_RESOURCE_EXHAUSTED,
-            "strongroom: too many open calls: close some, or share one stream among watches",
+            share_error != NULL
+                ? share_error
+                : "strongroom: too many open calls: close some, or share one stream among watches",
             false);
     } else {
         /* A JSON error has a body, which the client could hold in memory through flow control. */
@@ -384,5 +470,5 @@ bool rpc_budget_open_call(struct rpc_call *call, bool is_stream)
 void rpc_budget_close_call(struct rpc_call *call)
 {
     call->connection->call_bytes -= call->call_bytes;
-    sr_gauge_add(&call->connection->loop->rpc->metrics.call_bytes, -(int64_t)call->call_bytes);
+    add_call_bytes(call, -(int64_t)call->call_bytes);
 }

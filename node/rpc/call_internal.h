@@ -81,16 +81,17 @@ struct rpc_call {
     uint64_t partial_ns;      /* when the incomplete last message started; 0 if none */
 
     /* See budget.c. */
-    uint64_t transfer_started_ns; /* start of the rate measurement */
-    uint64_t received_before;     /* received_bytes of the connection at transfer_started_ns */
-    bool unadmitted;              /* waiting for the rest of its window */
-    size_t call_bytes;            /* the call itself */
-    size_t large_bytes;           /* a message larger than the initial window, until the response */
-    size_t arriving_bytes;        /* the message before dispatch */
-    size_t served_bytes;          /* the message after dispatch */
-    size_t read_bytes;            /* instead of served_bytes after rpc_call_read */
-    size_t response_bytes;        /* the response being built or sent */
-    struct sr_quota *quota;       /* that counts those bytes too; may be NULL */
+    struct sr_rpc_account *account; /* may be NULL */
+    uint64_t transfer_started_ns;   /* start of the rate measurement */
+    uint64_t received_before;       /* received_bytes of the connection at transfer_started_ns */
+    bool unadmitted;                /* waiting for the rest of its window */
+    size_t call_bytes;              /* the call itself */
+    size_t large_bytes;     /* a message larger than the initial window, until the response */
+    size_t arriving_bytes;  /* the message before dispatch */
+    size_t served_bytes;    /* the message after dispatch */
+    size_t read_bytes;      /* instead of served_bytes after rpc_call_read */
+    size_t response_bytes;  /* the response being built or sent */
+    struct sr_quota *quota; /* that counts those bytes too; may be NULL */
 
     /* The response. */
     struct sr_buf reply;

@@ -119,6 +119,7 @@ static void release_slot(struct rpc_connection *connection)
 {
     struct sr_rpc *rpc = connection->loop->rpc;
     sr_handshakes_remove(&connection->loop->handshakes, &connection->handshake);
+    rpc_budget_close_connection(connection);
     if (connection->admitted) {
         sr_gauge_add(&rpc->admitted, -1);
         sr_gauge_add(&rpc->admitted_by_host[connection->handshake.host], -1);
@@ -207,7 +208,10 @@ static void on_open(void *arg, struct sr_stream *stream)
         return;
     }
     rpc_set_client_identity(connection, stream);
-    if (sr_stream_has_alpn(stream, "h2")) {
+    rpc_budget_open_connection(connection);
+    if (connection->exceeds_share) {
+        rpc_connection_reject(connection, "too many connections of one identity");
+    } else if (sr_stream_has_alpn(stream, "h2")) {
         start_session(connection, true);
     }
 }
@@ -382,7 +386,7 @@ void rpc_connection_flush(struct rpc_connection *connection)
         }
     }
     apply_backpressure(connection);
-    if (is_finished(connection)) {
+    if (is_finished(connection) || connection->exceeds_share) {
         rpc_connection_close(connection, false);
     }
 }

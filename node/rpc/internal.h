@@ -94,6 +94,9 @@ bool rpc_call_reserve(struct sr_call *public_call, size_t size);
 bool rpc_budget_open_call(struct rpc_call *call, bool is_stream);
 /* Releases what rpc_budget_open_call accounted for. */
 void rpc_budget_close_call(struct rpc_call *call);
+/* Charges @connection to the account of its certificate, or sets exceeds_share. */
+void rpc_budget_open_connection(struct rpc_connection *connection);
+void rpc_budget_close_connection(struct rpc_connection *connection);
 
 /* ---- response.c ---- */
 
@@ -167,6 +170,10 @@ struct rpc_connection {
     uint64_t sent_seen;   /* the last value of sr_stream_sent */
 
     size_t unread_bytes; /* received while the client read nothing */
+
+    struct sr_rpc_account *account; /* of its certificate, or its first other user; may be NULL */
+    bool has_user_account;
+    bool exceeds_share; /* it is closed by the next flush */
 
     struct rpc_call *first_call;
     struct rpc_call *last_call;

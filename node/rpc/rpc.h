@@ -29,10 +29,23 @@ struct sr_rpc_page {
     struct sr_buf body;
 };
 
+/* What the connections of one identity may hold, on all loops together. */
+struct sr_rpc_account {
+    struct sr_quota *connections;
+    struct sr_quota *call_bytes; /* these two as in struct sr_rpc_metrics */
+    struct sr_quota *arriving_bytes;
+    /* Reports a rejection because of one of these quotas. Returns the text for the client, which is
+     * valid until the next callback. */
+    const char *(*report)(struct sr_rpc_account *account, const struct sr_quota *quota);
+};
+
 /* The callbacks of the service, for one loop. */
 struct sr_rpc_handler {
     /* Handles a complete request. The response may be sent later (call.h). */
     void (*on_call)(void *arg, struct sr_call *call);
+    /* Returns the account for the certificate and token of @call, or NULL. It must be valid for as
+     * long as the loop has connections. May be NULL. */
+    struct sr_rpc_account *(*account_of)(void *arg, const struct sr_call *call);
     /* Whether @path takes a stream of messages. If so, on_call gets the first, and on_message the
      * rest. May be NULL. */
     bool (*is_stream)(void *arg, const char *path);

@@ -8,6 +8,7 @@
 
 #include "node/api/auth/auth.h"
 #include "node/config/config.h"
+#include "proto/budgets.h"
 #include "storage/mvcc/shares/shares.h"
 
 static int compare_role(const void *name, const void *role)
@@ -59,7 +60,14 @@ static void refresh_shares(struct sr_api *api, uint64_t now_ns)
     struct sr_store *store = api->env->store;
     api_access_refresh(api);
     classify(api, sr_store_shares(store));
-    sr_shares_refresh(sr_store_shares(store), sr_store_space(store), now_ns);
+    struct sr_space space = sr_store_space(store);
+    const struct sr_config *config = api->env->config;
+    /* The points at which node/rpc rejects the connections, streams, and requests of everyone. */
+    space.capacities[SR_RESOURCE_CONNECTIONS] = (int64_t)sr_budget_cap(
+        SR_BUDGET_CONNECTIONS, config != NULL ? config->client.max_connections : SIZE_MAX);
+    space.capacities[SR_RESOURCE_OPEN_CALLS] = (int64_t)sr_budget(SR_BUDGET_CALLS) / 8 * 7;
+    space.capacities[SR_RESOURCE_REQUESTS] = (int64_t)sr_budget(SR_BUDGET_BODIES) / 2 * 3;
+    sr_shares_refresh(sr_store_shares(store), space, now_ns);
 }
 
 struct sr_share *api_share_of(struct sr_api *api, const struct sr_call *call)

@@ -188,6 +188,14 @@ static void on_call(void *arg, struct sr_call *call)
     api_dispatch(arg, call, 0);
 }
 
+static struct sr_rpc_account *account_of(void *arg, const struct sr_call *call)
+{
+    struct sr_api *api = arg;
+    refresh_env(api);
+    struct sr_share *share = api->hooks->share_of(api, call);
+    return share->name[0] != 0 ? &api_identity_get(api, share)->account : NULL;
+}
+
 static bool is_stream(void *arg, const char *path)
 {
     const struct api_method *method = api_method_of(arg, path);
@@ -216,6 +224,7 @@ static bool on_page(void *arg, struct sr_rpc_page *page)
 struct sr_rpc_handler api_rpc_handler(struct sr_api *api)
 {
     return (struct sr_rpc_handler){.on_call = on_call,
+                                   .account_of = account_of,
                                    .is_stream = is_stream,
                                    .on_idle_stream = api_stream_leader_error,
                                    .on_message = api_dispatch_message,

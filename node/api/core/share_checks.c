@@ -17,6 +17,14 @@ static uint64_t hash_of(const struct sr_share *share)
     return __builtin_bswap64((uint64_t)(uintptr_t)share * UINT64_C(0x9e3779b97f4a7c15));
 }
 
+static const char *report_quota(struct sr_rpc_account *account, const struct sr_quota *quota)
+{
+    struct api_identity *identity = sr_container(account, struct api_identity, account);
+    enum sr_resource resource = (enum sr_resource)(quota - identity->share->quotas);
+    sr_share_report(identity->share, resource);
+    return api_share_message(identity, SR_API_SHARE_EXCEEDED, resource);
+}
+
 struct api_identity *api_identity_get(struct sr_api *api, struct sr_share *share)
 {
     struct sr_hashmap_item *item = sr_hashmap_first(&api->identities, hash_of(share));
@@ -26,6 +34,11 @@ struct api_identity *api_identity_get(struct sr_api *api, struct sr_share *share
     struct api_identity *identity = sr_alloc(sizeof(*identity));
     *identity = (struct api_identity){
         .by_share.hash = hash_of(share), .share = share, .api = api, .next = api->last_identity};
+    identity->account =
+        (struct sr_rpc_account){.connections = &share->quotas[SR_RESOURCE_CONNECTIONS],
+                                .call_bytes = &share->quotas[SR_RESOURCE_OPEN_CALLS],
+                                .arriving_bytes = &share->quotas[SR_RESOURCE_REQUESTS],
+                                .report = report_quota};
     api->last_identity = identity;
     sr_list_init(&identity->delayed);
     sr_list_init(&identity->delayed_link);

@@ -15,6 +15,7 @@ struct api_identity {
     struct api_identity *next; /* from sr_api.last_identity */
     struct sr_share *share;
     struct sr_api *api;
+    struct sr_rpc_account account;
     struct sr_list delayed;      /* api_pending.link of calls that wait, oldest first */
     struct sr_list delayed_link; /* in sr_api.delayed, at least while there are any */
     struct sr_list turn;         /* in share->turns, while has_turn */

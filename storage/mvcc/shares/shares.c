@@ -15,19 +15,14 @@
 const char *sr_resource_name(enum sr_resource resource)
 {
     static const char *const names[SR_RESOURCES] = {
-        [SR_RESOURCE_DATABASE] = "database_bytes",
-        [SR_RESOURCE_AUDIT] = "audit_bytes",
-        [SR_RESOURCE_SUBJECTS] = "subjects",
-        [SR_RESOURCE_REQUEST_IDS] = "request_ids",
-        [SR_RESOURCE_LEASES] = "leases",
-        [SR_RESOURCE_HIDDEN] = "hidden_subjects",
-        [SR_RESOURCE_WATCHERS] = "watchers",
-        [SR_RESOURCE_WATCHED_KEYS] = "watched_key_bytes",
-        [SR_RESOURCE_RESPONSES] = "response_bytes",
-        [SR_RESOURCE_APPLY_TIME] = "apply_time",
-        [SR_RESOURCE_LOOP_TIME] = "client_loop_time",
-        [SR_RESOURCE_CALLS] = "concurrent_calls",
-        [SR_RESOURCE_WRITES] = "concurrent_writes",
+        [SR_RESOURCE_DATABASE] = "database_bytes", [SR_RESOURCE_AUDIT] = "audit_bytes",
+        [SR_RESOURCE_SUBJECTS] = "subjects",       [SR_RESOURCE_REQUEST_IDS] = "request_ids",
+        [SR_RESOURCE_LEASES] = "leases",           [SR_RESOURCE_HIDDEN] = "hidden_subjects",
+        [SR_RESOURCE_WATCHERS] = "watchers",       [SR_RESOURCE_WATCHED_KEYS] = "watched_key_bytes",
+        [SR_RESOURCE_CONNECTIONS] = "connections", [SR_RESOURCE_OPEN_CALLS] = "open_calls",
+        [SR_RESOURCE_REQUESTS] = "request_bytes",  [SR_RESOURCE_RESPONSES] = "response_bytes",
+        [SR_RESOURCE_APPLY_TIME] = "apply_time",   [SR_RESOURCE_LOOP_TIME] = "client_loop_time",
+        [SR_RESOURCE_CALLS] = "concurrent_calls",  [SR_RESOURCE_WRITES] = "concurrent_writes",
     };
     return names[resource];
 }

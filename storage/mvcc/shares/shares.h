@@ -31,7 +31,10 @@ enum sr_resource {
     /* Memory of this node, counted exactly. */
     SR_RESOURCE_WATCHERS,
     SR_RESOURCE_WATCHED_KEYS, /* bytes */
-    SR_RESOURCE_RESPONSES,    /* bytes */
+    SR_RESOURCE_CONNECTIONS,
+    SR_RESOURCE_OPEN_CALLS, /* bytes */
+    SR_RESOURCE_REQUESTS,   /* bytes that are still arriving */
+    SR_RESOURCE_RESPONSES,  /* bytes */
     /* Nanoseconds that have not been earned back yet. */
     SR_RESOURCE_APPLY_TIME,
     SR_RESOURCE_LOOP_TIME,

@@ -82,7 +82,7 @@ int sr_change_delete_index_entry(struct sr_change *change, struct sr_bytes key, 
 int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,
                struct sr_err *err);
 
-/* Deletes @keys, which exist, are in ascending order, and are attached to @lease. */
+/* Deletes @keys, which exist and are in ascending order. */
 int sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys, size_t count,
                           struct sr_err *err);
 

@@ -4,13 +4,17 @@
 tests/unit/node/api/core/test_shares.c covers the limits on time, with a clock of its own.
 """
 
+import contextlib
 import itertools
 import os
+import socket
 import time
 
 import grpc
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness import messages
+from harness import http2, messages
 from harness.admin import metric
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.settings import configure, reload
@@ -189,6 +193,43 @@ def test_unread_responses_leave_memory_for_the_others(one_node):
     for stream in streams:
         stream.cancel()
     wait_for(lambda: not jobs.put(), "the memory to be freed")
+
+
+def send_frames(stack, node, client, frames):
+    """Opens a connection until @stack closes, and waits until the node has read @frames or has closed it."""
+    with contextlib.suppress(OSError):
+        stream = stack.enter_context(node.cluster.tls_context(client).wrap_socket(
+            socket.create_connection((node.address, node.client_port), WAIT_TIMEOUT_S), server_hostname=node.address))
+        stream.sendall(http2.PREFACE + http2.settings() + frames + http2.frame(http2.PING, payload=bytes(8)))
+        next(kind for kind, *_ in http2.receive(stream) if kind == http2.PING)
+
+
+@pytest.mark.parametrize("with_token", [False, True])
+def test_leaked_connections_streams_and_requests_have_shares(one_node, with_token):
+    care, jobs = start(one_node, {"client.share_percent": 2})
+    node, client, token = jobs.node, "jobs", b""
+    if with_token:  # with the certificate of its neighbor
+        one_node.etcdctl("user", "delete", "jobs")
+        one_node.etcdctl("user", "add", "jobs:a long password")
+        one_node.etcdctl("user", "grant-role", "jobs", "jobs")
+        login = rpc_pb2_grpc.AuthStub(care.channel).Authenticate(rpc_pb2.AuthenticateRequest(name="jobs", password="a long password"))
+        client, token = "care", http2.field(b"token", login.token.encode())
+
+    def unfinished(method, count, body=b""):
+        return b"".join(http2.frame(http2.HEADERS, http2.END_HEADERS, 2 * i + 1, http2.request(b"/etcdserverpb." + method) + token) +
+                        http2.frame(http2.DATA, 0, 2 * i + 1, body) for i in range(count))
+
+    for resource, connections, frames, gauge, most in (
+            ("connections", 40, unfinished(b"Watch/Watch", 1), "client_connections", 20),
+            ("open_calls", 4, unfinished(b"Watch/Watch", 100), "client_open_calls", 250),
+            ("request_bytes", 4, unfinished(b"KV/Put", 30, (16001).to_bytes(5, "big") + bytes(16000)), "client_arriving_bytes", MIB)):
+        with contextlib.ExitStack() as stack:
+            for _ in range(connections):
+                send_frames(stack, node, client, frames)
+            wait_for(lambda resource=resource: jobs.is_named(resource), resource)
+            wait_for(lambda gauge=gauge, most=most: metric(node, gauge) < most, gauge)
+            assert care.is_served() and not care.put(size=30000)
+        wait_for(lambda resource=resource: not metric(node, f'share_used_ratio{{identity="jobs",resource="{resource}"}}'), "the release")
 
 
 def test_a_burst_on_several_loops_completes(one_node):
