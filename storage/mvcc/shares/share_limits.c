@@ -68,16 +68,22 @@ static int64_t sum_of(const struct sr_shares *shares, size_t resource)
     return sum;
 }
 
-void sr_shares_compact(struct sr_shares *shares, double fraction)
+/* Returns space to those who replaced or deleted records, in the proportion of the history that was
+ * removed. */
+static void return_compacted(struct sr_shares *shares, const struct sr_space *space)
 {
-    pthread_mutex_lock(&shares->mutex);
+    int64_t removed = space->compacted_to - shares->space.compacted_to;
+    if (removed <= 0) {
+        return;
+    }
+    double fraction =
+        (double)removed / (double)larger(space->revision - shares->space.compacted_to, removed);
     for (size_t i = 0; i < shares->count; i++) {
         struct sr_share *share = shares->list[i];
         int64_t freed = (int64_t)((double)share->obsolete_bytes * fraction);
         share->obsolete_bytes -= freed;
         reduce(&share->quotas[SR_RESOURCE_DATABASE].used, freed);
     }
-    pthread_mutex_unlock(&shares->mutex);
 }
 
 /* Returns what else was freed to all accounts in proportion to their use. */
@@ -103,6 +109,7 @@ static void decay(struct sr_share *share)
 
 static void update_use(struct sr_shares *shares, struct sr_space *space, uint64_t now_ns)
 {
+    return_compacted(shares, space);
     bool reconciles = now_ns - shares->reconciled_ns >= RECONCILE_NS;
     for (size_t i = 0; i < SR_STORED_RESOURCES; i++) {
         shares->peaks[i] = larger(shares->peaks[i], space->totals[i]);
@@ -251,6 +258,7 @@ void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t
     if (shares->refreshed_ns == 0) {
         shares->reconciled_ns = now_ns;
         shares->decayed_ns = now_ns;
+        shares->space = space;
     }
     int64_t elapsed_ns = (int64_t)(now_ns - shares->refreshed_ns);
     if (elapsed_ns >= REFRESH_NS) {

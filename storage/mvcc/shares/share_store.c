@@ -67,6 +67,8 @@ struct sr_space sr_store_space(struct sr_store *store)
     sr_system_record_unref(erasure);
     pthread_mutex_lock(&store->mutex);
     space.totals[SR_RESOURCE_SUBJECTS] = store->published.subjects.rows;
+    space.revision = store->published.revision;
+    space.compacted_to = store->compacted_to;
     add_unflushed(&space, store->active);
     add_unflushed(&space, store->frozen);
     pthread_mutex_unlock(&store->mutex);

@@ -61,8 +61,8 @@ struct sr_share {
     struct sr_counter limited[SR_RESOURCES]; /* see sr_share_report */
     struct sr_log_rate reports[SR_RESOURCES];
     atomic_bool has_active_neighbor;
-    _Atomic int64_t recent_calls; /* decays like a stored resource */
-    int64_t obsolete_bytes;       /* replaced or deleted by it, and not compacted; apply thread */
+    _Atomic int64_t recent_calls;   /* decays like a stored resource */
+    _Atomic int64_t obsolete_bytes; /* replaced or deleted by it, and not removed yet */
     /* Since the last refresh. */
     _Atomic int64_t calls;
     _Atomic int64_t time_ns[2];    /* apply time and loop time */
@@ -82,6 +82,8 @@ struct sr_share {
 struct sr_space {
     int64_t totals[SR_SPACE_RESOURCES]; /* only those of stored resources need to be set */
     int64_t capacities[SR_SPACE_RESOURCES];
+    int64_t revision;
+    int64_t compacted_to; /* as far as versions have been removed, which a backup can delay */
 };
 
 struct sr_shares {
@@ -130,9 +132,6 @@ bool sr_share_admit_expiry(struct sr_share *share, uint32_t keys);
 
 /* Sets the kind of @share, and its limits on space, which must not wait for the next refresh. */
 void sr_share_set_kind(struct sr_share *share, enum sr_identity_kind kind);
-/* Returns space to the identities that replaced or deleted records, when @fraction of the history
- * is compacted. Apply thread. */
-void sr_shares_compact(struct sr_shares *shares, double fraction);
 /* Recomputes all limits, unless that was just done. Call it about ten times a second. */
 void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t now_ns);
 

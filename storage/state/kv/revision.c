@@ -272,11 +272,6 @@ int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
 int sr_compact(struct sr_store *store, struct sr_statehash *hash, int64_t revision,
                struct sr_err *err)
 {
-    int64_t before = store->apply.compact_revision;
-    if (revision > before) {
-        sr_shares_compact(sr_store_shares(store),
-                          (double)(revision - before) / (double)(store->apply.revision - before));
-    }
     store->apply.compact_revision = revision;
     sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
     sr_statehash_compaction(hash, revision);
