@@ -21,11 +21,14 @@
 #define ACTIVE_CALLS 1000
 /* Time is limited if others had calls in this many of the last 64 refreshes. */
 #define CONTENDED_REFRESHES 3
-/* The part of the elapsed time that is earned. Each call of the others between two refreshes lowers
- * it by CALL_PERCENT. */
+/* The part of the elapsed time that is earned, by the calls of the others between two refreshes. It
+ * falls quickly until they are busy, and then slowly, so that a trickle of cheap calls cannot stop
+ * bulk work. */
 #define EARNED_PERCENT_MAX   75
+#define EARNED_PERCENT_BUSY  33
 #define EARNED_PERCENT_MIN   8
-#define CALL_PERCENT         5
+#define BUSY_CALLS           8
+#define CALLS_PER_PERCENT    25
 #define WITHOUT_ROLE_DIVISOR 64
 /* An identity with this many delayed calls gets half as many through as the others, if they make at
  * least FLOODED_CALLS between refreshes. */
@@ -224,6 +227,14 @@ static void limit_expiry(struct sr_share *share, bool others_are_busy, int64_t e
     share->expiries_waited_ns = 0;
 }
 
+static int64_t earned_percent(int64_t other_calls)
+{
+    return other_calls < BUSY_CALLS
+               ? EARNED_PERCENT_MAX -
+                     (EARNED_PERCENT_MAX - EARNED_PERCENT_BUSY) * other_calls / BUSY_CALLS
+               : larger(EARNED_PERCENT_BUSY - other_calls / CALLS_PER_PERCENT, EARNED_PERCENT_MIN);
+}
+
 static void limit_rates(struct sr_share *share, const struct activity *all, int64_t elapsed_ns)
 {
     int64_t calls = atomic_exchange(&share->calls, 0);
@@ -236,8 +247,8 @@ static void limit_rates(struct sr_share *share, const struct activity *all, int6
     if (other_calls > 0 || (others & 1) == 0) {
         share->demand = larger(other_calls, share->demand * 3 / 4);
     }
-    int64_t percent = larger(EARNED_PERCENT_MAX - share->demand * CALL_PERCENT, EARNED_PERCENT_MIN);
-    int64_t earned_ns = elapsed_ns / 100 * percent;
+    bool others_are_busy = share->demand >= BUSY_CALLS;
+    int64_t earned_ns = elapsed_ns / 100 * earned_percent(share->demand);
     for (size_t i = 0; i < 2; i++) {
         struct sr_quota *quota = &share->quotas[SR_RESOURCE_APPLY_TIME + i];
         int64_t others_ns = larger(all->time_ns[i] - atomic_exchange(&share->time_ns[i], 0), 0);
@@ -248,8 +259,8 @@ static void limit_rates(struct sr_share *share, const struct activity *all, int6
                        : sr_share_is_limited(share) ? SR_SHARE_DEBT_NS_MAX
                                                     : INT64_MAX;
     }
-    limit_calls(share, calls, is_contended && percent == EARNED_PERCENT_MIN ? other_calls : 0);
-    limit_expiry(share, percent == EARNED_PERCENT_MIN, elapsed_ns);
+    limit_calls(share, calls, is_contended && others_are_busy ? other_calls : 0);
+    limit_expiry(share, others_are_busy, elapsed_ns);
 }
 
 void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t now_ns)

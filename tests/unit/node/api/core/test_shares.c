@@ -105,14 +105,14 @@ static void expensive_writes_wait_only_while_others_are_busy(void **state)
         advance(world, 1);
     }
     keep_neighbor_busy(world, 20);
-    put_slowly(world, 300);
+    put_slowly(world, 900);
     struct test_call *delayed = put_as(world, "jobs", 0);
     keep_neighbor_busy(world, 10);
     expect_open(delayed);
     keep_neighbor_busy(world, 15);
     expect_served(world, delayed);
 
-    put_slowly(world, 9000);
+    put_slowly(world, 36000);
     delayed = put_as(world, "jobs", 0);
     keep_neighbor_busy(world, TIMEOUT_MS / 100);
     expect_status(
@@ -124,13 +124,22 @@ static void a_neighbor_that_waits_still_counts_as_busy(void **state)
 {
     struct world *world = *state;
     keep_neighbor_busy(world, 20);
-    put_slowly(world, 1000);
+    put_slowly(world, 4000);
     struct test_call *waiting = put_as(world, "care", 0);
     for (int i = 0; i < 65; i++) {
         advance(world, 100);
     }
     assert_true(sr_share_exceeds(share_of(world, "jobs"), SR_RESOURCE_APPLY_TIME));
     expect_served(world, waiting);
+}
+
+static void a_trickle_of_calls_leaves_time_for_bulk_work(void **state)
+{
+    keep_neighbor_busy(*state, 20);
+    for (int i = 0; i < 50; i++) {
+        put_slowly(*state, 35);
+        keep_neighbor_busy(*state, 1);
+    }
 }
 
 static void no_one_yields_to_a_user_without_a_role(void **state)
@@ -193,7 +202,7 @@ static void expensive_watchers_pause_and_lose_no_event(void **state)
     struct test_call *watch = call_as(world, "jobs", "/etcdserverpb.Watch/Watch", &request.base);
     protobuf_c_message_free_unpacked(expect_message(watch, type), NULL);
     keep_neighbor_busy(world, 20);
-    match_ms = 300;
+    match_ms = 900;
     expect_served(world, put_as(world, "writer", 0));
     match_ms = 0;
     protobuf_c_message_free_unpacked(expect_message(watch, type), NULL);
@@ -256,6 +265,7 @@ int main(void)
         TEST(expensive_writes_wait_only_while_others_are_busy),
         TEST(a_neighbor_that_waits_still_counts_as_busy),
         TEST(no_one_yields_to_a_user_without_a_role),
+        TEST(a_trickle_of_calls_leaves_time_for_bulk_work),
         TEST(equally_expensive_identities_do_not_limit_each_other),
         TEST(a_burst_of_unknown_cost_is_proposed_in_steps_even_if_it_is_canceled),
         TEST(expensive_watchers_pause_and_lose_no_event),
