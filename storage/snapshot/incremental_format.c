@@ -7,7 +7,8 @@
 
 #define MAGIC       "SRCHANGE"
 #define MAGIC_BYTES 8
-#define FLAGS_KNOWN (SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_AUDIT)
+#define FLAGS_KNOWN                                                                                \
+    (SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_USERS | SR_INCREMENTAL_FLAG_AUDIT)
 
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out)
 {
@@ -18,6 +19,7 @@ void sr_incremental_header_pack(const struct sr_incremental_header *header, stru
     sr_buf_append_u32(out, SR_INCREMENTAL_FORMAT);
     sr_buf_append_u32(out, 0);
     sr_buf_append_u32(out, (header->has_leases ? SR_INCREMENTAL_FLAG_LEASES : 0) |
+                               (header->has_users ? SR_INCREMENTAL_FLAG_USERS : 0) |
                                (header->has_audit ? SR_INCREMENTAL_FLAG_AUDIT : 0));
     sr_buf_append_u64(out, header->cluster_id);
     sr_buf_append_u64(out, (uint64_t)info->since);
@@ -32,6 +34,10 @@ void sr_incremental_header_pack(const struct sr_incremental_header *header, stru
         sr_audit_span_pack(&header->audit_log, out);
         sr_buf_append_u32(out, (uint32_t)header->audit_record.size);
         sr_buf_append(out, header->audit_record.data, header->audit_record.size);
+    }
+    if (header->has_users) {
+        sr_buf_append_u32(out, (uint32_t)header->users_record.size);
+        sr_buf_append(out, header->users_record.data, header->users_record.size);
     }
 }
 
@@ -55,6 +61,7 @@ static int check_start(struct sr_reader *reader, struct sr_incremental_header *r
                           (unsigned)format, (unsigned)incompatible);
     }
     ret->has_audit = (incompatible & SR_INCREMENTAL_FLAG_AUDIT) != 0;
+    ret->has_users = (incompatible & SR_INCREMENTAL_FLAG_USERS) != 0;
     ret->has_leases = (incompatible & SR_INCREMENTAL_FLAG_LEASES) != 0;
     return SR_OK;
 }
@@ -84,6 +91,9 @@ int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_he
         sr_audit_span_read(&reader, &info->audit);
         sr_audit_span_read(&reader, &header.audit_log);
         header.audit_record = sr_read_bytes(&reader, sr_read_u32(&reader));
+    }
+    if (header.has_users) {
+        header.users_record = sr_read_bytes(&reader, sr_read_u32(&reader));
     }
     if (reader.failed || sr_reader_left(&reader) > 0 || at_point > 1 || info->since < 0 ||
         info->since > info->until || (info->since == info->until && !header.has_audit) ||

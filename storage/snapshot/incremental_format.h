@@ -8,7 +8,8 @@
  *                since u64, until u64, index u64, term u64, compact revision u64,
  *                at point u8, state hash 32;
  *                with incompatible flag 64: the span of the audit entries here, the span of the
- *                entire log, size u32 and audit state. Then until may equal since
+ *                entire log, size u32 and audit state. Then until may equal since;
+ *                with incompatible flag 8: size u32 and the users and roles
  *   'L' leases   those granted at since or later that still exist (leases.h); only with
  *                incompatible flag 2
  *   'A' audit    the blocks of those entries
@@ -30,6 +31,7 @@
 
 /* Incompatible flags for the optional sections. */
 #define SR_INCREMENTAL_FLAG_LEASES 2u
+#define SR_INCREMENTAL_FLAG_USERS  8u
 #define SR_INCREMENTAL_FLAG_AUDIT  64u
 
 enum sr_incremental_kind { SR_INCREMENTAL_HEADER = 'C', SR_INCREMENTAL_MARKER = 'M' };
@@ -38,8 +40,10 @@ struct sr_incremental_header {
     uint64_t cluster_id;
     bool has_leases;
     bool has_audit;
+    bool has_users;
     struct sr_audit_span audit_log; /* the entire log */
     struct sr_bytes audit_record;   /* not owned */
+    struct sr_bytes users_record;   /* as of info.index; not owned */
     struct sr_incremental_info info;
 };
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out);

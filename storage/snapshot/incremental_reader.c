@@ -42,6 +42,7 @@ struct sr_incremental_reader {
     uint64_t request_end;
     struct sr_audit_span audit_log;
     struct sr_buf audit_record;
+    struct sr_buf users_record;
     uint64_t audit_after; /* the last entry that was read */
     enum step step;
     struct sr_buf leases; /* array of struct sr_lease, read at open */
@@ -92,6 +93,10 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
 
     if (status == SR_OK) {
         status = load_audit(reader, view, err);
+    }
+    if (status == SR_OK) {
+        status = sr_system_record_read(&sr_system_record_types[SR_SYSTEM_USERS], &view->decryptor,
+                                       view->txn, &reader->users_record, NULL, err);
     }
     if (status != SR_OK) {
         return status;
@@ -199,6 +204,7 @@ void sr_incremental_reader_close(struct sr_incremental_reader *reader)
     sr_buf_wipe(&reader->chunk);
     sr_buf_close(&reader->leases);
     sr_buf_wipe(&reader->audit_record);
+    sr_buf_wipe(&reader->users_record);
     sr_free(reader->markers);
     sr_free(reader);
 }
@@ -327,6 +333,8 @@ static void fill_header(struct sr_incremental_reader *reader)
         .has_audit = reader->audit_log.head.number > 0,
         .audit_log = reader->audit_log,
         .audit_record = {reader->audit_record.data, reader->audit_record.size},
+        .has_users = reader->users_record.size > 0,
+        .users_record = {reader->users_record.data, reader->users_record.size},
         .info = reader->info};
 
     sr_incremental_header_pack(&header, &reader->chunk);

@@ -88,6 +88,8 @@ void sr_staged_close(struct sr_staged *staged)
     sr_buf_close(&staged->configuration);
     sr_buf_close(&staged->membership);
     sr_buf_wipe(&staged->audit_state);
+    sr_buf_wipe(&staged->users);
+    sr_buf_wipe(&staged->next_users);
     sr_free(staged);
 }
 
@@ -304,6 +306,10 @@ static void build_final_header(const struct sr_staged *staged, struct sr_snapsho
     if (staged->audit_state.size > 0) {
         ret->system_records[SR_SYSTEM_AUDIT].packed =
             (struct sr_bytes){staged->audit_state.data, staged->audit_state.size};
+    }
+    if (staged->users.size > 0) {
+        ret->system_records[SR_SYSTEM_USERS].packed =
+            (struct sr_bytes){staged->users.data, staged->users.size};
     }
     ret->state.leases_granted = staged->writer->store->apply.leases_granted;
     ret->lease_count = sr_lease_count(staged->writer->store);

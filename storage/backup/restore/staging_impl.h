@@ -39,6 +39,8 @@ struct sr_staged {
     uint64_t requests;
     uint64_t time_ms;
     struct sr_buf audit_state;    /* empty: that of the full backup */
+    struct sr_buf users;          /* likewise */
+    struct sr_buf next_users;     /* at the end of the current archive */
     uint64_t erased, keyless;     /* as in struct sr_staged_result */
     EVP_CIPHER_CTX *sum;          /* over all versions, as they were put */
     EVP_CIPHER_CTX *readback_sum; /* likewise, as they are read back */

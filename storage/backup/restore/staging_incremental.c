@@ -245,6 +245,8 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
         status = sr_incremental_header_unpack(chunk->data, &header, err);
         staged->incremental = header.info;
         begin_audit(staged, &header);
+        sr_buf_wipe(&staged->next_users);
+        sr_buf_append(&staged->next_users, header.users_record.data, header.users_record.size);
         break;
     case SR_SNAPSHOT_AUDIT:
         status = put_audit(staged, chunk->data, err);
@@ -268,12 +270,14 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
 }
 
 /* All changes are there, so take over the state at their end. It includes operations that leave no
- * version, such as compactions. */
+ * version, such as compactions and changes of users. */
 static void apply_end_state(struct sr_staged *staged)
 {
     const struct sr_incremental_info *incremental = &staged->incremental;
     struct sr_state *state = &staged->state;
 
+    sr_buf_wipe(&staged->users);
+    sr_buf_append(&staged->users, staged->next_users.data, staged->next_users.size);
     state->applied_index = incremental->index;
     state->term = incremental->term;
     if (incremental->compact_revision > state->compact_revision) {

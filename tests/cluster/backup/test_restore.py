@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests restoring and verifying a cluster from only its backups and a recovery key."""
 
+import contextlib
 import fcntl
 import os
 import re
@@ -18,6 +19,7 @@ from harness.backup.restore import BackedUpCluster, listing, write
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import findings
 from harness.consistency import everything, wait_equal
+from harness.erasure.cluster import restore_new_cluster
 
 BUMP = 1000000000
 
@@ -313,3 +315,23 @@ def test_verify_checks_every_backup(backed_up):
         assert (result.returncode, message in result.stderr) == (code, True), result.stderr
     result = verify(url=f"file://{backed_up.path}/missing")
     assert result.returncode == 1 and "No such file" in result.stderr
+
+
+def test_changes_of_users_after_the_full_backup_are_restored(tmp_path):
+    deployment = BackedUpCluster(tmp_path, 1)
+    with contextlib.closing(deployment.cluster) as cluster:
+        cluster.start()
+        cluster.etcdctl("user", "add", "former", "--no-password")
+        write(cluster, 0, 1)
+        deployment.wait_backed_up()
+        cluster.strongroom("backup", "create")
+        write(cluster, 1, 1)
+        before = deployment.wait_backed_up()
+        cluster.etcdctl("user", "delete", "former")
+        cluster.etcdctl("user", "add", "current", "--no-password")
+        write(cluster, 2, 1)
+        deployment.wait_backed_up()
+        for options, user in (((), "current"), (("--at", str(before)), "former")):
+            assert restore_new_cluster(deployment, *options).returncode == 0
+            deployment.start()
+            assert cluster.etcdctl("user", "list").stdout.split() == [user]
