@@ -3,9 +3,9 @@
 
 import random
 
-import cost_fuzzer
 import pytest
 
+from attack import cost_fuzzer
 from harness.process import is_sanitized
 from harness.runner.soak import seed_of_run, soak_only
 

@@ -52,5 +52,5 @@ def test_the_tour_passes_its_checks_and_leaves_nothing(location):
 
     def without_numbers(text):
         return re.sub(r"\b[0-9a-f]{10,16}\b|\d+", "N", text.strip())
-    assert without_numbers(printed) == without_numbers(blocks_of(ROOT / "README.md", "text")[0])
+    assert without_numbers(printed) == without_numbers(blocks_of(ROOT / "README.md", "text")[0]), printed
     assert not directory.exists() and is_free(base)
