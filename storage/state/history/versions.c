@@ -120,10 +120,10 @@ static int list_key(struct page *page, struct sr_bytes key, int64_t revision, st
         if (status == SR_OK) {
             status = pack_version(page, key, &version, err);
             revision = version.mod_revision - 1;
+            sr_work_spend_key(&page->work, key);
         }
         page->body->size = status == SR_OK ? page->body->size : size;
         sr_work_spend(&page->work, 2);
-        sr_work_spend_key(&page->work, key);
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
