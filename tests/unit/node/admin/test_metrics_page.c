@@ -7,8 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "node/admin/exposition.h"
 #include "node/admin/metrics_page.h"
 #include "node/admin/status_page.h"
@@ -414,7 +416,10 @@ static void test_process(void **state)
     double files = value_of("process_open_fds", "");
     assert_true(files >= 3 && files < value_of("process_max_fds", ""));
     assert_true(value_of("process_threads", "") >= 1);
-    double now = (double)time(NULL);
+    /* The test clock has its own uptime, but the kernel dates the start by the real one. */
+    struct timespec uptime;
+    assert_int_equal(syscall(SYS_clock_gettime, CLOCK_BOOTTIME, &uptime), 0);
+    double now = (double)(time(NULL) + uptime.tv_sec) - (double)sr_clock_boot_ms() / 1000;
     double start = value_of("process_start_time_seconds", "");
     assert_true(start > now - 3600 && start < now + 60);
 
