@@ -43,6 +43,7 @@ int sr_err_set(struct sr_err *err, int status, const char *format, ...)
     va_list args;
     va_start(args, format);
     err->status = status;
+    err->is_shortage = false;
     vsnprintf(err->text, sizeof(err->text), format, args);
     va_end(args);
     return status;
@@ -78,7 +79,9 @@ int sr_err_errno(struct sr_err *err, int status, int errno_value, const char *fo
     vsnprintf(text, sizeof(text), format, args);
     va_end(args);
     char reason[128];
-    return sr_err_set(err, status, "%s: %s", text, strerror_r(errno_value, reason, sizeof(reason)));
+    (void)sr_err_set(err, status, "%s: %s", text, strerror_r(errno_value, reason, sizeof(reason)));
+    err->is_shortage = sr_err_is_shortage(errno_value);
+    return status;
 }
 
 int sr_err_prefix(struct sr_err *err, const char *format, ...)

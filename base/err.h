@@ -16,6 +16,7 @@
 
 struct sr_err {
     int status;
+    bool is_shortage; /* the cause satisfies sr_err_is_shortage, whatever the status has become */
     char text[SR_ERR_TEXT_MAX];
 };
 

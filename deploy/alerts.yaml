@@ -223,14 +223,6 @@ groups:
           summary: A disk is stalled.
           description: "A disk write on {{ $labels.member }} of {{ $labels.cluster }} has been pending for {{ $value | humanizeDuration }}."
           runbook_url: "docs/operations/alerts.md#strongroomdiskstalled"
-      - alert: StrongroomAuditPolicyIncomplete
-        expr: strongroom_audit_policy_incomplete * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0
-        for: 5m
-        labels: {severity: critical}
-        annotations:
-          summary: The audit log records less than is configured.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} serves calls that are not audited, although its configuration requires it."
-          runbook_url: "docs/operations/alerts.md#strongroomauditpolicyincomplete"
       - alert: StrongroomAuditEntriesMissing
         expr: max by (cluster, cluster_id, target) (strongroom_audit_missing_entries * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
         labels: {severity: critical}
@@ -261,13 +253,13 @@ groups:
           summary: Many erasures were requested.
           description: "{{ $labels.cluster }} received more than 10 erasure requests within an hour."
           runbook_url: "docs/operations/alerts.md#strongroomerasureburst"
-      - alert: StrongroomManySubjectsHidden
-        expr: max by (cluster, cluster_id) (strongroom_hidden_subjects * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 100
+      - alert: StrongroomActionPending
+        expr: max by (cluster, cluster_id, kind) (strongroom_pending_actions * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
         labels: {severity: warning}
         annotations:
-          summary: Many erasures are in their grace period.
-          description: "{{ $labels.cluster }} will destroy the keys of {{ $value }} subjects."
-          runbook_url: "docs/operations/alerts.md#strongroommanysubjectshidden"
+          summary: An action waits for its grace period.
+          description: "{{ $labels.cluster }} will carry out {{ $value }} actions of the kind {{ $labels.kind }} unless an administrator cancels them."
+          runbook_url: "docs/operations/alerts.md#strongroomactionpending"
       - alert: StrongroomErasurePending
         expr: max by (cluster, cluster_id) (strongroom_erasures_pending * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
         for: 1d

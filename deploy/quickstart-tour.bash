@@ -135,7 +135,6 @@ tour_promotion() {
     [[ $output =~ of\ cluster\ ([0-9a-f]+) ]] && first_cluster=${BASH_REMATCH[1]}
     check 0 '^penicillin$' 'strongroom get person/4711/allergy --profile nurse'
     check 0 '' 'strongroom put person/4711/ward 12 --profile nurse'
-    check 0 'other-region' 'strongroom backup create'
 }
 
 tour_restore() {

@@ -1,4 +1,5 @@
 # The configuration of one Strongroom node. This file lists every key, with its default if it has one.
+# The settings of the entire cluster are in its policy: see policy.yaml.
 # `strongroomd --config FILE --check` reports errors by line and key. Paths must be absolute.
 # Durations have the units d, h, m, s, and ms, as in 500ms, 35d, or 4h48m. The file holds no secrets,
 # only their locations. Many keys can change without a restart: see docs/operations/reload.md.
@@ -15,7 +16,7 @@ data_dir: /var/lib/strongroom
 # client.max_connections, storage.memtable_bytes, and storage.index_buffer_entries.
 # memory_limit_bytes: 268435456
 
-# Keys are rotated at their max_age or max_uses, where 0 means never, or with `strongroom key rotate`.
+# The keys of this node. The policy has the ages at which they are rotated.
 encryption:
   # The master key wraps the node's keyring. Without it, data_dir cannot be decrypted. It has 32 bytes,
   # or 64 hexadecimal digits as `strongroom key generate master` writes them. Exactly one of file,
@@ -29,29 +30,15 @@ encryption:
     # command: /usr/share/strongroom/master-key/aws-kms open /etc/strongroom/master.wrapped
     # A systemd credential of the unit.
     # credential: master.key
-    # A node cannot generate a master key. At this age it checks the source for a new key every hour,
-    # and reports the key as overdue until it finds one.
-    max_age: 365d
     # How often the node checks that the command still works, rounded up to a minute. 0: never.
     check_interval: 5m
-  # A use is one encrypted record or log frame. Each node lowers both limits by up to a tenth, so that
-  # the nodes do not rotate at the same time.
-  data_key:
-    max_age: 365d # the age at which the key is rotated
-    max_uses: 4294967296 # the number of uses at which it is rotated
-  # The backup secret encrypts and signs backups; a use is one backup. The leader's settings apply. Each
-  # rotation changes the fingerprint, and --signed-by with an old fingerprint finds only old backups.
-  # Set max_age only if an operator records each new fingerprint.
-  backup_secret:
-    max_age: 0 # the age at which the secret is rotated
-    max_uses: 100000000 # the number of uses at which it is rotated
   # The rate at which the database is re-encrypted with a new data key.
   reencrypt_bytes_per_second: 8388608
   # Record keys are encrypted by Strongroom's own code, which uses the processor's AES instructions.
   # With true, OpenSSL encrypts them, like everything else. The data is the same, but reads are slower.
   openssl_only: false
 
-# This section must be the same on all nodes; the order of the members does not matter. Cluster and
+# All initial members must have the same name and members here, in any order. Cluster and
 # member IDs are derived from the names, so a node cannot be started on another cluster's data by
 # mistake. Names, zones, and regions have 1 to 63 characters of a-z, 0-9, and '-'.
 cluster:
@@ -92,24 +79,15 @@ cluster:
   #   # The one-time token that `strongroom member add` printed, in a file that only its owner can
   #   # read. Omit it if the member was added without a token.
   #   token_file: /etc/strongroom/join/token
-  # Up to 9 preferred zones for the leader, best first. A leader elsewhere transfers leadership to a
-  # voter there that has been healthy for a while. Default: no preference.
-  # preferred_zones: [a, b]
-  # Up to 64 common names of the client certificates that may change members, drain nodes, move the
-  # leader, set alarms, compact, and manage backups. By default every client may, and each start logs
-  # a warning.
-  # administrators: [operations]
-  # Up to 64 common names that may seal this node; never the name of a node. Default: the names in
-  # administrators. Without either list, no client can seal it.
-  # sealers: [security-officer]
+  # The policy of a new cluster, in the format of policy.yaml. It must be the same on all initial members.
+  # A running cluster ignores it; only `backup restore`, `cluster import-etcd`, and `node unfence` read it
+  # later. Default: none, so a new cluster gets the default policy, without authentication.
+  # initial_policy: /etc/strongroom/policy.yaml
   # Up to 64 common names that may promote this node's region to a new cluster, which stops the old one
-  # for good (docs/operations/failover.md). Administrators are not included. Default: none.
+  # for good (docs/operations/failover.md). Administrators are not included. Required if a member has a
+  # region. This list is the way in without a quorum, so it is not in the policy. A node stops
+  # only for a promotion by a name in its own list.
   # failover_operators: [failover]
-  # How many zones the cluster must be able to lose, 1 to 4. Membership changes and drains that would
-  # reduce the tolerance below this are rejected unless they are forced.
-  zone_failure_tolerance: 1
-  # How often the leader makes all members compare their state, 1s to 1d.
-  consistency_check_interval: 1m
   # After a clock jump or more than an hour of downtime, pruning and key rotation lag behind the wall
   # clock. To confirm that the clock is right, set this to the current time and reload. It has an
   # effect only while the clock is within an hour of it.
@@ -139,17 +117,11 @@ client:
   # Open connections, 1 to 10000, of about 100 KiB each. Further ones are closed immediately. One host
   # can use three quarters of them. The node needs this many open files plus 704 (LimitNOFILE).
   max_connections: 10000
-  # The largest write that this node accepts, 65536 to 3670016 (etcd's --max-request-bytes). Use the
-  # same value on all members. Kubernetes can send objects of up to 3 MiB.
-  max_request_bytes: 1572864
   # A call that waits this long for the other members times out, 100ms to 10m. The time spent reading
   # is not limited. As in etcd, the default is 5s plus two election timeouts, which outlasts an election.
   request_timeout: 7s
   # How long open calls may take to finish during a shutdown, 0 to 10m.
   drain_timeout: 10s
-  # How much one identity may take of the space that the others leave, up to 99
-  # (docs/operations/shares.md). 0 turns off all limits per identity, including those on time.
-  share_percent: 75
   # How often an idle watch with progress_notify gets a progress notification, 100ms to 1d. Up to a
   # tenth is added at random.
   watch_progress_interval: 10m
@@ -215,7 +187,7 @@ admin:
   # `strongroom cluster init` sets it. Default: none.
   # loopback_listen: 127.0.0.1:2382
 
-# The database, its history, and its integrity checks.
+# The database and its integrity checks.
 storage:
   # The address space reserved for the database file, and so its maximum size, 64 MiB to 64 TiB. It
   # uses neither memory nor disk. Default: 1 TiB, or less, with a warning, if the address space is smaller.
@@ -231,18 +203,10 @@ storage:
   # With less free space than this, on the disk or inside the database file, puts are rejected. Deletes,
   # compaction, and reads continue. 0 to 1 TiB (docs/operations/space.md).
   disk_reserve_bytes: 268435456
-  # Puts are also rejected when more of the database than this is in use. 0: only the disk limits it.
-  quota_bytes: 0
   # This node compresses values of at least this size, each on its own, before it proposes them. Smaller
   # ones cost more to read than they save. 0: off; docs/security.md describes what a compressed size
   # reveals. At most 4 MiB. Members may differ, and all of them read compressed values.
   compression_min_bytes: 4096
-  # How much history is kept: a duration of up to 366d, or a number of revisions. Set at most one. With
-  # 0 for both, only clients compact. The leader compacts every hour, or every tenth of the duration if
-  # that is shorter, or every 5 minutes by revisions. Use the same values on all members.
-  history_retention: 30d
-  # The number of revisions that are kept, instead of history_retention.
-  history_retention_revisions: 0
   # Startup checks every page of a database up to this size, and this much of the Raft log; at most
   # 1 TiB. The scrub checks the rest. 0: always check everything, which takes seconds per gigabyte.
   start_check_bytes: 67108864
@@ -252,109 +216,16 @@ storage:
   # The pause between two scrub passes, 100ms to 366d.
   scrub_interval: 1d
 
-# The audit log (docs/operations/audit.md). The cluster records whatever any node's file requests. To
-# record less, change every file and run `strongroom audit apply-policy`.
-audit:
-  # Record every write, login, denial, and administrative action. `strongroom cluster init` writes true.
-  enabled: false
-  # Also record reads of keys with these prefixes, at most 64; "" matches all. Each such read costs a commit.
-  read_prefixes: []
-  # How long entries are kept. The default is six years.
-  retention: 2192d
-  # Above three quarters of this size, the oldest entries are moved to the backup targets. The full
-  # size is the largest share of one identity. No entry is deleted to meet the budget.
-  # 0: half of the size that the disk or storage.quota_bytes allows the database.
-  budget_bytes: 0
-
-# Login policy, once authentication is enabled (docs/operations/users.md). The leader's values apply to
-# the cluster, so use the same on all members.
-auth:
-  # Authentication is always on: this node serves no records without it, the leader enables it, and
-  # `auth disable` is rejected. The user root is created without a password: a client certificate with
-  # that common name is the administrator. `strongroom cluster init` writes true.
-  required: false
-  # The minimum length of new passwords, at most 128. Unless it is 0, common passwords and the user's name
-  # are rejected too. `strongroom cluster init` writes 12.
-  password_min_length: 0
-  # How many of lowercase letters, uppercase letters, digits, and other characters a new password must use,
-  # 0 to 4. `strongroom cluster init` writes 3.
-  password_min_classes: 0
-  # A user is locked out after this many consecutive wrong passwords, at most 1000. 0: never.
-  max_login_attempts: 10
-  # How long a lockout lasts, 1s to 1d. `strongroom user unlock` lifts a lockout early.
-  lockout_duration: 15m
-  # A token expires when it has not been used for this long, 1s to 365d.
-  token_idle_timeout: 15m
-  # A token expires at this age even if it is in use, 1s to 365d.
-  token_max_age: 1d
-  # How long this node serves users after it last confirmed with a quorum that its permissions are current,
-  # 1s to 365d. A node that is cut off serves stale reads, also to a revoked user, for at most this long.
-  max_staleness: 15s
-
-# The values below a subject are encrypted with that subject's own key, which `strongroom erase` destroys
-# (docs/operations/erasure.md).
-erasure:
-  # Up to 16 patterns, in which a star matches one segment between slashes. Once any node has configured
-  # a pattern, the cluster keeps it permanently.
-  subjects: [] # such as ["person/*/"]
-  # An erased subject is hidden at once. Its key is destroyed after this time, or when a second name in
-  # cluster.administrators confirms. Until then the erasure can be canceled. With 0, one administrator can
-  # make all backups of all subjects unreadable in seconds. Use the same value on every node.
-  grace_period: 7d
-
 # The log goes to standard error. It never contains record keys, values, or secrets.
 log:
   level: info # the lowest level that is logged: debug, info, warn, or error
   format: logfmt # the format of each line: logfmt or json
 
-# Encrypted and signed full backups, and incremental backups between them, are uploaded to the targets.
-# Without this section nothing is backed up. Use the same section on all nodes: one of them makes each
-# backup, and another takes over if it fails.
+# How this node reaches the backup targets of the policy. A target that needs none of these keys needs no entry.
 # backup:
-#   # Files with the public parts of 1 to 8 recovery keys (`strongroom key generate recovery`). Any one of
-#   # the private keys is enough to restore, without any node. Required.
-#   recovery_keys:
-#     - /etc/strongroom/recovery.pub
-#   # A target or a standby in another region, or without a region, is rejected. Default: any region.
-#   allowed_regions: [eu-central-1, eu-west-3]
-#   # When full backups are made: at up to 24 ascending times of day in UTC.
-#   # The default is five a day. A missed backup is made as soon as a node is available.
-#   full_times: ["01:00", "06:00", "11:00", "16:00", "21:00"]
-#   # The interval between full backups, 1s to 7d, instead of full_times.
-#   # full_interval: 4h48m
-#   # The schedule is shifted by up to this much, 0 to 1h. The offset is derived from the cluster's names,
-#   # so that clusters that share a target do not upload at the same time.
-#   jitter: 30m
-#   # The interval between incremental backups, 200ms to 1d. About this much is lost with all zones (the RPO).
-#   incremental_interval: 10s
-#   # Another node takes over a backup whose claim has not been renewed for this long, 1s to 1h.
-#   claim_timeout: 30s
-#   # After each full backup, the node that made it downloads it, restores it below its data directory,
-#   # and compares the result (decision 0022). This temporarily needs three times the backup's size on
-#   # disk; with less, the test is postponed and a metric reports that. Results of
-#   # `strongroom backup test` on another machine are imported even if this is disabled.
-#   restore_test:
-#     enabled: true # whether the nodes run restore tests
-#     min_interval: 0 # the shortest time between two tests of one target, 0 to 7d
-#   # The full backups that are kept: the last few, and one for each of the most recent days, months, and
-#   # years that have any (the newest, or the newest tested one). The newest tested backup and locked
-#   # objects are always kept. Incremental backups and their full backup are kept for incremental_days, so
-#   # that any time in that period can be restored, and longer while no newer full backup is tested.
-#   retention:
-#     last: 10 # the most recent full backups, 1 to 500
-#     daily: 14 # days with one full backup each, 0 to 400
-#     monthly: 12 # months with one full backup each, 0 to 400
-#     yearly: 10 # years with one full backup each, 0 to 100
-#     incremental_days: 35 # days of point-in-time restore, 0 to 36500
-#   # 1 to 8 targets, each of which gets every backup. The backup catalog identifies a target by its name:
-#   # after a rename, a new series starts beside the existing backups.
+#   # 1 to 8 entries. One that the policy does not have is ignored, so credentials can be installed first.
 #   targets:
-#     - name: paris # identifies the target in the catalog and in metrics
-#       url: s3://records-backups/strongroom # s3://BUCKET/PREFIX, or file:///DIRECTORY
-#       region: eu-west-3 # the target's region, also used to sign requests; default us-east-1
-#       # The server. Default: https://s3.REGION.amazonaws.com. Only a loopback address may use http://.
-#       endpoint: https://s3.eu-west-3.example
-#       virtual_host: false # true: https://BUCKET.HOST/KEY instead of https://HOST/BUCKET/KEY
+#     - name: paris # the name of the target in the policy
 #       # A file like ~/.aws/credentials, readable by its owner only, or a command that prints credentials.
 #       # Without either: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_SESSION_TOKEN from the
 #       # environment, or else the AWS role of the pod, the task, or the instance.
@@ -362,20 +233,6 @@ log:
 #       profile: default # the section of credentials_file
 #       # A command that prints credentials in the format of AWS's credential_process.
 #       # credentials_command: /usr/local/bin/paris-credentials
-#       storage_class: STANDARD_IA # the storage class of uploaded objects; default: the bucket's
-#       # If the bucket belongs to another account, its owner can read the backups only with a suitable
-#       # ACL: bucket-owner-full-control, bucket-owner-read, private, or none to send no ACL.
-#       acl: bucket-owner-full-control
-#       sse: none # server-side encryption, in addition to Strongroom's: none, aes256, or kms
-#       # sse_kms_key: KEY # the key for sse: kms; default: the bucket's
-#       # Object lock prevents the deletion of a backup for object_lock_days, even by this cluster. The mode
-#       # is none, governance, or compliance. The bucket must have been created with object lock.
-#       object_lock_mode: governance
-#       object_lock_days: 30 # how long a backup is locked, 1 to 36500; only with a mode
-#       # Subject keys must never be locked. If the bucket locks objects by default, they need another
-#       # location. The other settings of this target apply to it too.
-#       # subject_keys_url: s3://records-keys/strongroom
-#       checksum_sha256: true # make the server store a checksum too
 #       # proxy: http://proxy.zone-a.example:3128 # an http://, https://, or socks5h:// proxy
 #       # ca_file: /etc/strongroom/paris-ca.crt # the CAs of the server; default: the system's
 #       bytes_per_second: 0 # the limit for each of full backups, incremental backups, and restore tests; 0: no limit
@@ -385,6 +242,3 @@ log:
 #       connect_timeout: 10s # the time to establish a connection, 100ms to 10m; default 10s
 #       stall_timeout: 30s # a request fails after this long without data, 100ms to 10m; default 30s
 #       max_attempts: 6 # attempts for each request, 1 to 100; default 6
-#     - name: vault # mounted storage
-#       url: file:///mnt/vault/strongroom # the directory must exist
-#       region: eu-central-1 # not verified

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/admin/port_tls.h"
+#include "node/backup/owner_lookup.h"
 #include "node/cluster/bootstrap_port.h"
 #include "node/cluster/bootstrap_rules.h"
 #include "node/cluster/initial_members.h"
@@ -24,6 +25,7 @@
 #include "node/peer/bulk.h"
 #include "node/seal/sealed.h"
 #include "node/systemd.h"
+#include "storage/policy/diff.h"
 
 #define CONNECT_MS   3000
 #define PAUSE_MS_MIN 10
@@ -31,6 +33,8 @@
 #define GRACE_MS     5000
 #define REJOIN_MS    10000 /* after a rejected join request */
 #define REMIND_MS    60000
+#define LOOKUP_MS    3000 /* how long the backup targets can delay a round */
+#define RECHECK_MS   10000
 #define TEXT_BYTES   2048
 
 struct bootstrap {
@@ -46,9 +50,11 @@ struct bootstrap {
     uint64_t reported_ms;
     bool has_joined;                  /* DIR/joined exists */
     uint64_t join_ms[SR_MEMBERS_MAX]; /* the earliest time of the next join request to each */
-    uint64_t excluded_ms;  /* from then on, the cluster that it has seen is reported as an error */
-    pthread_mutex_t mutex; /* the admin port's thread reads status */
-    char status[TEXT_BYTES]; /* why the node waits */
+    uint64_t excluded_ms; /* from then on, the cluster that it has seen is reported as an error */
+    uint64_t lookup_ms;   /* when to read the owners of the backup targets again */
+    char owner[TEXT_BYTES / 4]; /* who owns one of them; "": no owner is known */
+    pthread_mutex_t mutex;      /* the admin port's thread reads status */
+    char status[TEXT_BYTES];    /* why the node waits */
 };
 
 static uint64_t now_ms(void)
@@ -152,6 +158,17 @@ static void report_existing_cluster(struct bootstrap *bootstrap)
     }
 }
 
+static void report_owner(struct bootstrap *bootstrap)
+{
+    char text[TEXT_BYTES];
+    (void)snprintf(text, sizeof(text),
+                   "data_dir is empty, but %s: see docs/operations/bootstrap.md", bootstrap->owner);
+    if (set_status(bootstrap, text)) {
+        sr_log(SR_LOG_ERROR, "bootstrap", "data_dir is empty, but a backup target has an owner",
+               "reason=\"%s\" hint=\"see docs/operations/bootstrap.md\"", bootstrap->owner);
+    }
+}
+
 static void report_missing(struct bootstrap *bootstrap, const char *missing)
 {
     char text[TEXT_BYTES];
@@ -176,6 +193,33 @@ static void add_missing(char missing[TEXT_BYTES], const char *name, const char *
 }
 
 /* ---- Rounds ---- */
+
+/* Sets bootstrap->owner. A silent owner counts too: its data must be restored, not replaced. */
+static void look_up_owner(struct bootstrap *bootstrap)
+{
+    struct sr_owner_lookup lookup;
+    char text[SR_OWNER_TEXT_BYTES];
+    bool are_free = true;
+    sr_owner_lookup(bootstrap->config->backup, LOOKUP_MS, &lookup);
+    for (unsigned i = 0; i < lookup.count; i++) {
+        const struct sr_owner_result *result = &lookup.results[i];
+        are_free = are_free && result->err.status == SR_OK && result->owner.current.cluster_id == 0;
+        if (result->owner.current.cluster_id != 0) {
+            (void)snprintf(bootstrap->owner, sizeof(bootstrap->owner),
+                           "%s owns the backup target %s", sr_owner_text(&result->owner, text),
+                           result->target);
+        } else if (result->err.status != SR_OK && bootstrap->lookup_ms == 0) {
+            sr_log(SR_LOG_WARN, "bootstrap",
+                   "failed to read the owner of a backup target; continuing",
+                   "target=%s reason=\"%s\"", result->target, result->err.text);
+        }
+    }
+    if (are_free) {
+        bootstrap->owner[0] = 0;
+    }
+    sr_owner_lookup_close(&lookup);
+    bootstrap->lookup_ms = now_ms() + RECHECK_MS;
+}
 
 /* Requests a reserved slot from @member. Fails only if the disk does. */
 static int join(struct bootstrap *bootstrap, size_t position, const struct sr_bulk_options *member,
@@ -256,7 +300,7 @@ static int persist(struct bootstrap *bootstrap, struct sr_err *err)
     return status;
 }
 
-/* @may_create: cluster.bootstrap_delay has elapsed. */
+/* @may_create: cluster.bootstrap_delay has elapsed, and no backup target has an owner. */
 static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err *err)
 {
     struct sr_bootstrap_rules *rules = &bootstrap->rules;
@@ -282,6 +326,8 @@ static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err
     }
     if (rules->state.cluster_id != 0 && now_ms() >= bootstrap->excluded_ms) {
         report_existing_cluster(bootstrap);
+    } else if (bootstrap->owner[0] != '\0' && rules->state.cluster_id == 0) {
+        report_owner(bootstrap);
     } else if (missing[0] != '\0' && rules->state.cluster_id == 0) {
         report_missing(bootstrap, missing);
     }
@@ -292,8 +338,12 @@ static int run_rounds(struct bootstrap *bootstrap, struct sr_err *err)
 {
     uint64_t start_ms = now_ms();
     for (;;) {
+        if (now_ms() >= bootstrap->lookup_ms) {
+            look_up_owner(bootstrap);
+        }
         uint64_t waited_ms = now_ms() - start_ms;
-        bool may_create = waited_ms >= bootstrap->config->cluster.bootstrap_delay_ms;
+        bool may_create = waited_ms >= bootstrap->config->cluster.bootstrap_delay_ms &&
+                          bootstrap->owner[0] == '\0';
         bootstrap->shared.incarnation = may_create ? bootstrap->durable.incarnation : 0;
         int status = run_round(bootstrap, may_create, err);
         if (status != SR_OK || is_complete(&bootstrap->durable) || bootstrap->has_joined) {
@@ -312,6 +362,7 @@ static int run(struct bootstrap *bootstrap, struct sr_err *err)
     const struct sr_config *config = bootstrap->config;
     struct sr_bootstrap_rules *rules = &bootstrap->rules;
     rules->config_id = config->cluster.id;
+    rules->policy_id = sr_policy_id(&config->policy);
     rules->member_count = sr_initial_members_sort(config, bootstrap->members);
     while (bootstrap->members[rules->self] != sr_config_self(config)) {
         rules->self++;

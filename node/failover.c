@@ -1,44 +1,97 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The running node's part in a promotion (decision 0119): it detaches, records a successor, and
- * restarts. The next start does the rest (node/failover/startup.h).
+ * The running node's part in a promotion (decision 0138). It provides the certificates, the disk,
+ * and consensus to node/failover/acceptor.h. The next start does the rest
+ * (node/failover/startup.h).
  */
+#include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/clock.h"
+#include "node/failover/acceptor.h"
 #include "node/failover/startup.h"
+#include "node/net/tls_signature.h"
 #include "node/node_internal.h"
 #include "proto/lineage.h"
+#include "storage/state/cluster/cluster.h"
 
 #define DETACH_TIMEOUT_MS 10000
 #define POLL_MS           5
 
-/* Survives the restart within the process. After a crash, the operator repeats the command. */
-static struct sr_promotion_request requested;
+/* ---- Signatures ---- */
+
+static bool is_listed(char *const *names, unsigned count, const char *name)
+{
+    for (unsigned i = 0; i < count; i++) {
+        if (strcmp(names[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int check_signature(void *arg, const Strongroom__Signature *signature,
+                           const struct sr_statement *statement, const char *member,
+                           struct sr_err *err)
+{
+    struct sr_node *node = arg;
+    const struct sr_config *config = atomic_load(&node->shared_config);
+    bool is_approval = statement->kind == SR_STATEMENT_APPROVAL;
+    if (member == NULL &&
+        !is_listed(config->cluster.failover_operators, config->cluster.failover_operators_count,
+                   signature->name) &&
+        !(is_approval && is_listed(config->policy.cluster.administrators,
+                                   config->policy.cluster.administrators_count, signature->name))) {
+        return sr_err_set(err, SR_REJECTED, "the signer is not in cluster.failover_operators%s",
+                          is_approval ? " or cluster.administrators" : "");
+    }
+    struct sr_tls_bundle *bundle = sr_tls_port_get(
+        sr_certificates_port(node->certificates, member != NULL ? SR_PORT_PEER : SR_PORT_CLIENT));
+    int status = sr_tls_check_signature(
+        bundle, signature, (struct sr_bytes){statement->digest, sizeof(statement->digest)}, member,
+        statement->kind == SR_STATEMENT_DECISION, err);
+    sr_tls_bundle_free(bundle);
+    return status;
+}
+
+/* ---- DIR/lineage ---- */
 
 int sr_node_resolve_lineage(struct sr_node *node, struct sr_err *err)
 {
     struct sr_failover_storage storage = {node->store, node->log, &node->log_state};
-    int status =
-        sr_failover_start(&node->dir, &storage, requested.cluster_id != 0 ? &requested : NULL, err);
-    if (status != SR_NO_SPACE) {
-        requested = (struct sr_promotion_request){0};
-    }
+    int status = sr_failover_start(&node->dir, &storage, err);
+    node->lineage_file = sr_lineage_file_copy(node->dir.lineage);
     node->is_detached = node->dir.lineage->detached;
     return status;
 }
 
-/* The caller holds the failover mutex. */
-static int write_file(struct sr_node *node, bool is_detached, struct sr_err *err)
+Strongroom__V1__LineageFile *sr_node_lineage_file(void *arg)
 {
-    Strongroom__V1__LineageFile file = STRONGROOM__V1__LINEAGE_FILE__INIT;
-    file.lineage = node->dir.lineage->lineage;
-    file.detached = is_detached;
-    file.successor = node->successor;
-    return sr_lineage_file_write(node->dir.path, &file, err);
+    struct sr_node *node = arg;
+    pthread_mutex_lock(&node->lineage_mutex);
+    Strongroom__V1__LineageFile *file = sr_lineage_file_copy(node->lineage_file);
+    pthread_mutex_unlock(&node->lineage_mutex);
+    return file;
 }
 
-/* ---- Detaching ---- */
+/* The caller holds the failover mutex. */
+static int write_file(struct sr_node *node, const Strongroom__V1__LineageFile *file,
+                      struct sr_err *err)
+{
+    int status = sr_lineage_file_write(node->dir.path, file, err);
+    if (status == SR_OK) {
+        Strongroom__V1__LineageFile *copy = sr_lineage_file_copy(file);
+        pthread_mutex_lock(&node->lineage_mutex);
+        sr_lineage_file_free(node->lineage_file);
+        node->lineage_file = copy;
+        pthread_mutex_unlock(&node->lineage_mutex);
+        node->is_detached = copy->detached;
+    }
+    return status;
+}
+
+/* ---- Steps ---- */
 
 /* Waits until the log and the state are final and durable, so that a crash changes neither. */
 static int await_final_position(struct sr_node *node, struct sr_err *err)
@@ -60,64 +113,93 @@ static int await_final_position(struct sr_node *node, struct sr_err *err)
     return sr_err_set(err, SR_AGAIN, "the node has not finished writing its log and its state");
 }
 
-int sr_node_detach(void *arg, bool is_detached, const char *actor, struct sr_err *err)
+static int run_step(struct sr_node *node, const struct sr_failover_call *call,
+                    sr_failover_status own, struct sr_err *err)
 {
-    struct sr_node *node = arg;
-    char detail[300];
-    pthread_mutex_lock(&node->failover_mutex);
-    if (node->stopping || node->restarting) { /* consensus may be gone: see sr_node_stop */
-        pthread_mutex_unlock(&node->failover_mutex);
-        return sr_err_set(err, SR_AGAIN, "the node is stopping or restarting");
-    }
-    bool is_change = node->is_detached != is_detached;
-    int status = SR_OK;
-    if (is_change && is_detached) {
+    struct sr_verifier verifier = {check_signature, node};
+    Strongroom__V1__LineageFile *next = NULL;
+    struct sr_consensus_info info;
+    sr_consensus_info(node->consensus, &info);
+    sr_failover_describe(node->lineage_file, &info, node->store, &own);
+    int status = sr_failover_accept(node->lineage_file, &own, &verifier, call, &next, err);
+    if (status == SR_OK && next->detached && !node->is_detached) {
         sr_consensus_detach(node->consensus, true);
         status = await_final_position(node, err);
     }
-    status = status == SR_OK && is_change ? write_file(node, is_detached, err) : status;
-    node->is_detached = status == SR_OK ? is_detached : node->is_detached;
+    status = status == SR_OK ? write_file(node, next, err) : status;
     sr_consensus_detach(node->consensus, node->is_detached);
+    sr_lineage_file_free(next);
+    return status;
+}
+
+static void report(struct sr_node *node, const char *operation, const char *message,
+                   const char *actor)
+{
+    char detail[SR_ACTOR_BYTES_MAX + 4];
+    sr_log(SR_LOG_WARN, "failover", message, "actor=\"%s\"", actor);
+    (void)snprintf(detail, sizeof(detail), "by %s", actor);
+    sr_node_audit(node, operation, detail);
+}
+
+int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_failover_status *own,
+                     struct sr_err *err)
+{
+    struct sr_node *node = arg;
+    pthread_mutex_lock(&node->failover_mutex);
+    bool was_detached = node->is_detached;
+    int status = node->stopping || node->restarting /* consensus may be gone: see sr_node_stop */
+                     ? sr_err_set(err, SR_AGAIN, "the node is stopping or restarting")
+                     : run_step(node, call, *own, err);
+    bool is_detached = node->is_detached;
+    bool reports_denial =
+        status == SR_KEY && sr_log_rate_allows(&node->denied_steps, &(unsigned){0});
     pthread_mutex_unlock(&node->failover_mutex);
-    if (status == SR_OK && is_change) {
-        sr_log(SR_LOG_WARN, "failover",
-               is_detached ? "detached from the cluster for a promotion"
-                           : "promotion canceled; following the leader again",
-               "actor=\"%s\"", actor);
-        (void)snprintf(detail, sizeof(detail), "by %s", actor);
-        sr_node_audit(node, is_detached ? "node.detach" : "node.attach", detail);
+    if (is_detached && !was_detached) {
+        report(node, "node.detach", "detached from the cluster for a promotion", call->actor);
+    } else if (was_detached && !is_detached) {
+        report(node, "node.attach", "promotion canceled; following the leader again", call->actor);
+    } else if (reports_denial) {
+        report(node, "node.promotion_denied", "denied a promotion without a second certificate",
+               call->actor);
+    }
+    if (status == SR_OK && call->method == SR_FAILOVER_PROMOTE) {
+        atomic_store(&node->restarting, true);
+        sem_post(&node->wake);
     }
     return status;
 }
 
-/* ---- Restarting ---- */
+/* ---- A successor ---- */
 
-bool sr_node_promote(void *arg, const struct sr_promotion_request *request)
+bool sr_node_on_successor(void *arg, const Strongroom__Lineage *lineage)
 {
     struct sr_node *node = arg;
-    if (pthread_mutex_trylock(&node->failover_mutex) != 0) {
-        return false;
+    struct sr_verifier verifier = {check_signature, node};
+    struct sr_err err = {0};
+    unsigned suppressed = 0;
+    Strongroom__V1__LineageFile *file = sr_node_lineage_file(node);
+    Strongroom__Membership *membership = NULL;
+    if (sr_store_membership(node->store, &membership, &err) == SR_OK) {
+        node->successor = sr_verified_successor(&verifier, file, membership, lineage,
+                                                node->dir.current_cluster_id, &err);
+        strongroom__membership__free_unpacked(membership, NULL);
     }
-    bool is_accepted = node->is_detached && !atomic_exchange(&node->restarting, true);
-    if (is_accepted) {
-        requested = *request;
+    sr_lineage_file_free(file);
+    if (node->successor == NULL && sr_log_rate_allows(&node->ignored_successors, &suppressed)) {
+        sr_log(SR_LOG_ERROR, "failover", "ignoring a promotion that cannot be verified",
+               "cluster=%016" PRIx64 " reason=\"%s\" suppressed=%u",
+               sr_lineage_last(lineage)->cluster_id, err.text, suppressed);
     }
-    pthread_mutex_unlock(&node->failover_mutex);
-    sem_post(&node->wake);
-    return is_accepted;
-}
-
-void sr_node_on_successor(void *arg, const Strongroom__Lineage *lineage)
-{
-    struct sr_node *node = arg;
-    node->successor = sr_lineage_copy(lineage);
+    return node->successor != NULL;
 }
 
 int sr_node_record_successor(struct sr_node *node, struct sr_err *err)
 {
-    atomic_store(&node->stopping, true); /* ends a wait in sr_node_detach */
+    atomic_store(&node->stopping, true); /* ends a wait in sr_node_failover */
     pthread_mutex_lock(&node->failover_mutex);
-    int status = write_file(node, node->is_detached, err);
+    Strongroom__V1__LineageFile file = *node->lineage_file;
+    file.successor = node->successor;
+    int status = write_file(node, &file, err);
     pthread_mutex_unlock(&node->failover_mutex);
     return status;
 }

@@ -191,7 +191,7 @@ static int start_node(const struct sr_config *config, struct sr_node **ret, stru
             sr_systemd_notify("STATUS=opening and checking the data");
             status = sr_node_start(config, ret, err);
         }
-        if (status != SR_NO_SPACE) {
+        if (status != SR_NO_SPACE && !(status == SR_IO && err->is_shortage)) {
             return status;
         }
         sr_sealed_respond(err); /* an unseal does not wait */
@@ -246,10 +246,6 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
 /* Warns about settings that are allowed, but should be temporary. */
 static void log_config_warnings(const struct sr_config *config)
 {
-    if (config->cluster.administrators_count == 0) {
-        sr_log(SR_LOG_WARN, "node", "any client may remove members and drain nodes",
-               "hint=\"list the administrators in cluster.administrators\"");
-    }
     for (unsigned i = 0; i < config->peer.address_overrides_count; i++) {
         sr_log(SR_LOG_WARN, "node", "member address is overridden",
                "member=%s address=%s hint=\"change it with strongroom member update, then "

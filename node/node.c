@@ -88,6 +88,9 @@ static int open_storage(struct sr_node *node, struct sr_err *err)
     node->store = storage.store;
     node->log = storage.log;
     node->log_state = storage.log_state;
+    if (status == SR_OK) {
+        sr_node_load_policy(node);
+    }
     return status == SR_OK ? sr_node_resolve_lineage(node, err) : status;
 }
 
@@ -99,7 +102,7 @@ static int open_client_loops(struct sr_node *node, struct sr_err *err)
         .listen = node->config->client.listen,
         .tls = &tls,
         .loop_count = node->loop_count,
-        .request_bytes_max = node->config->client.max_request_bytes,
+        .request_bytes_max = node->config->policy.client.max_request_bytes,
         .connections_max = sr_descriptors_for(node->config->client.max_connections),
     };
     int status = sr_rpc_open(&options, &node->rpc, err);
@@ -181,15 +184,18 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
 
 static void start_controller(struct sr_node *node)
 {
+    const Strongroom__V1__LineageFile *file = node->dir.lineage;
     struct sr_controller_loop_options options = {
         .config = node->config,
         .self = node->dir.member_id,
         .store = node->store,
         .log = node->log,
         .incarnation = node->dir.incarnation,
+        .dismissed_id = file->n_dismissed > 0 ? file->dismissed[file->n_dismissed - 1] : 0,
         .consensus = node->consensus,
         .proposer = node->proposer,
         .progress = sr_node_progress,
+        .follow_policy = sr_node_follow_policy,
         .arg = node,
     };
     sr_proposer_start(node->proposer, node->consensus);
@@ -275,9 +281,8 @@ static int start_components(struct sr_node *node, struct sr_err *err)
     node->join_server = sr_join_server_new(&node->origins, node->store, node->dir.cluster_id);
     node->proposer = sr_proposer_new(&node->origins);
     start_snapshots(node);
-    status =
-        sr_backups_open(node->config, &node->dir, node->store, &node->origins, &node->backups, err);
-    status = status == SR_OK ? start_consensus(node, err) : status;
+    node->backups = sr_backups_new(node->config, &node->dir, node->store, &node->origins);
+    status = start_consensus(node, err);
     if (status != SR_OK) {
         return status;
     }
@@ -285,7 +290,7 @@ static int start_components(struct sr_node *node, struct sr_err *err)
     start_scrubber(node);
     start_restart_check(node);
     start_rotation(node);
-    sr_backups_start(node->backups, node->consensus);
+    sr_node_start_backups(node);
     sr_node_start_services(node, loop_origins);
     status = start_admin(node, err);
     if (status == SR_OK) {
@@ -298,10 +303,12 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
 {
     struct sr_node *node = sr_zalloc(sizeof(*node));
     node->config = config;
+    node->shared_config = config;
     node->dir.lock_fd = -1;
     sr_check(sem_init(&node->wake, 0, 0) == 0);
     sr_check(pthread_mutex_init(&node->reload_mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->failover_mutex, NULL) == 0);
+    sr_check(pthread_mutex_init(&node->lineage_mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->defragment.mutex, NULL) == 0);
     pthread_mutex_lock(&node->reload_mutex);
     int status = start_components(node, err);
@@ -335,6 +342,14 @@ int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
             err->status = SR_IO; /* a supervisor must not restart it: it would serve again */
             return sr_err_prefix(err, "record the successor of the cluster");
         }
+        return SR_OK;
+    }
+    if (atomic_load(&node->failure) == FAILURE_KNOWN && node->failed.status == SR_IO &&
+        node->failed.is_shortage) {
+        /* The disk is intact, but its content is unknown. A start finds out, as after a crash. */
+        sr_log(SR_LOG_ERROR, "node", "a write ran out of disk space; restarting", "reason=\"%s\"",
+               node->failed.text);
+        *ret_restart = true;
         return SR_OK;
     }
     if (atomic_load(&node->failure) == FAILURE_KNOWN) {
@@ -384,7 +399,7 @@ void sr_node_stop(struct sr_node *node)
     sr_controller_loop_stop(node->controller);
     sr_backups_stop(node->backups);
     sr_snapshots_stop_fetching(node->snapshots);
-    pthread_mutex_lock(&node->failover_mutex); /* sr_node_detach outlives its call */
+    pthread_mutex_lock(&node->failover_mutex); /* sr_node_failover outlives its call */
     if (node->consensus != NULL) {
         sr_consensus_stop(node->consensus);
     }
@@ -411,6 +426,8 @@ void sr_node_stop(struct sr_node *node)
     sr_initial_members_close(&node->initial_members);
     pthread_mutex_destroy(&node->reload_mutex);
     sr_lineage_free(node->successor);
+    sr_lineage_file_free(node->lineage_file);
+    pthread_mutex_destroy(&node->lineage_mutex);
     pthread_mutex_destroy(&node->failover_mutex);
     pthread_mutex_destroy(&node->defragment.mutex);
     sem_destroy(&node->wake);

@@ -28,7 +28,8 @@
 #define LOOPS_MAX 8
 
 struct sr_node {
-    const struct sr_config *config; /* a reload sets it, under the mutex */
+    const struct sr_config *config;                  /* a reload sets it, under the mutex */
+    _Atomic(const struct sr_config *) shared_config; /* the same, for threads that must not wait */
     pthread_mutex_t reload_mutex;
     struct sr_datadir dir;
     struct sr_store *store;
@@ -43,6 +44,7 @@ struct sr_node {
     struct sr_controller_loop *controller;
     struct sr_snapshots *snapshots;
     struct sr_backups *backups;
+    bool are_backups_rejected; /* the policy's targets could not be opened; under the mutex */
     struct sr_clock_guard *clock_guard;
     struct sr_scrubber *scrubber;
     struct sr_restart_check *restart_check;
@@ -67,6 +69,10 @@ struct sr_node {
     atomic_bool restarting;         /* the next start installs a snapshot, or promotes this node */
     atomic_bool is_detached;        /* as in DIR/lineage */
     pthread_mutex_t failover_mutex; /* serializes changes of that file */
+    pthread_mutex_t lineage_mutex;  /* never held during I/O */
+    Strongroom__V1__LineageFile *lineage_file; /* its content; changed under both mutexes */
+    struct sr_log_rate denied_steps;
+    struct sr_log_rate ignored_successors;
     _Atomic(Strongroom__Lineage *) successor; /* once consensus has reported one; owned */
     struct sr_defragment_queue defragment;
     atomic_bool reencrypted; /* shut down and restart with the re-encrypted state */
@@ -96,12 +102,13 @@ void sr_node_audit(struct sr_node *node, const char *operation, const char *text
 
 /* ---- failover.c ---- */
 
-/* Runs sr_failover_start, with the promotion that the previous run of the node has requested. */
+/* Runs sr_failover_start. */
 int sr_node_resolve_lineage(struct sr_node *node, struct sr_err *err);
 /* The callbacks of struct sr_api_env and struct sr_consensus_options. @arg: the node. */
-int sr_node_detach(void *arg, bool is_detached, const char *actor, struct sr_err *err);
-bool sr_node_promote(void *arg, const struct sr_promotion_request *request);
-void sr_node_on_successor(void *arg, const Strongroom__Lineage *lineage);
+Strongroom__V1__LineageFile *sr_node_lineage_file(void *arg);
+int sr_node_failover(void *arg, const struct sr_failover_call *call,
+                     const Strongroom__V1__FailoverStatusResponse *own, struct sr_err *err);
+bool sr_node_on_successor(void *arg, const Strongroom__Lineage *lineage);
 /* Durably records the successor for the next start. Main thread. SR_IO, SR_NO_SPACE. */
 int sr_node_record_successor(struct sr_node *node, struct sr_err *err);
 

@@ -21,7 +21,6 @@
 #include "node/net/address.h"
 #include "node/preflight.h"
 #include "node/storage.h"
-#include "storage/encryption/archive_key.h"
 #include "storage/target/credentials.h"
 
 /* Logs a finding, and stores it in @first unless that is already set. */
@@ -197,19 +196,13 @@ static int check_data(struct sr_err *first, struct sr_config *config, enum sr_pr
 }
 
 /* Checks files only: it contacts no target, and runs no credentials command. */
-static int check_backup(struct sr_err *first, const struct sr_config_backup *backup)
+static int check_backup(struct sr_err *first, const struct sr_config *config)
 {
     struct sr_err err = {0};
     int found = 0;
-    for (unsigned i = 0; i < backup->recovery_keys_count; i++) {
-        struct sr_recovery_public key;
-        if (sr_recovery_public_read(backup->recovery_keys[i], &key, &err) != SR_OK) {
-            found += report(first, "backup.recovery_keys", err.text);
-        }
-    }
     struct sr_credentials *credentials = sr_secret_alloc(sizeof(*credentials));
-    for (unsigned i = 0; i < backup->targets_count; i++) {
-        const struct sr_config_target *target = &backup->targets[i];
+    for (unsigned i = 0; i < config->target_access_count; i++) {
+        const struct sr_config_target *target = &config->target_access[i];
         struct sr_credentials_source source = {.file = target->credentials_file,
                                                .profile = target->profile};
         if (source.file != NULL && sr_credentials_load(&source, credentials, &err) != SR_OK) {
@@ -239,8 +232,6 @@ int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct
     if (config->admin.tls != NULL) {
         found += check_tls(first, config, SR_PORT_ADMIN, depth);
     }
-    if (config->backup != NULL) {
-        found += check_backup(first, config->backup);
-    }
+    found += check_backup(first, config);
     return found + check_listeners(first, config);
 }

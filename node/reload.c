@@ -2,10 +2,11 @@
  *
  * Reloads the configuration in two phases. First everything that can fail is read and opened,
  * without affecting the running node. Then each component gets the new configuration. The old one
- * stays in memory, so its readers need no lock.
+ * stays in memory, so its readers need no lock. A new version of the policy takes the same path.
  */
 #include "node/reload.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -14,13 +15,18 @@
 #include "node/node_internal.h"
 #include "node/preflight.h"
 #include "node/systemd.h"
+#include "storage/policy/diff.h"
+#include "storage/state/policy/policy_state.h"
 
 #define LIST_BYTES 900
 
-/* The configuration applied by one reload. */
+/* The configuration applied by one reload, or for one version of the policy. It borrows the rest
+ * from older generations. */
 struct generation {
     struct sr_config *file;
+    struct sr_policy_cache policy;
     struct sr_config_merged merged;
+    struct sr_config_backup *backup;
     struct sr_api_env services;
     struct generation *older;
 };
@@ -58,6 +64,8 @@ static void free_generations(struct generation *generation)
     while (generation != NULL) {
         struct generation *older = generation->older;
         sr_config_free(generation->file);
+        sr_policy_close(&generation->policy.policy);
+        sr_free(generation->backup);
         sr_free(generation);
         generation = older;
     }
@@ -74,6 +82,13 @@ const struct sr_admin_reloads *sr_reload_results(void)
     return &results;
 }
 
+static void derive_backup(struct generation *generation)
+{
+    struct sr_config *config = &generation->merged.config;
+    config->backup = generation->backup = sr_config_backup_with_access(
+        config->policy.backup, config->target_access, config->target_access_count);
+}
+
 static int prepare(struct sr_node *node, struct prepared *prepared,
                    struct sr_config_changes *changes, struct sr_err *err)
 {
@@ -83,6 +98,7 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
         return status;
     }
     sr_config_merge(node->config, generation->file, &generation->merged, changes);
+    derive_backup(generation);
     if (sr_settings_have(&changes->need_restart, "data_dir")) {
         return sr_err_set(err, SR_INVALID, "data_dir: cannot be changed while the node is running");
     }
@@ -100,15 +116,24 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
                            : status;
 }
 
-static void configure(struct sr_node *node, struct generation *generation)
+static const struct sr_config *install(struct sr_node *node, struct generation *generation)
 {
     const struct sr_config *config = node->config = &generation->merged.config;
+    atomic_store(&node->shared_config, config);
     generation->older = newest;
     newest = generation;
+    return config;
+}
+
+static void configure(struct sr_node *node, struct generation *generation)
+{
+    const struct sr_config *config = install(node, generation);
     results.zone = sr_config_self(config)->zone;
     sr_log_set(config->log.level, config->log.format);
     sr_descriptors_raise(config->client.max_connections);
     sr_rpc_set_connections_max(node->rpc, sr_descriptors_for(config->client.max_connections));
+    sr_rpc_set_request_bytes_max(node->rpc, config->policy.client.max_request_bytes);
+    sr_store_set_quota(node->store, config->policy.storage.quota_bytes);
     sr_node_configure_services(node, &generation->services);
     sr_controller_loop_configure(node->controller, config);
     sr_snapshots_configure(node->snapshots, config);
@@ -126,15 +151,13 @@ static int commit(struct sr_node *node, struct prepared *prepared, struct sr_set
     if (status != SR_OK) {
         return status;
     }
-    if (sr_backups_keys_differ(node->backups, prepared->backups) &&
-        !sr_settings_have(applied, "backup.recovery_keys")) {
-        sr_settings_add(applied, "backup.recovery_keys");
-    }
-    if (applied->count > 0) {
+    bool switches_backups = sr_settings_have(applied, "backup") || node->are_backups_rejected;
+    if (applied->count > 0 || switches_backups) {
         configure(node, prepared->generation);
         prepared->generation = NULL;
     }
-    if (sr_settings_have(applied, "backup")) {
+    if (switches_backups) {
+        node->are_backups_rejected = false;
         sr_backups_switch(node->backups, prepared->backups);
         prepared->backups = NULL;
     }
@@ -198,4 +221,98 @@ int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, stru
     free_generations(prepared.generation);
     pthread_mutex_unlock(&node->reload_mutex);
     return status;
+}
+
+/* ---- The policy ---- */
+
+/* Returns the node's configuration with the policy of its state, or NULL if it has that already. */
+static struct generation *with_policy(struct sr_node *node)
+{
+    uint64_t version = sr_store_policy_version(node->store);
+    if (version == 0 || version == node->config->policy_version) {
+        return NULL;
+    }
+    struct generation *generation = sr_zalloc(sizeof(*generation));
+    sr_policy_cache_refresh(&generation->policy, node->store);
+    generation->merged.config = *node->config;
+    generation->merged.config.policy = generation->policy.policy;
+    generation->merged.config.policy_version = generation->policy.version;
+    derive_backup(generation);
+    return generation;
+}
+
+static void log_policy(const struct sr_config *config)
+{
+    sr_log(SR_LOG_INFO, "node", "following the cluster's policy", "version=%" PRIu64,
+           config->policy_version);
+    if (config->policy.cluster.administrators_count == 0) {
+        sr_log(SR_LOG_WARN, "node", "any client may remove members and drain nodes",
+               "hint=\"list the administrators in cluster.administrators\"");
+    }
+}
+
+void sr_node_load_policy(struct sr_node *node)
+{
+    struct generation *generation = with_policy(node);
+    if (generation != NULL) {
+        log_policy(install(node, generation));
+    }
+    results.policy_version = node->config->policy_version;
+    sr_store_set_quota(node->store, node->config->policy.storage.quota_bytes);
+    sr_store_refresh(node->store);
+}
+
+static void note_backup(void *arg, const struct sr_policy_difference *difference)
+{
+    *(bool *)arg |= strncmp(difference->path, "backup.", strlen("backup.")) == 0;
+}
+
+/* A policy cannot be rejected any more. If this node cannot use its targets, it makes no backups,
+ * rather than follow the previous policy. */
+static void switch_backups(struct sr_node *node)
+{
+    struct sr_backups_setup *setup = NULL;
+    struct sr_err err = {0};
+    bool were_rejected = node->are_backups_rejected;
+    node->are_backups_rejected =
+        sr_backups_prepare(node->backups, node->config, &setup, &err) != SR_OK;
+    if (were_rejected != node->are_backups_rejected) {
+        results.is_rejected = node->are_backups_rejected; /* for the alert */
+    }
+    if (node->are_backups_rejected) {
+        sr_log(SR_LOG_ERROR, "node", "this node makes no backups",
+               "reason=\"%s\" hint=\"correct the policy, or backup.targets and reload\"", err.text);
+    }
+    sr_backups_switch(node->backups, setup);
+}
+
+void sr_node_start_backups(struct sr_node *node)
+{
+    sr_backups_start(node->backups, node->consensus);
+    if (node->config->backup != NULL) {
+        switch_backups(node);
+    }
+}
+
+void sr_node_follow_policy(void *arg)
+{
+    struct sr_node *node = arg;
+    if (pthread_mutex_trylock(&node->reload_mutex) != 0) {
+        return; /* a reload may wait for a key service */
+    }
+    struct generation *generation = node->stopping ? NULL : with_policy(node);
+    if (generation != NULL) {
+        bool changes_backup = false;
+        (void)sr_policy_compare(&node->config->policy, &generation->policy.policy, note_backup,
+                                &changes_backup);
+        /* After a crash, the node must not start with an older policy. */
+        sr_consensus_flush(node->consensus, sr_store_applied_index(node->store));
+        configure(node, generation);
+        if (changes_backup) {
+            switch_backups(node);
+        }
+        results.policy_version = node->config->policy_version;
+        log_policy(node->config);
+    }
+    pthread_mutex_unlock(&node->reload_mutex);
 }

@@ -23,4 +23,12 @@ const struct sr_admin_reloads *sr_reload_results(void);
  * must be zeroed. Blocks, so not on an event loop. */
 int sr_node_reload(struct sr_node *node, struct sr_config_changes *changes, struct sr_err *err);
 
+/* These two are steps of startup. The first takes the policy from the state that was just opened,
+ * if that has one. The second starts the backups of the policy. */
+void sr_node_load_policy(struct sr_node *node);
+void sr_node_start_backups(struct sr_node *node);
+/* Gives all components the policy of the state, if it has changed. Does nothing during a reload.
+ * Blocks, so not on an event loop. @arg: the node. */
+void sr_node_follow_policy(void *arg);
+
 #endif

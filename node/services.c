@@ -5,12 +5,11 @@
  */
 #include "base/check.h"
 #include "node/admin/admin.h"
+#include "node/admin/findings.h"
 #include "node/admin/pages.h"
 #include "node/admin/port_tls.h"
 #include "node/api/api.h"
-#include "node/api/auth/password_rules.h"
 #include "node/backup/backups.h"
-#include "node/cluster/audit.h"
 #include "node/cluster/controller_loop.h"
 #include "node/cluster/initial_members.h"
 #include "node/node.h"
@@ -32,6 +31,12 @@ size_t sr_node_progress(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX]
 {
     const struct sr_node *node = arg;
     return sr_consensus_progress(node->consensus, out, ret_age_ms);
+}
+
+static size_t get_hash_reports(void *arg, struct sr_hash_report out[SR_MEMBERS_MAX])
+{
+    const struct sr_node *node = arg;
+    return sr_consensus_hash_reports(node->consensus, out);
 }
 
 static unsigned get_feature_level(void *arg)
@@ -116,6 +121,15 @@ static bool make_page(void *arg, struct sr_rpc_page *page)
     return sr_client_page(&node->pages, page);
 }
 
+static size_t get_findings(void *arg, struct sr_arena *arena, Strongroom__V1__Finding ***ret)
+{
+    const struct sr_node *node = arg;
+    struct sr_findings findings = {.arena = arena};
+    sr_findings_collect(&node->pages, &findings);
+    *ret = findings.items;
+    return findings.count;
+}
+
 static void seal(void *arg, const char *actor, const char *reason)
 {
     struct sr_node *node = arg;
@@ -142,15 +156,17 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
         .consensus = node->consensus,
         .probes = node->probes,
         .passwords = node->passwords,
-        .login_rules = sr_login_rules_of(config),
-        .max_staleness_ms = config->auth.max_staleness_ms,
-        .audit = sr_audit_policy_of(config),
-        .request_bytes_max = config->client.max_request_bytes,
+        .login_rules = sr_policy_login_rules(&config->policy),
+        .max_staleness_ms = config->policy.auth.max_staleness_ms,
+        .audit = sr_policy_audit(&config->policy),
+        .request_bytes_max = config->policy.client.max_request_bytes,
         .request_timeout_ms = config->client.request_timeout_ms,
-        .administrators = config->cluster.administrators,
-        .administrator_count = config->cluster.administrators_count,
-        .zone_failure_tolerance = (int)config->cluster.zone_failure_tolerance,
+        .administrators = config->policy.cluster.administrators,
+        .administrator_count = config->policy.cluster.administrators_count,
+        .lacks_policy = config->cluster.joined && config->cluster.initial_policy == NULL,
+        .zone_failure_tolerance = (int)config->policy.cluster.zone_failure_tolerance,
         .progress = sr_node_progress,
+        .hash_reports = get_hash_reports,
         .feature_level = get_feature_level,
         .backup_status = get_backup_view,
         .version = get_version,
@@ -158,14 +174,14 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
         .list_keys = get_keys,
         .rotate_key = rotate_key,
         .defragment = &node->defragment,
+        .findings = get_findings,
         .page = make_page,
         .request_stop = request_stop,
         .reload = reload,
         .seal = seal,
         .sealing = sr_seal_flag(),
-        .detach = sr_node_detach,
-        .is_detached = &node->is_detached,
-        .promote = sr_node_promote,
+        .lineage_file = sr_node_lineage_file,
+        .failover = sr_node_failover,
         .certificates = node->certificates,
         .prefetches = true,
         .watch_metrics = &node->watch_metrics,

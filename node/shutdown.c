@@ -44,8 +44,9 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
     sr_restart_lock_health(membership, progress, count, self, members);
     /* The only member has no better way to stop. */
     if (membership->n_members > 1 && sr_cluster_member(membership, self) != NULL) {
-        check.rule = sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
-                                       (int)config->cluster.zone_failure_tolerance, check.reason);
+        check.rule =
+            sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
+                              (int)config->policy.cluster.zone_failure_tolerance, check.reason);
     }
     check.should_wait = check.rule == SR_RULE_QUORUM && info.leader != 0 &&
                         sr_restart_lock_holder(membership, self) != NULL;

@@ -63,7 +63,6 @@ static struct sr_install_options options_of(const struct sr_config *config,
             sr_budget_cap(SR_BUDGET_INDEX_BUFFER, config->storage.index_buffer_entries),
         .memtable_bytes_max = sr_budget_cap(SR_BUDGET_MEMTABLE, config->storage.memtable_bytes),
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
-        .quota_bytes = config->storage.quota_bytes,
         .feature_level = config->cluster.max_feature_level,
     };
     struct sr_raftlog_options log = {

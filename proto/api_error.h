@@ -183,7 +183,7 @@ enum sr_grpc_code {
     X(TOO_MANY_HIDDEN, RESOURCE_EXHAUSTED,                                                         \
       "strongroom: too many erasures are in their grace period: confirm or cancel some")           \
     X(SECOND_APPROVER, PERMISSION_DENIED,                                                          \
-      "strongroom: an erasure must be confirmed by an identity in cluster.administrators "         \
+      "strongroom: the action must be confirmed by an identity in cluster.administrators "         \
       "other than its requester")                                                                  \
     X(NOT_A_FORMER_HOLDER, NOT_FOUND, "strongroom: id: not a former key holder")                   \
     X(LOCK_KEY_CHANGED, UNAVAILABLE,                                                               \
@@ -208,10 +208,23 @@ enum sr_grpc_code {
       "strongroom: the node has not applied the promotion of its cluster yet")                     \
     X(FAILOVER_DENIED, PERMISSION_DENIED,                                                          \
       "strongroom: the certificate is not in cluster.failover_operators")                          \
+    X(NOT_FROM_STANDBY, UNAVAILABLE,                                                               \
+      "strongroom: a standby accepts no administrative command; call a voter")                     \
     X(SHARE_EXCEEDED, RESOURCE_EXHAUSTED, "strongroom: the identity has used up its share")        \
     X(THROTTLED, UNAVAILABLE, "strongroom: the identity is throttled for exceeding its share")     \
+    X(REQUEST_CANCELED, ABORTED, "strongroom: the request was canceled, and had no effect")        \
+    X(OTHER_CLUSTER, FAILED_PRECONDITION, "strongroom: the node belongs to another cluster")       \
     X(PAGE_TOKEN, INVALID_ARGUMENT, "strongroom: page_token: it is not from this request")         \
-    X(COMPRESSION_INVALID, INTERNAL, "strongroom: invalid sizes of compressed values")
+    X(COMPRESSION_INVALID, INTERNAL, "strongroom: invalid sizes of compressed values")             \
+    X(POLICY_INVALID, INVALID_ARGUMENT, "strongroom: invalid change to the policy")                \
+    X(POLICY_UNKNOWN, UNAVAILABLE, "strongroom: the node does not have the cluster's policy yet")  \
+    X(POLICY_DROPS_SUBJECTS, FAILED_PRECONDITION,                                                  \
+      "strongroom: erasure.subjects: a pattern cannot be removed")                                 \
+    X(POLICY_EXCLUDES_MEMBER, FAILED_PRECONDITION,                                                 \
+      "strongroom: backup.allowed_regions: a member is in another region")                         \
+    X(ACTION_NOT_PENDING, NOT_FOUND, "strongroom: id: no such action is pending")                  \
+    X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED,                                                        \
+      "strongroom: too many actions are pending: confirm or cancel some")
 
 enum sr_api_error {
 #define X(name, code, text) SR_API_##name,

@@ -11,6 +11,8 @@
 #include "base/buf.h"
 
 #define SR_ATTRIBUTION_BYTES_MAX 255 /* of each field */
+#define SR_ATTRIBUTION_RULE                                                                        \
+    "at most 255 bytes of UTF-8, without control characters or a space at either end"
 
 enum sr_attribution_field {
     SR_ON_BEHALF_OF,
@@ -19,16 +21,40 @@ enum sr_attribution_field {
     SR_TRACEPARENT, /* W3C Trace Context; the correlation ID, unless there is one */
 };
 
-/* Whether @text may be a field: printable ASCII, as gRPC requires, without spaces at its ends. */
+/* Reads one UTF-8 character. Returns 0 if it is truncated or not in its shortest form. */
+static inline uint32_t sr_attribution_read_character(struct sr_reader *reader)
+{
+    static const uint32_t lowest[] = {0, 0x80, 0x800, 0x10000};
+    uint32_t character = sr_read_u8(reader);
+    if (character < 0xc0 || character >= 0xf8) {
+        return character < 0x80 ? character : 0;
+    }
+    unsigned more = 1U + (character >= 0xe0) + (character >= 0xf0);
+    character &= 0x3fU >> more;
+    for (unsigned i = 0; i < more; i++) {
+        uint8_t byte = sr_read_u8(reader);
+        if ((byte & 0xc0) != 0x80) {
+            return 0;
+        }
+        character = character << 6 | (byte & 0x3f);
+    }
+    return character >= lowest[more] ? character : 0;
+}
+
+/* Whether @text may be a field. Line separators and bidirectional overrides count as control
+ * characters, because they could make one name look like another in a report. */
 static inline bool sr_attribution_is_valid(struct sr_bytes text)
 {
-    for (size_t i = 0; i < text.size; i++) {
-        bool is_end = i == 0 || i + 1 == text.size;
-        if (text.data[i] < ' ' + is_end || text.data[i] > '~') {
+    struct sr_reader reader = sr_reader_of(text.data, text.size);
+    while (sr_reader_left(&reader) > 0) {
+        uint32_t c = sr_attribution_read_character(&reader);
+        if (c < ' ' || (c >= 0x7f && c < 0xa0) || (c >= 0x2028 && c <= 0x202e) ||
+            (c >= 0x2066 && c <= 0x2069) || (c >= 0xd800 && c <= 0xdfff) || c > 0x10ffff) {
             return false;
         }
     }
-    return text.size <= SR_ATTRIBUTION_BYTES_MAX;
+    return text.size == 0 || (text.size <= SR_ATTRIBUTION_BYTES_MAX && text.data[0] != ' ' &&
+                              text.data[text.size - 1] != ' ');
 }
 
 /* Returns @field of @packed, which may be malformed. Empty: it is not set. */

@@ -9,6 +9,7 @@
 #define BATCH_MAGIC        0xB1
 #define BATCH_FORMAT       1
 #define BATCH_COUNT_OFFSET 4
+#define BATCH_RUN_OFFSET   24
 
 void sr_batch_begin(struct sr_buf *buf, uint64_t term, uint64_t time_ms)
 {
@@ -19,7 +20,20 @@ void sr_batch_begin(struct sr_buf *buf, uint64_t term, uint64_t time_ms)
     sr_buf_append_u32(buf, 0);
     sr_buf_append_u64(buf, term);
     sr_buf_append_u64(buf, time_ms);
+    sr_buf_append_u64(buf, 0);
     sr_check(buf->size == SR_BATCH_HEADER_BYTES);
+}
+
+void sr_batch_set_run(struct sr_buf *buf, uint64_t run)
+{
+    sr_check(buf->size >= SR_BATCH_HEADER_BYTES);
+    sr_put_u64(buf->data + BATCH_RUN_OFFSET, run);
+}
+
+uint64_t sr_batch_run(const uint8_t *data, size_t size)
+{
+    bool is_batch = size >= SR_BATCH_HEADER_BYTES && data[0] == BATCH_MAGIC;
+    return is_batch ? sr_get_u64(data + BATCH_RUN_OFFSET) : 0;
 }
 
 uint32_t sr_batch_count(const struct sr_buf *buf)
@@ -49,6 +63,7 @@ int sr_batch_open(struct sr_batch_reader *batch, const uint8_t *data, size_t siz
     uint32_t count = sr_read_u32(&reader);
     uint64_t term = sr_read_u64(&reader);
     uint64_t time_ms = sr_read_u64(&reader);
+    (void)sr_read_u64(&reader); /* the run */
     if (reader.failed) {
         return sr_err_set(err, SR_CORRUPT, "batch: header truncated at %zu bytes", size);
     }

@@ -40,6 +40,10 @@ static const char *missing_field(const Strongroom__Command *command)
         return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE__NOT_SET
                    ? "an erasure change"
                    : NULL;
+    case STRONGROOM__COMMAND__OPERATION_POLICY:
+        return command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE__NOT_SET
+                   ? "a policy change"
+                   : NULL;
     default:
         return NULL;
     }
@@ -81,6 +85,71 @@ int sr_command_check(struct sr_bytes packed, struct sr_err *err)
         *err = local;
     }
     return valid ? SR_OK : local.status;
+}
+
+static bool is_own_disk(const Strongroom__AlarmInfo *alarm, uint64_t member)
+{
+    return alarm->member_id == member && alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+}
+
+static bool change_allows_standby(const Strongroom__ClusterChange *change, uint64_t member)
+{
+    switch (change->change_case) {
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH:
+        return change->publish->id == member;
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
+        return is_own_disk(change->raise, member);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
+        return is_own_disk(change->clear, member);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK: /* truncating its log needs a new entry */
+        return true;
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING: /* a switchover can demote the holder */
+        return change->restarting == 0;
+    default:
+        return false;
+    }
+}
+
+static bool allows_standby(const Strongroom__Command *command, uint64_t member)
+{
+    switch (command->operation_case) {
+    case STRONGROOM__COMMAND__OPERATION_PUT:
+    case STRONGROOM__COMMAND__OPERATION_DELETE_RANGE:
+    case STRONGROOM__COMMAND__OPERATION_TXN:
+        return true;
+    case STRONGROOM__COMMAND__OPERATION_LEASE:
+        return command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT ||
+               command->lease->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE;
+    case STRONGROOM__COMMAND__OPERATION_AUTH:
+        return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN ||
+               command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_FAILED_LOGIN ||
+               command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES;
+    case STRONGROOM__COMMAND__OPERATION_AUDIT: /* pruning takes the reports of two members */
+        return command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT ||
+               (command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE &&
+                command->audit->prune->member_id == member);
+    case STRONGROOM__COMMAND__OPERATION_ERASURE:
+        return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER &&
+               command->erasure->member->id == member;
+    case STRONGROOM__COMMAND__OPERATION_CLUSTER:
+        return change_allows_standby(command->cluster, member);
+    default:
+        return false;
+    }
+}
+
+bool sr_command_allows_standby(struct sr_bytes packed, uint64_t member)
+{
+    struct sr_put_command put;
+    if (sr_put_command_unpack(packed, &put)) {
+        return true;
+    }
+    struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    const Strongroom__Command *command = sr_command_unpack(&arena, packed, &(struct sr_err){0});
+    bool is_allowed = command != NULL && allows_standby(command, member);
+    sr_arena_close(&arena);
+    return is_allowed;
 }
 
 enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_buf *out)

@@ -26,6 +26,10 @@ const Strongroom__Command *sr_command_unpack(struct sr_arena *arena, struct sr_b
  * above. */
 int sr_command_check(struct sr_bytes packed, struct sr_err *err);
 
+/* Whether @packed passes sr_command_check, and the standby @member may propose it: it is a call of
+ * an application, or a report about that member (decision 0140). */
+bool sr_command_allows_standby(struct sr_bytes packed, uint64_t member);
+
 /* Packs @command and appends it to @out. Returns SR_API_REQUEST_TOO_LARGE and leaves @out unchanged
  * if it exceeds SR_REQUEST_BYTES_CEILING or needs too much memory to unpack. */
 enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_buf *out);

@@ -20,6 +20,7 @@ enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2 };
 struct packer {
     struct sr_json_tree tree;
     unsigned depth; /* message nesting depth */
+    bool rejects_unknown;
     struct sr_buf *out;
     struct sr_err *err;
 };
@@ -295,6 +296,17 @@ static bool is_duplicate_field(const ProtobufCMessageDescriptor *descriptor,
     return is_duplicate;
 }
 
+/* Quotes only the part of @name that looks like an identifier. */
+static int reject_unknown(const struct packer *packer, const char *name)
+{
+    int size = 0;
+    while (size < 64 && (isalnum((uint8_t)name[size]) || name[size] == '_' || name[size] == '-')) {
+        size++;
+    }
+    return sr_err_set(packer->err, SR_INVALID, "unknown field \"%.*s%s\"", size, name,
+                      name[size] != 0 ? "..." : "");
+}
+
 /* Prefixes the error with the field name. Long paths are truncated so that the reason still
  * fits. */
 static int name_field(const struct packer *packer, const ProtobufCFieldDescriptor *field,
@@ -321,6 +333,9 @@ static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor 
         const ProtobufCFieldDescriptor *field =
             find_field(descriptor, sr_bytes_of(json_object_iter_key(at)));
         json_t *value = json_object_iter_value(at);
+        if (field == NULL && packer->rejects_unknown) {
+            return reject_unknown(packer, json_object_iter_key(at));
+        }
         if (field == NULL || json_is_null(value)) {
             continue;
         }
@@ -351,7 +366,10 @@ int sr_from_json(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes j
         return SR_OK;
     }
     size_t before = out->size;
-    struct packer packer = {.out = out, .err = err};
+    struct packer packer = {.out = out,
+                            .err = err,
+                            .rejects_unknown =
+                                strcmp(descriptor->package_name, "strongroom.v1") == 0};
     int status = sr_json_parse(json, &packer.tree, err);
     if (status == SR_OK && !json_is_null(packer.tree.root)) {
         status = pack_message(&packer, descriptor, packer.tree.root);

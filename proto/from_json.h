@@ -7,7 +7,8 @@
  *    bytes      in base64, standard or URL-safe
  *    enums      by name or number
  *
- * Unknown fields are ignored, and null means the default.
+ * null means the default. Unknown fields are rejected in the requests of strongroom.v1, and ignored
+ * in etcd's, as its gateway does.
  */
 #ifndef SR_PROTO_FROM_JSON_H
 #define SR_PROTO_FROM_JSON_H

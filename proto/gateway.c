@@ -16,6 +16,7 @@
 #include "proto/lease.pb-c.h"
 #include "proto/lock.pb-c.h"
 #include "proto/node.pb-c.h"
+#include "proto/policy.pb-c.h"
 #include "proto/promotion.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/strongroom.pb-c.h"
@@ -174,7 +175,10 @@ static const struct sr_gateway_method methods[] = {
     OWN("erasure/query", "Erasure/Query", erasure_query, erasure_query),
     OWN("audit/status", "Audit/Status", audit_status, audit_status),
     OWN("audit/read", "Audit/Read", audit_read, audit_read),
-    OWN("audit/apply-policy", "Audit/ApplyPolicy", audit_apply_policy, audit_apply_policy),
+    OWN("policy/get", "Policy/Get", policy_get, policy_get),
+    OWN("policy/apply", "Policy/Apply", policy_apply, policy_change),
+    OWN("policy/confirm", "Policy/Confirm", pending_action, policy_change),
+    OWN("policy/cancel", "Policy/Cancel", pending_action, policy_change),
     OWN("cluster/member-status", "Cluster/MemberStatus", member_status, member_status),
     OWN("cluster/member-add", "Cluster/MemberAdd", member_add, member_add),
     OWN("cluster/member-remove", "Cluster/MemberRemove", member_remove, member_remove),
@@ -193,9 +197,10 @@ static const struct sr_gateway_method methods[] = {
     OWN("encryption/rotate", "Encryption/Rotate", key_rotate, key_list),
     OWN("encryption/rewrap", "Encryption/Rewrap", key_rewrap, key_list),
     OWN("failover/status", "Failover/Status", failover_status, failover_status),
-    OWN("failover/detach", "Failover/Detach", detach, failover_status),
-    OWN("failover/attach", "Failover/Attach", attach, failover_status),
-    OWN("failover/promote", "Failover/Promote", promote, failover_status),
+    OWN("failover/detach", "Failover/Detach", failover, failover_status),
+    OWN("failover/decide", "Failover/Decide", failover, failover_status),
+    OWN("failover/attach", "Failover/Attach", failover, failover_status),
+    OWN("failover/promote", "Failover/Promote", failover, failover_status),
     OWN("node/seal", "Node/Seal", seal, seal),
     OWN("node/reload", "Node/Reload", reload, reload),
     OWN("node/tls-status", "Node/TlsStatus", tls_status, tls_status),

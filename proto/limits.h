@@ -18,8 +18,10 @@
 #define SR_REQUEST_BYTES_CEILING (3584 * 1024)
 /* etcd's gRPC bound: the default request limit and 512 KiB of overhead. It follows the setting. */
 #define SR_MESSAGE_BYTES_MAX (2048 * 1024)
-/* etcd's --max-txn-ops. A nested transaction gets its parent's remaining budget. */
-#define SR_TXN_OPS_MAX 128
+/* The default and lowest value of client.max_txn_ops, which is etcd's --max-txn-ops, and its
+ * highest. A nested transaction gets its parent's remaining budget. */
+#define SR_TXN_OPS_MAX     128
+#define SR_TXN_OPS_CEILING 4096
 /* The cost of one write, for which all other writes wait (decision 0125). A unit is one short key
  * that is examined or written, or SR_COST_UNIT_BYTES of memory. This many take a few tenths of a
  * second, and fit in the smallest node. Reads run in batches, and have no such limit. */
@@ -101,7 +103,7 @@
 #define SR_DESCRIPTORS_RESERVED 704
 /* Memory of all open calls, at about 3.5 KiB each. Beyond, new calls are rejected. */
 #define SR_CALL_BYTES_MAX ((size_t)512 * 1024 * 1024)
-/* Response bytes queued on one connection. At this limit, its further calls wait. */
+/* Bytes of unary responses queued on one connection. At this limit, its further calls wait. */
 #define SR_CONNECTION_WRITE_BYTES_MAX (4 * 1024 * 1024)
 /* Bytes of large pending requests on one connection. At this limit, the HTTP/2 windows of further
  * requests stay closed. */
@@ -213,6 +215,12 @@
 #define SR_MEMBERS_MAX 9
 /* Links of a node: to members, and to removed members that may still vote. */
 #define SR_PEERS_MAX (2 * SR_MEMBERS_MAX)
+/* The policy with all its defaults, packed. It fits in a request under any policy. */
+#define SR_POLICY_BYTES_MAX ((size_t)60 * 1024)
+/* Its settings, lists, and sections. The longest lists together have fewer. */
+#define SR_POLICY_FIELDS_MAX 1024
+/* Pending actions other than erasures. At most one of them is a policy. */
+#define SR_PENDING_ACTIONS_MAX 16
 /* Names in cluster.administrators. */
 #define SR_ADMINISTRATORS_MAX 64
 /* The log that the leader retains for a follower that is fetching a snapshot: this multiple of its
@@ -229,6 +237,10 @@
 /* Promotions in a lineage. A member of an older predecessor is rejected as one of another cluster.
  */
 #define SR_PROMOTIONS_MAX 8
+/* The packed signature of each, with the operator's certificate chain. */
+#define SR_PROMOTION_SIGNATURE_BYTES_MAX 6144
+/* Undone promotions that a cluster remembers. Each member can report another one. */
+#define SR_DISMISSED_MAX 16
 /* Client URLs of one member. */
 #define SR_CLIENT_URLS_MAX 16
 /* IDs of removed members that are kept in order to notify them of their removal. Older ones are
@@ -316,9 +328,8 @@
 /* Versions that compaction removes in one transaction. */
 #define SR_COMPACTION_BATCH_EVENTS 10000
 
-/* Prefixes whose reads are audited: in one node's configuration, and in the policy. */
-#define SR_AUDIT_READS_MAX        64
-#define SR_AUDIT_POLICY_READS_MAX 1024
+/* Prefixes whose reads are audited. */
+#define SR_AUDIT_READS_MAX 64
 /* Maximum size of an audited read prefix. The policy must fit into the first chunk of a
  * snapshot. */
 #define SR_AUDIT_PREFIX_BYTES_MAX 465

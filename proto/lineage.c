@@ -12,7 +12,7 @@
 /* Keeps sums of terms, indexes, and revisions from overflowing. */
 #define NUMBER_MAX (INT64_C(1) << 60)
 
-static bool is_promotion(const Strongroom__Promotion *promotion)
+bool sr_promotion_is_valid(const Strongroom__Promotion *promotion)
 {
     return promotion->base.n_unknown_fields == 0 && promotion->from_cluster_id != 0 &&
            promotion->cluster_id != 0 && promotion->cluster_id != promotion->from_cluster_id &&
@@ -21,7 +21,13 @@ static bool is_promotion(const Strongroom__Promotion *promotion)
            promotion->last_index < NUMBER_MAX && promotion->committed_revision >= 0 &&
            promotion->committed_revision < NUMBER_MAX && promotion->revision >= 0 &&
            promotion->revision < NUMBER_MAX && promotion->n_voters > 0 &&
-           promotion->n_voters <= SR_MEMBERS_MAX && promotion->n_others <= SR_MEMBERS_MAX;
+           promotion->n_voters <= SR_MEMBERS_MAX && promotion->n_others <= SR_MEMBERS_MAX &&
+           strlen(promotion->decided_by) <= SR_ACTOR_BYTES_MAX &&
+           strlen(promotion->approved_by) <= SR_ACTOR_BYTES_MAX &&
+           (promotion->signature == NULL ||
+            (promotion->signature->base.n_unknown_fields == 0 &&
+             strongroom__signature__get_packed_size(promotion->signature) <=
+                 SR_PROMOTION_SIGNATURE_BYTES_MAX));
 }
 
 bool sr_lineage_is_valid(const Strongroom__Lineage *lineage)
@@ -35,7 +41,7 @@ bool sr_lineage_is_valid(const Strongroom__Lineage *lineage)
     for (size_t i = 0; i < lineage->n_promotions; i++) {
         const Strongroom__Promotion *promotion = lineage->promotions[i];
         const Strongroom__Promotion *before = i > 0 ? lineage->promotions[i - 1] : NULL;
-        if (!is_promotion(promotion) ||
+        if (!sr_promotion_is_valid(promotion) ||
             (before != NULL && (before->cluster_id != promotion->from_cluster_id ||
                                 before->term >= promotion->term))) {
             return false;
@@ -101,6 +107,27 @@ void sr_lineage_free(Strongroom__Lineage *lineage)
     if (lineage != NULL) {
         strongroom__lineage__free_unpacked(lineage, NULL);
     }
+}
+
+bool sr_is_dismissed(const uint64_t *dismissed, size_t count, uint64_t cluster_id)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (dismissed[i] == cluster_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+size_t sr_dismiss(const uint64_t *dismissed, size_t count, uint64_t cluster_id,
+                  uint64_t out[SR_DISMISSED_MAX])
+{
+    size_t kept = count < SR_DISMISSED_MAX ? count : SR_DISMISSED_MAX - 1;
+    for (size_t i = 0; i < kept; i++) {
+        out[i] = dismissed[count - kept + i];
+    }
+    out[kept] = cluster_id;
+    return kept + 1;
 }
 
 bool sr_membership_allows_promotion(const Strongroom__Membership *membership)

@@ -11,10 +11,13 @@
 #include <stdint.h>
 
 #include "proto/cluster.pb-c.h"
+#include "proto/limits.h"
 
 /* A promoted cluster's log begins with two entries: the promotion, and a Raft configuration. */
 #define SR_PROMOTION_ENTRIES 2
 
+/* Whether @promotion, which is not NULL, is within its limits. Does not verify its signature. */
+bool sr_promotion_is_valid(const Strongroom__Promotion *promotion);
 /* Whether @lineage is within its limits, and each promotion continues the one before it. */
 bool sr_lineage_is_valid(const Strongroom__Lineage *lineage);
 /* Returns the newest promotion, or NULL. */
@@ -30,8 +33,14 @@ bool sr_promotion_has_voter(const Strongroom__Promotion *promotion, uint64_t mem
 Strongroom__Lineage *sr_lineage_copy(const Strongroom__Lineage *lineage);
 void sr_lineage_free(Strongroom__Lineage *lineage);
 
-/* Whether members of this cluster can be promoted: it has a standby, or was promoted before. In any
- * other cluster, no member can make the others stop by reporting a successor. */
+/* Whether @cluster_id is among the @count IDs of @dismissed (see Membership.dismissed). */
+bool sr_is_dismissed(const uint64_t *dismissed, size_t count, uint64_t cluster_id);
+/* Copies that list to @out, without its oldest ID if it is full, and appends @cluster_id. Returns
+ * the new count. */
+size_t sr_dismiss(const uint64_t *dismissed, size_t count, uint64_t cluster_id,
+                  uint64_t out[SR_DISMISSED_MAX]);
+
+/* Whether members of this cluster can be promoted: it has a standby, or was promoted before. */
 bool sr_membership_allows_promotion(const Strongroom__Membership *membership);
 
 #endif

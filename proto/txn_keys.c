@@ -13,8 +13,8 @@
  * and a put combined with an open-ended delete (range_end "\0"). So no revision ever has two
  * versions of a key, which storage relies on.
  *
- * A level costs its own operations times those nested in it. SR_TXN_OPS_MAX bounds the operations
- * along a path, so the total is at most 128 times the size of the request.
+ * A level costs its own operations times those nested in it. client.max_txn_ops bounds the
+ * operations along a path, so the total is at most that many times the size of the request.
  */
 #include "proto/txn_keys.h"
 
@@ -222,7 +222,7 @@ static bool collect_nested(const Etcdserverpb__TxnRequest *txn, struct touched *
 }
 
 /* Collect what a branch puts and deletes. False when it changes a key twice; @ret must be closed
- * then, too. SR_TXN_OPS_MAX bounds the recursion. */
+ * then, too. SR_MESSAGE_DEPTH_MAX bounds the recursion. */
 static bool collect_ops(Etcdserverpb__RequestOp *const *ops, size_t count, struct touched *ret)
 {
     struct touched own = {0};

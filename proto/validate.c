@@ -105,9 +105,9 @@ static enum sr_api_error validate_txn(const Etcdserverpb__TxnRequest *request, s
     return validate_ops(request->failure, request->n_failure, budget - cost);
 }
 
-enum sr_api_error sr_validate_txn(const Etcdserverpb__TxnRequest *request)
+enum sr_api_error sr_validate_txn(const Etcdserverpb__TxnRequest *request, size_t ops_max)
 {
-    enum sr_api_error error = validate_txn(request, SR_TXN_OPS_MAX);
+    enum sr_api_error error = validate_txn(request, ops_max);
     if (error != SR_API_NONE) {
         return error;
     }

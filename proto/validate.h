@@ -18,7 +18,8 @@ enum sr_api_error sr_validate_range(const Etcdserverpb__RangeRequest *request);
 enum sr_api_error sr_validate_put(const Etcdserverpb__PutRequest *request);
 enum sr_api_error sr_validate_delete_range(const Etcdserverpb__DeleteRangeRequest *request);
 /* Checks the number of operations, then each of them, then that no key is changed twice. */
-enum sr_api_error sr_validate_txn(const Etcdserverpb__TxnRequest *request);
+/* @ops_max is client.max_txn_ops. */
+enum sr_api_error sr_validate_txn(const Etcdserverpb__TxnRequest *request, size_t ops_max);
 enum sr_api_error sr_validate_compaction(const Etcdserverpb__CompactionRequest *request);
 
 /* Checks the @size of a packed Command. @bytes_max: the configured limit, or 0 for the default. */

@@ -5,13 +5,14 @@ add_executable(strongroom
     audit/report.c audit/report_access.c audit/report_audit.c
     audit/report_encryption.c audit/report_print.c audit/report_resilience.c audit/report_section.c
     auth/auth.c auth/role.c auth/user.c
-    backup/backup.c backup/print.c backup/restore.c backup/restore_print.c backup/restore_test.c backup/source.c
+    backup/backup.c backup/print.c backup/rehearsal.c backup/restore.c backup/restore_print.c backup/restore_test.c backup/source.c
     backup/verify.c
     cluster/drain.c cluster/import_etcd.c cluster/init.c cluster/init_files.c cluster/live_etcd.c cluster/member.c
-    cluster/promote.c cluster/switchover.c
+    cluster/machine.c cluster/member_files.c cluster/promote.c cluster/promote_dry_run.c cluster/survey.c cluster/switchover.c
     cluster/record_policy.c cluster/recover.c cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
+    encryption/issued.c encryption/renew.c
     erasure/erase.c erasure/erase_print.c
     history/history.c
     kv/blob.c kv/export.c kv/export_subject.c kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/txn.c
@@ -19,13 +20,14 @@ add_executable(strongroom
     lock/child.c lock/lock.c lock/supervisor.c
     maintenance/check.c maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
     maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c maintenance/rebuild.c
-    maintenance/export_lost.c maintenance/unseal.c
+    maintenance/export_lost.c maintenance/rotate_key.c maintenance/unfence.c maintenance/unseal.c
+    policy/pending.c policy/policy.c
     proxy/listener.c proxy/proxy.c proxy/server.c
     rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c
     util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c
     watch/watch.c)
 target_link_libraries(strongroom PRIVATE
-    strongroom_static sr_proto sr_cluster sr_failover
+    strongroom_static sr_proto sr_cluster sr_failover sr_owner_lookup
     sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl
     PkgConfig::libarchive PkgConfig::libcurl PkgConfig::libdw)
 set_target_properties(strongroom PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/client)

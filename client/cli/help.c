@@ -19,7 +19,8 @@ static const char exit_codes[] =
     "5\toutcome unknown: the change may have been applied, or may still be; or an audit search is "
     "incomplete\n"
     "6\tthe lock or lease was lost\n"
-    "7\tthe request was executed, but its response was lost or could not be printed";
+    "7\tthe request was executed, but its response was lost or could not be printed\n"
+    "8\tthe cluster is not healthy";
 
 static void write_usage(FILE *out, const struct command *command, help_writer *write)
 {

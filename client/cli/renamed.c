@@ -28,7 +28,7 @@ static const struct {
     {"pki", "ca", "cert create-ca"},              {"pki", "node", "cert create-node"},
     {"pki", "client", "cert create-client"},      {"pki", "revoke", "cert revoke"},
     {"pki", "crl", "cert crl"},                   {"pki", NULL, "cert"},
-    {"audit adopt", NULL, "audit apply-policy"},  {"evidence", NULL, "audit report"},
+    {"audit adopt", NULL, "policy apply"},  {"evidence", NULL, "audit report"},
     /* clang-format on */
 };
 

@@ -30,7 +30,7 @@ type Erasure struct {
 // Erase hides a subject, such as "person/4711/", at once. After the cluster's grace period, its records are deleted
 // and its key is destroyed. The audit log stores reason, so it must not identify the person.
 func (c *Client) Erase(ctx context.Context, subject, reason string) (Erasure, error) {
-	response, err := call(ctx, c.ActiveConnection(), methodErase, message{}.text(1, subject).text(2, reason))
+	response, err := c.callWithKeys(ctx, methodErase, message{}.text(1, subject).text(2, reason))
 	if err != nil {
 		return Erasure{}, clientv3.ContextError(ctx, err)
 	}
@@ -43,12 +43,12 @@ func (c *Client) Erase(ctx context.Context, subject, reason string) (Erasure, er
 
 // CancelErasure makes a hidden subject visible again.
 func (c *Client) CancelErasure(ctx context.Context, subject, reason string) error {
-	_, err := call(ctx, c.ActiveConnection(), methodErasureCancel, message{}.text(1, subject).text(2, reason))
+	_, err := c.callWithKeys(ctx, methodErasureCancel, message{}.text(1, subject).text(2, reason))
 	return clientv3.ContextError(ctx, err)
 }
 
 // Erasure returns the state of a subject's last erasure.
 func (c *Client) Erasure(ctx context.Context, subject string) (Erasure, error) {
-	response, err := call(ctx, c.ActiveConnection(), methodErasureQuery, message{}.text(1, subject))
+	response, err := c.callWithKeys(ctx, methodErasureQuery, message{}.text(1, subject))
 	return Erasure{ErasureState(response.numbers[2]), response.time(3)}, clientv3.ContextError(ctx, err)
 }

@@ -60,7 +60,7 @@ func (c *Client) History(ctx context.Context, key string, options ...clientv3.Op
 			if !op.IsKeysOnly() {
 				request = request.number(4, 1)
 			}
-			page, err := call(ctx, c.ActiveConnection(), methodHistory, request)
+			page, err := c.callWithKeys(ctx, methodHistory, request)
 			if err != nil {
 				yield(Change{}, clientv3.ContextError(ctx, err))
 				return

@@ -104,6 +104,9 @@ func (c *Client) replaceTerms(ctx context.Context, key string, ops []clientv3.Op
 	if !isValidKey(key) {
 		return nil, ErrInvalidKey
 	}
+	if err := c.checkUnwrapped(); err != nil { // an erasure finds the entries by the names in the links
+		return nil, err
+	}
 	prefix := key + linkInfix
 	for {
 		links, err := c.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
@@ -134,6 +137,7 @@ var entryHead = regexp.MustCompile(`/\.sr-entry/[0-9a-f]{32}/$`)
 func (c *Client) Lookup(ctx context.Context, term Term, revision int64) iter.Seq2[*mvccpb.KeyValue, error] {
 	return func(yield func(*mvccpb.KeyValue, error) bool) {
 		head, err := term.head()
+		err = cmp.Or(err, c.checkUnwrapped())
 		page := lookup{head: head, from: head, revision: revision}
 		for err == nil && page.from != "" {
 			var records []*mvccpb.KeyValue

@@ -73,12 +73,14 @@ func (w write) isRecognized() bool {
 
 // Interceptor retries writes on any node until their context ends, and each takes effect once. It does not retry on
 // etcd, which does not support request IDs. An Interceptor serves one client. Add
-// it with grpc.WithChainUnaryInterceptor(interceptor.Unary), or use [New].
+// it with grpc.WithChainUnaryInterceptor and grpc.WithChainStreamInterceptor, or use [New].
 type Interceptor struct {
 	// AttemptTimeout limits the first attempt, and doubles for each that times out. The default is 2 seconds.
 	AttemptTimeout time.Duration
 
-	server atomic.Int32
+	server  atomic.Int32
+	cluster binding
+	writes  openWrites
 }
 
 const (
@@ -90,32 +92,57 @@ const (
 // Unary is a grpc.UnaryClientInterceptor.
 func (i *Interceptor) Unary(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
-	send := func(ctx context.Context) error { return invoke(ctx, method, request, reply, conn, options...) }
+	send := func(ctx context.Context) error {
+		return i.cluster.check(reply, invoke(i.cluster.context(ctx), method, request, reply, conn, options...))
+	}
 	if strings.HasPrefix(method, "/strongroom.v1.History/") || method == methodErasureQuery ||
 		ctx.Value(idempotentKey{}) != nil {
 		return i.retry(ctx, send, isTransient)
 	}
 	if !isWrite(method, request) {
-		return send(ctx)
+		// These calls may take long, so an attempt has no timeout of its own.
+		return i.retry(ctx, func(context.Context) error { return send(ctx) }, isOtherCluster)
 	}
-	if earlier, ok := ctx.Value(repeatKey{}).(*OutcomeUnknownError); ok {
-		if !earlier.CanRepeat() {
-			return earlier
-		}
-		return i.write(ctx, conn, send, earlier.write, true)
+	earlier, isRepeat := ctx.Value(repeatKey{}).(*OutcomeUnknownError)
+	end, err := i.writes.begin(ctx)
+	if err != nil && isRepeat {
+		return &OutcomeUnknownError{earlier.Cause, earlier.write, ctx.Err()}
+	} else if err != nil {
+		return err
 	}
+	defer func() { end() }()
+	var w write
+	if isRepeat && !earlier.CanRepeat() {
+		return &OutcomeUnknownError{earlier.Cause, earlier.write, ctx.Err()}
+	} else if isRepeat {
+		w = earlier.write
+	} else if w, err = i.newWrite(ctx, conn); err != nil {
+		return err
+	}
+	err = i.write(ctx, conn, send, w, isRepeat)
+	for isRepeat && wasCanceled(err) {
+		w = w.next()
+		err = i.write(ctx, conn, send, w, true)
+	}
+	if unknown, ok := err.(*OutcomeUnknownError); ok && ctx.Err() != nil && unknown.CanRepeat() {
+		i.cancel(ctx, w, method, request, conn, invoke, options, end)
+		end = func() {}
+	}
+	return err
+}
+
+func (i *Interceptor) newWrite(ctx context.Context, conn *grpc.ClientConn) (write, error) {
 	if i.server.Load() == serverUnknown {
 		if err := i.probe(ctx, conn); err != nil {
-			return err
+			return write{}, err
 		}
 	}
-	var w write
-	if i.server.Load() == serverStrongroom {
-		var id [16]byte
-		rand.Read(id[:])
-		w = write{hex.EncodeToString(id[:]), time.Now()}
+	if i.server.Load() == serverEtcd {
+		return write{}, nil
 	}
-	return i.write(ctx, conn, send, w, false)
+	var id [16]byte
+	rand.Read(id[:])
+	return write{hex.EncodeToString(id[:]), time.Now()}, nil
 }
 
 // probe finds out whether the server is Strongroom. The call passes through clientv3's interceptor, which logs in
@@ -158,7 +185,7 @@ func (i *Interceptor) write(ctx context.Context, conn *grpc.ClientConn, send fun
 	switch code := status.Code(err); {
 	case code == codes.AlreadyExists && mentions(err, []string{"took effect"}):
 		return ErrResponseLost
-	case err == nil || !isUnknown || code == codes.NotFound || code == codes.OutOfRange:
+	case err == nil || !isUnknown || code == codes.NotFound || code == codes.OutOfRange || wasCanceled(err):
 		return err // only the state machine returns these, after it has checked the ID
 	default:
 		return &OutcomeUnknownError{err, w, ctx.Err()}
@@ -189,11 +216,11 @@ func (i *Interceptor) retry(ctx context.Context, send func(context.Context) erro
 
 var (
 	noEffect = []string{"etcdserver: no leader", "etcdserver: leader changed", "etcdserver: server stopped",
-		"older than auth.max_staleness",
+		"older than auth.max_staleness", "a standby accepts no administrative command",
 		"after a storage failure", "state differs from", "not initialized yet", "unhealthy cluster",
 		"not supported for learner", "subject key changed", "too many expensive writes", "has not applied its pattern",
-		"has not enabled authentication", "has not applied the promotion",
-		"etcdserver: too many requests", "identity is throttled"}
+		"has not enabled authentication", "has not applied the promotion", "does not have the cluster's policy",
+		"etcdserver: too many requests", "identity is throttled", otherCluster}
 	staleToken = []string{"invalid auth token", "revision of auth store is old", "user name is empty"}
 )
 
@@ -216,7 +243,7 @@ func isRejection(err error) bool {
 	case codes.ResourceExhausted: // unless it is the client's limit on the size of responses
 		return !mentions(err, []string{"received message larger than max"})
 	}
-	return false
+	return err == ErrReplaced
 }
 
 func isWrite(method string, request any) bool {

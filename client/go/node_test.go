@@ -12,8 +12,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -21,17 +23,30 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	"go.etcd.io/etcd/client/v3/namespace"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 )
 
 var testIndex = Index{"index/number", []byte(strings.Repeat("s", 32))}
 
-func connect(t *testing.T) (*Client, context.Context) {
+func withNode(t *testing.T, config clientv3.Config) clientv3.Config {
 	if os.Getenv("STRONGROOM_DEV_DIR") == "" {
 		t.Skip("not running under `strongroom dev`")
 	}
 	files := transport.TLSInfo{TrustedCAFile: os.Getenv("STRONGROOM_CACERT"), CertFile: os.Getenv("STRONGROOM_CERT"),
 		KeyFile: os.Getenv("STRONGROOM_KEY")}
-	client := must(New(clientv3.Config{Endpoints: []string{os.Getenv("STRONGROOM_ENDPOINTS")}, TLS: must(files.ClientConfig())}))
+	config.Endpoints, config.TLS = []string{os.Getenv("STRONGROOM_ENDPOINTS")}, must(files.ClientConfig())
+	return config
+}
+
+func connect(t *testing.T) (*Client, context.Context) { return connectWith(t, clientv3.Config{}) }
+
+func connectWith(t *testing.T, config clientv3.Config) (*Client, context.Context) {
+	client := must(New(withNode(t, config)))
 	t.Cleanup(func() { client.Close() })
 	return client, t.Context()
 }
@@ -58,7 +73,7 @@ func pattern() []byte {
 
 func TestHistoryAndTime(t *testing.T) {
 	client, ctx := connect(t)
-	ctx = WithCorrelationID(WithPurpose(WithOnBehalfOf(WithOnBehalfOf(ctx, "other"), "dr-jones"), "care"), "trace-1")
+	ctx = WithCorrelationID(WithPurpose(WithOnBehalfOf(WithOnBehalfOf(ctx, "other"), "Zoë 李"), "care"), "trace-1")
 	events := client.Watch(ctx, "plan", clientv3.WithCreatedNotify())
 	<-events
 	must(client.Put(ctx, "plan", "rest"))
@@ -72,7 +87,9 @@ func TestHistoryAndTime(t *testing.T) {
 	equal(t, len(changes), 2)
 	put := changes[1]
 	equal(t, fmt.Sprintf("%v %s %d %s %s", changes[0].Deleted, put.Record.Value, put.Size, put.OnBehalfOf, put.Purpose),
-		"true rest 4 dr-jones care")
+		"true rest 4 Zoë 李 care")
+	_, invalid := client.Put(WithOnBehalfOf(ctx, "two\nlines"), "plan", "")
+	equal(t, status.Code(invalid), codes.InvalidArgument)
 	equal(t, string(must(client.GetAt(ctx, "plan", put.Time)).Kvs[0].Value), "rest")
 	must(client.Compact(ctx, changes[0].Record.ModRevision))
 	_, err := client.GetAt(ctx, "plan", put.Time)
@@ -155,6 +172,179 @@ func TestErasure(t *testing.T) {
 	equal(t, client.CancelErasure(ctx, "person/1/", "a mistake"), nil)
 	equal(t, must(client.Erasure(ctx, "person/1/")), Erasure{})
 	equal(t, len(found(ctx, client, "1", 0)), 1)
+}
+
+func TestNoCallLeavesANamespace(t *testing.T) {
+	client, ctx := connect(t)
+	plain := client.KV
+	client.KV, client.Watcher = namespace.NewKV(plain, "tenant/"), namespace.NewWatcher(client.Watcher, "tenant/")
+	events := client.Watch(WithOnBehalfOf(ctx, "dr-jones"), "person/2/plan", clientv3.WithCreatedNotify())
+	<-events
+	must(plain.Put(ctx, "person/2/plan", "outside"))
+	must(client.Put(ctx, "person/2/plan", "inside"))
+	equal(t, string((<-events).Events[0].Kv.Value), "inside")
+	equal(t, string(must(first(client.List(ctx, "", 0))).Value), "inside")
+	errorOf := func(_ any, err error) error { return err }
+	for _, err := range []error{errorOf(client.Erase(ctx, "person/2/", "r")), errorOf(client.Erasure(ctx, "person/2/")),
+		client.CancelErasure(ctx, "person/2/", "r"), errorOf(first(client.History(ctx, "person/2/plan"))),
+		errorOf(client.PutIndexed(ctx, "k", "v", nil)), errorOf(first(client.Lookup(ctx, Term{testIndex, "1"}, 0)))} {
+		equal(t, err, ErrWrapped)
+	}
+	equal(t, must(plain.Get(ctx, "person/2/plan")).Count, 1)
+}
+
+func first[T any](items iter.Seq2[T, error]) (item T, err error) {
+	for item, err = range items {
+		break
+	}
+	return item, err
+}
+
+func TestAListIsPagedByBytes(t *testing.T) {
+	client, ctx := connectWith(t, clientv3.Config{MaxCallRecvMsgSize: 2 << 20, MaxCallSendMsgSize: 1 << 20})
+	for i := range 7 {
+		must(client.Put(ctx, fmt.Sprint("large/", i), strings.Repeat("v", 600_000)))
+	}
+	keys := ""
+	for record, err := range client.List(ctx, "large/", 0) {
+		keys += string(must(record, err).Key[len("large/"):])
+		must(client.Delete(ctx, "large/", clientv3.WithPrefix()))
+	}
+	equal(t, keys, "0123456")
+}
+
+func TestRenewalsAndWatchesHaveTheEndUser(t *testing.T) {
+	var stated atomic.Value
+	client, ctx := connectWith(t, clientv3.Config{DialOptions: []grpc.DialOption{grpc.WithChainStreamInterceptor(
+		func(ctx context.Context, description *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer,
+			options ...grpc.CallOption) (grpc.ClientStream, error) {
+			stated.Store(fmt.Sprint(attributionOf(ctx)))
+			return open(ctx, description, conn, method, options...)
+		})}})
+	for _, user := range []string{"ann", "bo"} {
+		<-must(client.KeepAlive(WithOnBehalfOf(ctx, user), must(client.Grant(ctx, 600)).ID))
+		equal(t, stated.Load().(string), "[on-behalf-of "+user+"]")
+	}
+	for _, user := range []string{"cy", "di"} {
+		ctx, cancel := context.WithTimeout(WithOnBehalfOf(ctx, user), time.Minute)
+		defer cancel()
+		events := client.Watch(ctx, "quiet")
+		equal(t, stated.Load().(string), "[on-behalf-of "+user+"]")
+		for ; len(events) == 0; time.Sleep(10 * time.Millisecond) {
+			equal(t, client.RequestProgress(ctx), nil)
+		}
+	}
+}
+
+// connectThrough returns a client that passes each attempt of a call to network.
+func connectThrough(t *testing.T, network func(context.Context, string, func(context.Context) error) error) *Client {
+	client := must(clientv3.New(withNode(t, clientv3.Config{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(
+		new(Interceptor).Unary, func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
+			invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+			return network(ctx, method, func(ctx context.Context) error {
+				return invoke(ctx, method, request, reply, conn, options...)
+			})
+		})}})))
+	t.Cleanup(func() { client.Close() })
+	return &Client{client, client.KV}
+}
+
+func TestACanceledLockLeavesItsQueueForTheEndUser(t *testing.T) {
+	ctx := WithOnBehalfOf(t.Context(), "ann")
+	waiting, cancel := context.WithCancel(ctx)
+	defer cancel()
+	client := connectThrough(t, func(ctx context.Context, method string, send func(context.Context) error) error {
+		equal(t, fmt.Sprint(attributionOf(ctx)), "[on-behalf-of ann]")
+		if strings.HasSuffix(method, "/Range") { // the second session looks for its predecessor
+			cancel()
+		}
+		return send(ctx)
+	})
+	holder, waiter := must(client.NewSession(ctx, 600)), must(client.NewSession(waiting, 600))
+	equal(t, concurrency.NewMutex(holder, "queue").Lock(ctx), nil)
+	equal(t, concurrency.NewMutex(waiter, "queue").Lock(waiting), context.Canceled)
+	equal(t, count(ctx, client, "queue/"), 1)
+	equal(t, errors.Join(holder.Close(), waiter.Close()), nil)
+}
+
+func TestACanceledWriteCannotFollowALaterOne(t *testing.T) {
+	for _, arrivesFirst := range []bool{false, true} {
+		var deliver func()
+		ctx, key, released := t.Context(), fmt.Sprint("canceled/", arrivesFirst), make(chan struct{})
+		aborted, abort := context.WithCancel(ctx)
+		defer abort()
+		client := connectThrough(t, func(ctx context.Context, method string, send func(context.Context) error) error {
+			if md, _ := metadata.FromOutgoingContext(ctx); md["strongroom-request-cancel"] != nil {
+				<-released
+			} else if strings.HasSuffix(method, "/Put") && deliver == nil {
+				deliver = func() { send(context.WithoutCancel(ctx)) }
+				abort()
+				return errLost
+			}
+			return send(ctx)
+		})
+		_, err := client.Put(aborted, key, "canceled")
+		unknown := unknownOf(t, err)
+		short, stop := context.WithTimeout(ctx, 200*time.Millisecond)
+		defer stop()
+		_, err = client.Put(short, key, "too early")
+		equal(t, err, context.DeadlineExceeded)
+		if arrivesFirst {
+			deliver()
+		}
+		close(released)
+		later := must(client.Put(ctx, key, "later")).Header.Revision
+		deliver()
+		equal(t, string(must(client.Get(ctx, key)).Kvs[0].Value), "later")
+		for range 2 {
+			equal(t, must(client.Put(Repeat(ctx, unknown), key, "canceled")).Header.Revision < later, arrivesFirst)
+		}
+		equal(t, must(client.Get(ctx, key)).Kvs[0].Version, 2)
+	}
+}
+
+func TestALaterWriteWaitsAsSoonAsAContextEnds(t *testing.T) {
+	var attempts atomic.Int32
+	sent, resumed, returned := make(chan struct{}), make(chan struct{}), make(chan error)
+	client := connectThrough(t, func(ctx context.Context, method string, send func(context.Context) error) error {
+		if strings.HasSuffix(method, "/Put") && attempts.Add(1) == 1 {
+			close(sent)
+			<-resumed // the goroutine has not noticed the cancellation yet
+			return errLost
+		}
+		return send(ctx)
+	})
+	aborted, abort := context.WithCancel(t.Context())
+	go func() {
+		_, err := client.Put(aborted, "unawaited", "canceled")
+		returned <- err
+	}()
+	<-sent
+	abort()
+	short, stop := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer stop()
+	_, err := client.Put(short, "unawaited", "too early")
+	close(resumed)
+	unknownOf(t, <-returned)
+	equal(t, err, context.DeadlineExceeded)
+	must(client.Put(t.Context(), "unawaited", "later"))
+	equal(t, attempts.Load(), 3) // the canceled write, its cancellation, and the last write
+}
+
+func TestAReplacedClusterIsDetected(t *testing.T) {
+	interceptor := &Interceptor{}
+	client, ctx := must(NewWith(withNode(t, clientv3.Config{}), interceptor)), t.Context()
+	defer client.Close()
+	id := must(client.Put(ctx, "replaced", "before")).Header.ClusterId
+	equal(t, interceptor.cluster.id.Swap(id+1), id) // as if another cluster had responded
+	event := <-client.Watch(ctx, "replaced")
+	equal(t, event.Err(), ErrReplaced)
+	_, err := client.Put(ctx, "replaced", "after")
+	equal(t, err, ErrReplaced)
+	_, err = client.Get(ctx, "replaced")
+	equal(t, err, ErrReplaced)
+	interceptor.cluster.id.Store(id)
+	equal(t, string(must(client.Get(ctx, "replaced")).Kvs[0].Value), "before")
 }
 
 // tests/clients/test_go.py writes "from-c" with libstrongroom before this test, and reads "from-go" after it.

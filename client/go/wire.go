@@ -81,3 +81,11 @@ func call(ctx context.Context, conn *grpc.ClientConn, method string, request mes
 	}
 	return message(out.ProtoReflect().GetUnknown()).decode()
 }
+
+// callWithKeys is call for a request that contains keys, which bypass Client.KV.
+func (c *Client) callWithKeys(ctx context.Context, method string, request message) (fields, error) {
+	if err := c.checkUnwrapped(); err != nil {
+		return fields{}, err
+	}
+	return call(ctx, c.ActiveConnection(), method, request)
+}

@@ -45,6 +45,7 @@ struct call *call_new(struct strongroom *client, void *task)
     client->references++;
     sr_list_init(&call->link);
     sr_list_init(&call->active);
+    sr_list_init(&call->cancel_link);
     call->client = client;
     call->generation = client->replacement.generation;
     call->is_background = true;
@@ -53,6 +54,20 @@ struct call *call_new(struct strongroom *client, void *task)
     call->input = &call->response_buf;
     call->url[0] = 0;
     call->message[0] = 0;
+    return call;
+}
+
+struct call *call_new_for(struct strongroom *client, const struct strongroom_caller *caller,
+                          void *task)
+{
+    struct call *call = call_new(client, task);
+    if (call != NULL) {
+        call->caller = call_copy_caller(call, &call->scratch, caller);
+    }
+    if (call != NULL && !call_is_ok(call)) {
+        call_drop(call);
+        return NULL;
+    }
     return call;
 }
 
@@ -102,6 +117,7 @@ void call_drop(struct call *call)
     struct strongroom *client = call->client;
     call_dequeue(call);
     sr_list_remove(&call->active);
+    sr_list_remove(&call->cancel_link);
     run_once(call, &call->cleanup);
     client->references--;
     if (client->is_closed || client->spare_count == SPARE_CALLS_MAX ||
@@ -113,6 +129,15 @@ void call_drop(struct call *call)
     sr_arena_reset(&call->scratch);
     sr_list_append(&client->spare, &call->link);
     client->spare_count++;
+}
+
+void call_release(struct call *call)
+{
+    if (call->is_kept) {
+        call->is_kept = false;
+    } else {
+        call_drop(call);
+    }
 }
 
 void call_make_sendable(struct call *call)
@@ -183,6 +208,8 @@ static bool activate(struct call *call, enum call_state state, call_step *then)
     sr_list_append(&client->active, &call->active);
     if (call->is_background ? client->is_closed : client->is_shut_down) {
         call_fail(call, STRONGROOM_CANCELLED, "the client was shut down");
+    } else if (call->is_canceled) {
+        call_fail(call, STRONGROOM_CANCELLED, "the call was canceled");
     } else if (call->generation != client->replacement.generation && !call_has(call, CALL_PROBE)) {
         call_fail(call, STRONGROOM_REPLACED, "%s", client->replacement.message);
     } else if (state == CALL_PARKED && client->now_ms >= call->deadline_ms) {
@@ -296,6 +323,11 @@ bool call_advance(struct call *call)
     if (call->state != CALL_HELD) {
         return false;
     }
+    call->is_finished = true;
+    /* A write that may still take effect can be canceled until its result is freed. */
+    if (call->is_background || call->result.code != STRONGROOM_OUTCOME_UNKNOWN) {
+        sr_list_remove(&call->cancel_link);
+    }
     run_once(call, &call->cleanup);
     call->client->call_count -= !call->is_background;
     result_explain(call);
@@ -321,8 +353,8 @@ const struct strongroom_caller *call_copy_caller(struct call *call, struct sr_ar
     return call_is_ok(call) ? copy : NULL;
 }
 
-static enum strongroom_code apply_options(struct call *call,
-                                          const struct strongroom_options *options)
+/* False: out of memory. */
+static bool apply_options(struct call *call, const struct strongroom_options *options)
 {
     struct strongroom *client = call->client;
     uint32_t timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : client->timeout_ms;
@@ -340,11 +372,30 @@ static enum strongroom_code apply_options(struct call *call,
             call, &call->scratch,
             (struct strongroom_bytes){(const char *)options->fence, sizeof(*options->fence)});
     }
-    if (!client_caller_is_valid(options->caller)) {
-        return STRONGROOM_INVALID;
+    call->cancel_id = options->cancel_id;
+    if (call->cancel_id != 0) {
+        sr_list_append(&client->cancelable[call->cancel_id % CLIENT_CANCEL_BUCKETS],
+                       &call->cancel_link);
     }
-    call->caller = call_copy_caller(call, &call->scratch, options->caller);
-    return call_is_ok(call) ? STRONGROOM_OK : STRONGROOM_NO_MEMORY;
+    return call_is_ok(call);
+}
+
+/* Sets client.rejection if it returns false. */
+static bool may_begin(struct strongroom *client, const struct strongroom_options *options)
+{
+    if (client->is_shut_down) {
+        client->rejection = RESULT_SHUT_DOWN;
+    } else if (options->done == NULL && client->is_dispatching &&
+               pthread_equal(client->dispatcher, pthread_self())) {
+        client->rejection = RESULT_BLOCKS_COMPLETIONS;
+    } else if (client->call_count >= client->calls_max) {
+        client->rejection = RESULT_TOO_MANY_CALLS;
+    } else if (!client_caller_is_valid(options->caller)) {
+        client->rejection = RESULT_INVALID_CALLER;
+    } else {
+        return true;
+    }
+    return false;
 }
 
 struct call *call_begin(struct strongroom *client, const struct strongroom_options **options)
@@ -356,13 +407,12 @@ struct call *call_begin(struct strongroom *client, const struct strongroom_optio
     }
     client_lock(client);
     client_read_clock(client);
-    if (client->is_shut_down || client->call_count >= client->calls_max) {
-        client->rejection = client->is_shut_down ? STRONGROOM_CANCELLED : STRONGROOM_LIMIT;
+    if (!may_begin(client, *options)) {
         return NULL;
     }
-    struct call *call = call_new(client, NULL);
-    client->rejection = call == NULL ? STRONGROOM_NO_MEMORY : apply_options(call, *options);
-    if (client->rejection != STRONGROOM_OK) {
+    struct call *call = call_new_for(client, (*options)->caller, NULL);
+    if (call == NULL || !apply_options(call, *options)) {
+        client->rejection = RESULT_NO_MEMORY;
         call_drop(call);
         return NULL;
     }
@@ -374,11 +424,11 @@ enum strongroom_code call_run(struct strongroom *client, struct call *call,
                               const struct strongroom_result **ret)
 {
     if (call == NULL) {
-        enum strongroom_code code = client == NULL ? STRONGROOM_INVALID : client->rejection;
+        enum result_constant reason = client == NULL ? RESULT_NULL_ARGUMENT : client->rejection;
         if (client != NULL) {
             client_unlock(client);
         }
-        return result_without_call(code, ret);
+        return result_without_call(reason, ret);
     }
     if (call->state == CALL_HELD) {
         call_finish(call);

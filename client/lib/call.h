@@ -20,9 +20,11 @@
 #include "base/list.h"
 #include "client/lib/strongroom.h"
 
-#define CALL_NEVER         UINT64_MAX
-#define CALL_MESSAGE_BYTES 1024
-#define CALL_URL_BYTES     280
+#define STREAM_WINDOW_BYTES (1 << 20) /* of HTTP/2, for the response of each call */
+
+#define CALL_NEVER          UINT64_MAX
+#define CALL_MESSAGE_BYTES  1024
+#define CALL_URL_BYTES      280
 /* Before each gRPC message: a flag, and its size. */
 #define GRPC_PREFIX_BYTES 5
 /* Slightly more than a server's largest response. */
@@ -41,9 +43,11 @@ enum call_trait {
     CALL_LONG = 1 << 6,         /* a slow response does not indicate an unhealthy node */
     CALL_RAW = 1 << 7,          /* packed by the application */
     CALL_LOGIN = 1 << 8,
-    CALL_PROBE = 1 << 9,   /* bound to one node and never retried */
-    CALL_URGENT = 1 << 10, /* bypasses the queue and does not wait for a login */
-    CALL_STALE = 1 << 11,  /* a serializable read */
+    CALL_PROBE = 1 << 9,    /* bound to one node and never retried */
+    CALL_URGENT = 1 << 10,  /* bypasses the queue and does not wait for a login */
+    CALL_STALE = 1 << 11,   /* a serializable read */
+    CALL_PAGED = 1 << 12,   /* a Range whose response the server limits by bytes */
+    CALL_CANCELS = 1 << 13, /* it cancels its request ID, and is not executed */
 
     CALL_READ = CALL_REPEATABLE | CALL_NEEDS_LEADER,
     CALL_WRITE = CALL_CHANGES | CALL_HAS_ID | CALL_TO_LEADER | CALL_NEEDS_LEADER,
@@ -80,8 +84,15 @@ struct call {
     struct sr_list link;   /* in the list of its state */
     struct sr_list active; /* in client.active, unless it is held or ready */
 
+    struct sr_list cancel_link; /* in client.cancelable or client.cancellations, or in no list */
+    uint64_t cancel_id;         /* of the options */
+    uint64_t order;             /* among writes and cancellations; 0: not routed yet */
+
     uint64_t generation; /* of the client's cluster, when the call began */
     bool is_background;
+    bool is_canceled; /* it sends no further request */
+    bool is_finished; /* its last step has run */
+    bool is_kept;     /* both a running completion and the application own the result */
     struct waiter *waiter;
     strongroom_done *done;
     void *arg;
@@ -149,6 +160,9 @@ enum strongroom_code call_run(struct strongroom *client, struct call *call,
 /* Creates a background call without a deadline, which is freed when it finishes. Returns NULL if
  * out of memory or closed. */
 struct call *call_new(struct strongroom *client, void *task);
+/* The same, with a copy of @caller (may be NULL), for work that another call has caused. */
+struct call *call_new_for(struct strongroom *client, const struct strongroom_caller *caller,
+                          void *task);
 /* Packs and queues @request. @then runs with `response` set, or with a failed result. */
 void call_send(struct call *call, const struct method *method, unsigned traits,
                const ProtobufCMessage *request, call_step *then);
@@ -181,6 +195,8 @@ void call_fail(struct call *call, enum strongroom_code code, const char *format,
 void call_fail_no_memory(struct call *call);
 /* Frees @call (may be NULL) without running another step. Must not be called from its own step. */
 void call_drop(struct call *call);
+/* Drops the finished @call, unless its result has a second owner. */
+void call_release(struct call *call);
 /* Runs the step of a ready call and returns whether the call has finished. May temporarily release
  * the mutex for an application call. */
 bool call_advance(struct call *call);

@@ -66,11 +66,14 @@ static struct strongroom *new_client(void)
         return NULL;
     }
     struct sr_list *lists[] = {
-        &client->active,      &client->sendable,  &client->delayed,    &client->background_calls,
-        &client->completions, &client->spare,     &client->keepalives, &client->waiters,
-        &client->lease_calls, &client->contenders};
+        &client->active,      &client->sendable,   &client->delayed,      &client->background_calls,
+        &client->completions, &client->spare,      &client->keepalives,   &client->waiters,
+        &client->lease_calls, &client->contenders, &client->cancellations};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
         sr_list_init(lists[i]);
+    }
+    for (size_t i = 0; i < CLIENT_CANCEL_BUCKETS; i++) {
+        sr_list_init(&client->cancelable[i]);
     }
     pthread_mutex_init(&client->mutex, NULL);
     client->references = 1;
@@ -109,7 +112,7 @@ enum strongroom_code strongroom_open(const struct strongroom_config *config,
     *ret_client = NULL;
     if (call == NULL) {
         strongroom_close(client);
-        return result_without_call(STRONGROOM_NO_MEMORY, ret);
+        return result_without_call(RESULT_NO_MEMORY, ret);
     }
     client_lock(client);
     start_client(call, config != NULL ? config : &environment);
@@ -148,14 +151,15 @@ void strongroom_shutdown(struct strongroom *client)
     client_unlock(client);
 }
 
-/* Runs the remaining completions and waits briefly for the lease revocations that they start. */
+/* Runs the remaining completions and waits briefly for lease revocations and cancellations. */
 static void linger(struct strongroom *client)
 {
     sr_check(!client->is_dispatching && sr_list_is_empty(&client->waiters));
     client_read_clock(client);
     uint64_t deadline_ms = client->now_ms + LINGER_MS;
     while (!sr_list_is_empty(&client->completions) ||
-           (client->revoke_count > 0 && client->now_ms < deadline_ms)) {
+           ((client->revoke_count > 0 || !sr_list_is_empty(&client->cancellations)) &&
+            client->now_ms < deadline_ms)) {
         client_unlock(client);
         (void)poll(&(struct pollfd){.fd = client->outer, .events = POLLIN}, 1, 10);
         strongroom_dispatch(client);

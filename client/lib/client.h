@@ -18,8 +18,10 @@
 #include "client/lib/call.h"
 #include "client/lib/login.h"
 #include "client/lib/net/credentials.h"
+#include "client/lib/result.h"
 
-#define CLIENT_ENDPOINTS_MAX    48 /* those of the config, and those that members advertise */
+#define CLIENT_ENDPOINTS_MAX    48  /* those of the config, and those that members advertise */
+#define CLIENT_CANCEL_BUCKETS   251 /* a prime, because IDs are often addresses */
 #define CLIENT_PREDECESSORS_MAX 16
 
 /* See replacement.c. */
@@ -81,8 +83,11 @@ struct strongroom {
     struct sr_list completions;      /* ready, and asynchronous */
     struct sr_list spare;            /* cached for reuse */
     size_t spare_count;
-    size_t call_count;              /* application calls in flight */
-    enum strongroom_code rejection; /* why call_begin gave NULL */
+    size_t call_count;                                /* application calls in flight */
+    enum result_constant rejection;                   /* why call_begin gave NULL */
+    struct sr_list cancelable[CLIENT_CANCEL_BUCKETS]; /* by cancel_id */
+    struct sr_list cancellations;                     /* of request IDs, oldest first (cancel.c) */
+    uint64_t last_order;                              /* see struct call */
     uint64_t next_id;
     size_t stream_count;
     struct sr_list contenders; /* asynchronous updates that have met a conflict (records.c) */
@@ -102,6 +107,7 @@ struct strongroom {
     bool is_woken;
     bool is_ready;
     bool is_dispatching;
+    pthread_t dispatcher;   /* while is_dispatching */
     struct sr_list waiters; /* threads in synchronous calls */
     struct waiter *driver;  /* the one of them that sleeps on `poller` */
     bool has_thread;

@@ -68,9 +68,9 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
     struct strongroom_caller caller =
         config->caller != NULL ? *config->caller : (struct strongroom_caller){0};
     if (!client_caller_is_valid(&caller)) {
-        return sr_err_set(err, SR_INVALID,
-                          "on-behalf-of, purpose, and correlation ID must each have "
-                          "at most 255 printable ASCII characters, without a space at either end");
+        return sr_err_set(
+            err, SR_INVALID,
+            "on-behalf-of, purpose, and correlation ID must each have " SR_ATTRIBUTION_RULE);
     }
 #define TEXT(field, variable, to)                                                                  \
     {                                                                                              \

@@ -4,12 +4,14 @@
  * buffered, so all calls of an iteration share one TLS record and one system call.
  */
 #include <ctype.h>
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/lib/endpoint.h"
 #include "client/lib/retry.h"
+#include "proto/attribution.h"
 
 /* ---- Receiving ----
  *
@@ -169,7 +171,6 @@ static void set_callbacks(nghttp2_session_callbacks *callbacks)
 #define RECORD_BYTES            16384
 #define READS_PER_ITERATION     32 /* bounded so that deadlines are still checked */
 #define WRITES_PER_ITERATION    128
-#define STREAM_WINDOW_BYTES     (1 << 20)
 #define CONNECTION_WINDOW_BYTES (8 << 20)
 #define OPEN_STREAMS_MAX        4096
 
@@ -325,7 +326,9 @@ static nghttp2_nv header(const char *name, const char *value, uint8_t flags)
                         strlen(value), flags | NGHTTP2_NV_FLAG_NO_COPY_NAME};
 }
 
-#define HEX_BYTES 33
+#define HEX_BYTES    33
+#define BASE64_BYTES ((SR_ATTRIBUTION_BYTES_MAX + 2) / 3 * 4 + 1)
+#define PAGE_BYTES   "1048576"
 
 /* The header points to @text, which gets the 16 @bytes in hexadecimal. */
 static nghttp2_nv hex_header(const char *name, const uint8_t *bytes, char text[HEX_BYTES])
@@ -337,10 +340,20 @@ static nghttp2_nv hex_header(const char *name, const uint8_t *bytes, char text[H
     return header(name, text, NGHTTP2_NV_FLAG_NO_INDEX);
 }
 
-/* Writes up to three headers to @out, and returns their number. */
-static size_t add_caller(const struct call *call, nghttp2_nv *out)
+static bool is_ascii(const char *text)
+{
+    while (*text != 0 && (uint8_t)*text < 0x80) {
+        text++;
+    }
+    return *text == 0;
+}
+
+/* Writes up to three headers to @out, and returns their number. They may point to @encoded. */
+static size_t add_caller(const struct call *call, nghttp2_nv *out, char encoded[3][BASE64_BYTES])
 {
     static const char *const names[] = {"on-behalf-of", "purpose", "correlation-id"};
+    static const char *const binary_names[] = {"on-behalf-of-bin", "purpose-bin",
+                                               "correlation-id-bin"};
     const struct strongroom *client = call->client;
     const struct strongroom_caller *caller = call->caller;
     const char *texts[] = {caller != NULL ? caller->on_behalf_of : client->on_behalf_of,
@@ -348,7 +361,11 @@ static size_t add_caller(const struct call *call, nghttp2_nv *out)
                            caller != NULL ? caller->correlation_id : client->correlation_id};
     size_t count = 0;
     for (size_t i = 0; i < 3; i++) {
-        if (*texts[i] != 0) {
+        if (!is_ascii(texts[i])) {
+            EVP_EncodeBlock((uint8_t *)encoded[i], (const uint8_t *)texts[i],
+                            (int)strlen(texts[i]));
+            out[count++] = header(binary_names[i], encoded[i], NGHTTP2_NV_FLAG_NO_INDEX);
+        } else if (*texts[i] != 0) {
             out[count++] = header(names[i], texts[i], NGHTTP2_NV_FLAG_NO_INDEX);
         }
     }
@@ -361,8 +378,9 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
     const char *token = endpoint->client->login.token;
     char id[HEX_BYTES];
     char tag[HEX_BYTES];
+    char caller[3][BASE64_BYTES];
     size_t count = 6;
-    nghttp2_nv headers[13] = {
+    nghttp2_nv headers[14] = {
         header(":method", "POST", constant),
         header(":scheme", endpoint->address.is_plain ? "http" : "https", constant),
         header(":path", call->method.path, 0),
@@ -382,7 +400,12 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
             headers[count++] = hex_header("strongroom-request-tag", call->tag, tag);
         }
     }
-    count += call_has(call, CALL_PROBE) ? 0 : add_caller(call, headers + count);
+    if (call_has(call, CALL_CANCELS)) {
+        headers[count++] = header("strongroom-request-cancel", "true", constant);
+    } else if (call_has(call, CALL_PAGED)) {
+        headers[count++] = header("strongroom-page-bytes", PAGE_BYTES, constant);
+    }
+    count += call_has(call, CALL_PROBE) ? 0 : add_caller(call, headers + count, caller);
     return nghttp2_submit_request(endpoint->connection.session, NULL, headers, count,
                                   &(nghttp2_data_provider){.read_callback = read_request}, call);
 }

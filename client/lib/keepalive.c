@@ -102,7 +102,8 @@ bool keepalive_start(struct call *call, int64_t lease, int64_t ttl_seconds, uint
         return false;
     }
     struct keepalive *keepalive = sr_try_alloc(sizeof(*keepalive));
-    struct call *background = keepalive == NULL ? NULL : call_new(client, keepalive);
+    struct call *background =
+        keepalive == NULL ? NULL : call_new_for(client, call->caller, keepalive);
     if (background == NULL) {
         sr_free(keepalive);
         call_fail_no_memory(call);

@@ -226,7 +226,7 @@ static void run_completions(struct strongroom *client)
             client_unlock(client);
             call->done(call->arg, &call->result);
             client_lock(client);
-            call_drop(call);
+            call_release(call);
         }
     }
     sr_list_remove(&end);
@@ -238,6 +238,7 @@ static void dispatch(struct strongroom *client)
         return;
     }
     client->is_dispatching = true;
+    client->dispatcher = pthread_self();
     if (client->is_ready) {
         drain(client->ready);
         client->is_ready = false;

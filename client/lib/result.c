@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "client/lib/request_id.h"
+#include "proto/attribution.h"
 
 #define COUNT_OF(array)  (sizeof(array) / sizeof((array)[0]))
 #define CODE(name, hint) [STRONGROOM_##name] = {#name, hint}
@@ -31,7 +32,7 @@ static const struct {
     CODE(REJECTED, "nothing has changed: fix the cause, and try again"),
     CODE(LIMIT, "reduce concurrency, or raise the limit"),
     CODE(NO_MEMORY, "free some memory or descriptors, and try again"),
-    CODE(CANCELLED, "open it again if you still need it"),
+    CODE(CANCELLED, "nothing has changed: call or open it again if you still need it"),
     CODE(PROTOCOL, "check that the endpoint is the client port of a node"),
     CODE(REPLACED, "discard what you have read, and open a new client; config.on_promoted and "
                    "config.on_replaced follow a new cluster"),
@@ -44,11 +45,17 @@ static const struct {
     }
 
 static const struct strongroom_result constants[] = {
-    CONSTANT(INVALID, "the client, stream, cache, or blob is NULL",
-             "check the result of the call that opened it"),
-    CONSTANT(LIMIT, "too many calls in flight", "wait for some of them, or raise calls_max"),
-    CONSTANT(NO_MEMORY, "out of memory", "free some memory, and try again"),
-    CONSTANT(CANCELLED, "the client was shut down", "open a new client"),
+    [RESULT_INVALID_CALLER] = CONSTANT(
+        INVALID, "on-behalf-of, purpose, and correlation ID must each have " SR_ATTRIBUTION_RULE,
+        "correct the argument named in the message"),
+    [RESULT_BLOCKS_COMPLETIONS] = CONSTANT(INVALID, "a blocking call is not allowed in a callback",
+                                           "set options.done, or make the call on another thread"),
+    [RESULT_NULL_ARGUMENT] = CONSTANT(INVALID, "the client, stream, cache, or blob is NULL",
+                                      "check the result of the call that opened it"),
+    [RESULT_TOO_MANY_CALLS] =
+        CONSTANT(LIMIT, "too many calls in flight", "wait for some of them, or raise calls_max"),
+    [RESULT_NO_MEMORY] = CONSTANT(NO_MEMORY, "out of memory", "free some memory, and try again"),
+    [RESULT_SHUT_DOWN] = CONSTANT(CANCELLED, "the client was shut down", "open a new client"),
 };
 
 void result_explain(struct call *call)
@@ -64,24 +71,26 @@ void result_explain(struct call *call)
     result->hint = result->hint != NULL ? result->hint : codes[result->code].hint;
     if (result->code == STRONGROOM_OUTCOME_UNKNOWN && request_id_is_deduplicated(call)) {
         result->hint =
-            "repeat the call with its request ID within nine minutes: it takes effect once";
+            call->is_canceled
+                ? "repeat the call with its request ID within nine minutes to learn the outcome"
+                : "repeat the call with its request ID within nine minutes: it takes effect once";
     } else if (result->code == STRONGROOM_OUTCOME_UNKNOWN) {
         request_id_clear(call);
     }
 }
 
-enum strongroom_code result_without_call(enum strongroom_code code,
+enum strongroom_code result_without_call(enum result_constant which,
                                          const struct strongroom_result **ret)
 {
-    size_t i = 0;
-    while (constants[i].code != code) {
-        i++;
-        sr_check(i < COUNT_OF(constants));
-    }
     if (ret != NULL) {
-        *ret = &constants[i];
+        *ret = &constants[which];
     }
-    return code;
+    return constants[which].code;
+}
+
+void strongroom_result_keep(const struct strongroom_result *result)
+{
+    ((struct call *)(uintptr_t)result)->is_kept = true; /* no other thread has the result yet */
 }
 
 void strongroom_result_free(const struct strongroom_result *result)
@@ -92,7 +101,7 @@ void strongroom_result_free(const struct strongroom_result *result)
     struct call *call = (struct call *)(uintptr_t)result;
     struct strongroom *client = call->client;
     client_lock(client);
-    call_drop(call);
+    call_release(call);
     client_unlock(client);
 }
 

@@ -10,11 +10,20 @@
 #define RESULT_HINT_TOO_LARGE                                                                      \
     "store a large value as a blob: `strongroom blob put`, or strongroom_blob_create"
 
+/* The reasons why no call can be created. */
+enum result_constant {
+    RESULT_NULL_ARGUMENT,
+    RESULT_INVALID_CALLER,
+    RESULT_BLOCKS_COMPLETIONS,
+    RESULT_TOO_MANY_CALLS,
+    RESULT_NO_MEMORY,
+    RESULT_SHUT_DOWN,
+};
+
 /* Sets the message, endpoint, and hint of a finished call. */
 void result_explain(struct call *call);
-/* Sets a constant result for INVALID, LIMIT, NO_MEMORY or CANCELLED, and returns @code. It needs no
- * mutex. */
-enum strongroom_code result_without_call(enum strongroom_code code,
+/* Sets a constant result, and returns its code. It needs no mutex. */
+enum strongroom_code result_without_call(enum result_constant which,
                                          const struct strongroom_result **ret);
 
 #endif

@@ -112,10 +112,12 @@ static unsigned classify_error(const struct call *call, enum sr_api_error error)
     case SR_API_ENTRY_FULL:
     case SR_API_SUBJECTS_UNKNOWN:
     case SR_API_AUTH_PENDING:
+    case SR_API_POLICY_UNKNOWN:
     case SR_API_LOGINS_BUSY:
     case SR_API_AUTH_REVISION_OLD:
         return NO_EFFECT | RETRYABLE;
     case SR_API_NOT_FOR_LEARNER:
+    case SR_API_NOT_FROM_STANDBY:
     case SR_API_UNHEALTHY:
     case SR_API_QUARANTINED:
     case SR_API_PERMISSIONS_STALE:
@@ -133,6 +135,7 @@ static unsigned classify_error(const struct call *call, enum sr_api_error error)
         return NO_EFFECT;
     case SR_API_RESULT_NOT_STORED:
     case SR_API_REQUEST_ID_REUSED:
+    case SR_API_REQUEST_CANCELED:
     case SR_API_KEY_NOT_PROVIDED:
     case SR_API_KEY_TOO_LONG:
     case SR_API_TOO_MANY_OPS:
@@ -147,6 +150,9 @@ static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)
 {
     if (error == SR_API_AUTHENTICATION_FAILED || error == SR_API_USER_EMPTY) {
         return STRONGROOM_UNAUTHENTICATED;
+    }
+    if (error == SR_API_REQUEST_CANCELED) {
+        return STRONGROOM_CANCELLED;
     }
     switch (grpc_code) {
     case SR_GRPC_INVALID_ARGUMENT:

@@ -207,6 +207,18 @@ static void send_to(struct endpoint *endpoint, struct call *call)
     }
 }
 
+/* Whether @call is a write that an earlier, canceled one could still overwrite (cancel.c). */
+static bool follows_cancellation(struct call *call)
+{
+    struct strongroom *client = call->client;
+    if (!call_has(call, CALL_CHANGES) || call_has(call, CALL_CANCELS)) {
+        return false;
+    }
+    call->order = call->order != 0 ? call->order : ++client->last_order;
+    return !sr_list_is_empty(&client->cancellations) &&
+           sr_container(client->cancellations.next, struct call, cancel_link)->order < call->order;
+}
+
 void routing_send(struct strongroom *client)
 {
     login_begin(client);
@@ -227,7 +239,8 @@ void routing_send(struct strongroom *client)
             routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
         } else if (needs_token && client->login.rejection[0] != 0) {
             call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.rejection);
-        } else if (endpoint == NULL || needs_token || may_be_replaced || may_be_fenced) {
+        } else if (endpoint == NULL || needs_token || may_be_replaced || may_be_fenced ||
+                   follows_cancellation(call)) {
             routing_delay(call, 1);
         } else if (connection_has_capacity(endpoint)) {
             send_to(endpoint, call);

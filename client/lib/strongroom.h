@@ -17,9 +17,10 @@
  * with REJECTED and has no effect.
  *
  * Threads. All functions are thread-safe and may be called from a completion callback, unless noted
- * otherwise. A client's completions run one at a time. Keep them short: leases are not renewed
- * while one runs, unless another thread is blocked in a call. The library has no global state and
- * does not use signals. After fork, the child must open its own client.
+ * otherwise. A blocking call from a completion of the same client fails with INVALID, because it
+ * would delay all others. A client's completions run one at a time. Keep them short: leases are not
+ * renewed while one runs, unless another thread is blocked in a call. The library has no global
+ * state and does not use signals. After fork, the child must open its own client.
  *
  * Exactly once. Every write carries a request ID, which the cluster stores with the response (Raft
  * thesis, section 6.3), so the write takes effect once however often the library sends it. If the
@@ -32,6 +33,13 @@
  * write that may have reached it is not resent, and fails in the same way. One gap remains: a node
  * that is frozen for more than ten minutes while holding an attempt may apply it again when it
  * resumes.
+ *
+ * Cancellation. A canceled call is not retried, and leaves the queue of its lock. It fails with
+ * CANCELLED, unless it had finished, or is a write that may have arrived: that fails with
+ * OUTCOME_UNKNOWN. The library then cancels its request ID in the cluster, and holds back the
+ * client's later writes until that is committed, so the canceled write cannot overwrite them. A
+ * repeat returns the original response, or CANCELLED if the write had no effect. A write without a
+ * request ID, such as one to etcd, may still take effect later.
  *
  * Replacement. A restore, recovery, or new bootstrap creates a cluster with a different ID, which
  * may lack writes that the old one acknowledged. If, for three seconds, an endpoint belongs to
@@ -78,6 +86,9 @@ const char *strongroom_code_name(enum strongroom_code code);
 struct strongroom_bytes strongroom_text(const char *text);
 /* Frees a result returned through @ret (may be NULL). A result may outlive its client. */
 void strongroom_result_free(const struct strongroom_result *result);
+/* In a completion, at most once: keeps @result valid until you pass it to strongroom_result_free.
+ */
+void strongroom_result_keep(const struct strongroom_result *result);
 
 /* ---- The client ---- */
 
@@ -88,13 +99,18 @@ void strongroom_result_free(const struct strongroom_result *result);
 enum strongroom_code strongroom_open(const struct strongroom_config *config,
                                      struct strongroom **ret_client,
                                      const struct strongroom_result **ret);
+/* Cancels the calls in flight whose options->cancel_id is @id, blocking or not, and returns their
+ * number. They finish without waiting for the network: see "Cancellation". A canceled
+ * strongroom_next loses nothing. A write that has failed with OUTCOME_UNKNOWN counts as in flight
+ * until its result is freed. */
+size_t strongroom_cancel(struct strongroom *client, uint64_t id);
 /* Cancels all calls, including those that other threads are blocked in, and rejects new ones. They
  * fail with CANCELLED or OUTCOME_UNKNOWN. Leases and locks are left to expire. */
 void strongroom_shutdown(struct strongroom *client);
 /* Shuts down @client (may be NULL), runs the remaining completions on this thread, and frees it.
- * Waits up to half a second to leave the queues of locks whose acquisition was abandoned. Do not
- * call it from a completion or while other threads use the client. Streams and caches may be closed
- * later. */
+ * Waits up to half a second to leave the queues of locks whose acquisition was abandoned, and to
+ * cancel request IDs. Do not call it from a completion or while other threads use the client.
+ * Streams and caches may be closed later. */
 void strongroom_close(struct strongroom *client);
 /* Sets the password for future logins. Without this call, a rejected password is retried only after
  * 30 seconds, with a backoff of up to eight minutes. INVALID: longer than 1,023 bytes. */
@@ -192,7 +208,9 @@ enum strongroom_code strongroom_commit(struct strongroom *client, const struct s
  * client has at most 2,048 streams; each cache and each waiting lock counts as one. ---- */
 
 /* Starts reading a range of any size, in key order and at a single revision.
- * - Options: a range, revision, KEYS_ONLY, STALE; limit is the page size (0 is fastest).
+ * - Options: a range, revision, KEYS_ONLY, STALE, DESCENDING; limit is the most records in a
+ *   batch (0 is fastest). A batch also ends after 1 MiB, except with etcd. With DESCENDING, the
+ *   server scans all remaining keys for each batch.
  * - Result: count, and the revision being read.
  * - Errors: COMPACTED. */
 enum strongroom_code strongroom_range(struct strongroom *client, struct strongroom_bytes key,
@@ -207,7 +225,8 @@ enum strongroom_code strongroom_watch(struct strongroom *client, struct strongro
                                       const struct strongroom_options *options,
                                       const struct strongroom_result **ret);
 /* Waits for the next batch from @stream. Only one call may wait at a time. TIMEOUT and NO_MEMORY
- * lose nothing: call again.
+ * lose nothing: call again. A range or watch whose backlog is not read for a second frees its
+ * memory on the node, and later continues with a new request.
  * - Result for a range: one or more records, more, revision. END after the last batch.
  * - Result for a watch: one or more events, in complete revisions up to `revision`.
  * - Errors: COMPACTED if the stream fell behind the retained history, which for a watch starts at

@@ -41,10 +41,11 @@ enum strongroom_code {
     STRONGROOM_REJECTED = 12,       /* rejected for another reason, such as a full disk */
     STRONGROOM_LIMIT = 13,          /* a limit of this library was reached */
     STRONGROOM_NO_MEMORY = 14,      /* out of memory, descriptors, or threads */
-    STRONGROOM_CANCELLED = 15,      /* the application closed the stream or client */
-    STRONGROOM_PROTOCOL = 16,       /* the server's response is invalid */
-    STRONGROOM_REPLACED = 17,       /* another cluster has replaced this one: see "Replacement" */
-    STRONGROOM_CORRUPT = 18         /* a blob's chunk does not match its digest */
+    STRONGROOM_CANCELLED =
+        15, /* the application canceled the call, or closed its stream or client */
+    STRONGROOM_PROTOCOL = 16, /* the server's response is invalid */
+    STRONGROOM_REPLACED = 17, /* another cluster has replaced this one: see "Replacement" */
+    STRONGROOM_CORRUPT = 18   /* a blob's chunk does not match its digest */
 };
 
 /* A byte string. It is not NUL-terminated: print it with "%.*s". */
@@ -58,7 +59,8 @@ struct strongroom_result;
 typedef void strongroom_done(void *arg, const struct strongroom_result *result);
 
 /* Who and what a call is for. The audit log records this next to the authenticated user, and a role
- * can require the first two fields. Each is NULL, or at most 255 printable ASCII characters. */
+ * can require the first two fields. Each is NULL, or at most 255 bytes of UTF-8, without control
+ * characters or a space at either end. */
 struct strongroom_caller {
     const char *on_behalf_of;   /* the end user, such as an employee's ID */
     const char *purpose;        /* such as "direct-care" */
@@ -278,9 +280,11 @@ struct strongroom_options {
     int64_t lease;
     const struct strongroom_lock *fence;        /* fail with EXPIRED unless this lock is held */
     const struct strongroom_request_id *repeat; /* see "Exactly once" */
-    /* A stream, cache, or blob keeps the caller of the call that opens it. */
+    /* Also for the requests that the call causes later: those of its stream, cache, or blob, and
+     * the renewals and cleanup of its lease or lock. */
     const struct strongroom_caller *caller;
-    uint64_t reserved[3];
+    uint64_t cancel_id; /* any number, for strongroom_cancel; 0: none */
+    uint64_t reserved[2];
 };
 
 /* The field that a condition compares. All are 0 for a key that does not exist. */

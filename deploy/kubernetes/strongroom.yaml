@@ -60,6 +60,17 @@ metadata:
   namespace: strongroom
 data:
   founders: "n1,n2,n3"
+  policy.yaml: |
+    audit:
+      enabled: true
+    auth:
+      password_min_classes: 3
+      password_min_length: 12
+      required: true
+    cluster:
+      administrators:
+      - root
+      - officer
   n1.yaml: |
     admin:
       listen: 0.0.0.0:2381
@@ -69,12 +80,6 @@ data:
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
       unauthenticated_probes: true
-    audit:
-      enabled: true
-    auth:
-      password_min_classes: 3
-      password_min_length: 12
-      required: true
     client:
       listen: 0.0.0.0:2379
       tls:
@@ -82,8 +87,7 @@ data:
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
     cluster:
-      administrators:
-      - root
+      initial_policy: /etc/strongroom/policy.yaml
       members:
       - client_urls:
         - https://records-n1-0.records-members.strongroom.svc:2379
@@ -121,12 +125,6 @@ data:
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
       unauthenticated_probes: true
-    audit:
-      enabled: true
-    auth:
-      password_min_classes: 3
-      password_min_length: 12
-      required: true
     client:
       listen: 0.0.0.0:2379
       tls:
@@ -134,8 +132,7 @@ data:
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
     cluster:
-      administrators:
-      - root
+      initial_policy: /etc/strongroom/policy.yaml
       members:
       - client_urls:
         - https://records-n1-0.records-members.strongroom.svc:2379
@@ -173,12 +170,6 @@ data:
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
       unauthenticated_probes: true
-    audit:
-      enabled: true
-    auth:
-      password_min_classes: 3
-      password_min_length: 12
-      required: true
     client:
       listen: 0.0.0.0:2379
       tls:
@@ -186,8 +177,7 @@ data:
         certificate: /etc/strongroom/tls.crt
         private_key: /etc/strongroom/tls.key
     cluster:
-      administrators:
-      - root
+      initial_policy: /etc/strongroom/policy.yaml
       members:
       - client_urls:
         - https://records-n1-0.records-members.strongroom.svc:2379
@@ -410,7 +400,7 @@ spec:
             sources:
               - configMap:
                   name: records
-                  items: [{key: n1.yaml, path: records-n1-0.yaml}]
+                  items: [{key: n1.yaml, path: records-n1-0.yaml}, {key: policy.yaml, path: policy.yaml}]
               - secret: {name: records-n1}
               - secret: {name: records-n1-tls}
         - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 64Mi}}
@@ -520,7 +510,7 @@ spec:
             sources:
               - configMap:
                   name: records
-                  items: [{key: n2.yaml, path: records-n2-0.yaml}]
+                  items: [{key: n2.yaml, path: records-n2-0.yaml}, {key: policy.yaml, path: policy.yaml}]
               - secret: {name: records-n2}
               - secret: {name: records-n2-tls}
         - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 64Mi}}
@@ -630,7 +620,7 @@ spec:
             sources:
               - configMap:
                   name: records
-                  items: [{key: n3.yaml, path: records-n3-0.yaml}]
+                  items: [{key: n3.yaml, path: records-n3-0.yaml}, {key: policy.yaml, path: policy.yaml}]
               - secret: {name: records-n3}
               - secret: {name: records-n3-tls}
         - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 64Mi}}

@@ -52,6 +52,7 @@ nav:
           - Audit log: docs/operations/audit.md
           - Erasure: docs/operations/erasure.md
       - Maintenance runbooks:
+          - Change the policy: docs/operations/policy.md
           - Reload the configuration: docs/operations/reload.md
           - Rolling restart: docs/operations/rolling-restart.md
           - Rolling upgrade: docs/operations/rolling-upgrade.md
@@ -72,6 +73,7 @@ nav:
           - Recover from quorum loss: docs/operations/lost-quorum.md
           - Fail over to another region: docs/operations/failover.md
           - Restore a backup: docs/operations/disaster.md
+          - Rehearse: docs/operations/rehearsal.md
           - Lost volumes on Kubernetes: docs/operations/kubernetes-recovery.md
           - Rolled-back disks: docs/operations/rollback.md
           - Conflicting logs: docs/operations/diverged.md
@@ -92,6 +94,7 @@ nav:
   - Reference:
       - docs/reference/commands.md
       - docs/reference/configuration.md
+      - docs/reference/policy.md
       - docs/reference/metrics.md
       - docs/reference/alerts.md
       - docs/reference/errors.md

@@ -109,7 +109,7 @@ def commands(command, daemon):
     yield f"## strongroomd\n\n```text\n{output(daemon, '--help')}```"
 
 
-# ---- Configuration, from node/config/schema.c and the comments of deploy/strongroom.yaml ----
+# ---- Configuration, and policy, from their tables and the comments of deploy/strongroom.yaml and policy.yaml ----
 
 def schema_keys(section, prefix="", reloadable=False):
     """Yields (path, key). Keys inherit "reloadable" from their section."""
@@ -158,22 +158,29 @@ def type_and_default(path, key):
     return [f"text that {prose(key['rule'])}" if "rule" in key else "section" if kind == "optional" else kind]
 
 
-def configuration(schema, example_text):
+def weakening(key):
+    """Returns the phrase for a key's enum sr_weaker, if there is one."""
+    phrases = {"list": ("a removal", "an addition"), "choice": ("`false`", "`true`")}.get(key["type"], ("less", "more"))
+    return [f"{phrase} weakens" for phrase in ["any change", *phrases][key["weaker"]:key["weaker"] + 1]]
+
+
+def configuration(schema, example_path):
     keys = dict(schema_keys(schema))
     sections = {path.rsplit(".", depth)[0] for path in keys for depth in range(4)}
-    example = read_example(example_text, sections)
+    example = read_example(read(example_path), sections)
     for path in keys:  # the example describes the keys of a TLS section once
         model = re.sub(r"^\w+\.tls\.", "client.tls.", path)
         if not example.get(path, [""])[0] and model != path:
             example[path] = (example[model][0], example.get(path, (None, None))[1])
         if not example.get(path, [""])[0]:
-            raise SystemExit(f"deploy/strongroom.yaml: the key {path} is missing, or has no comment")
+            raise SystemExit(f"{example_path}: the key {path} is missing, or has no comment")
     order = list(example)
     for path in sorted(order, key=lambda path: [order.index(part) for part in order if f"{path}.".startswith(f"{part}.")]):
         comment, value = example[path]
         yield f"{'###' if '.' in path else '##'} {path}"
         if key := keys.get(path):
             facts = [*type_and_default(path, key), *["**required**"] * key["required"], *["reloadable"] * key["reloadable"]]
+            facts += weakening(key) if example_path.endswith("policy.yaml") else []
             yield f"*{'; '.join(facts)}*"
         yield prose(sentence(comment)) + (f" Example: `{path.rpartition('.')[2]}: {value}`" if value else "")
 
@@ -272,7 +279,8 @@ def generate(programs):
     tables = json.loads(output(programs / "docs/site/reference_tables"))
     blocks = {
         "commands": commands(command, daemon),
-        "configuration": configuration(tables["configuration"], read("deploy/strongroom.yaml")),
+        "configuration": configuration(tables["configuration"], "deploy/strongroom.yaml"),
+        "policy": configuration(tables["policy"], "deploy/policy.yaml"),
         "metrics": metrics(sample_cluster.metrics(command, daemon)),
         "alerts": alerts(yaml.safe_load(read("deploy/alerts.yaml"))),
         "errors": errors(tables["errors"]),

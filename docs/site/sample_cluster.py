@@ -36,13 +36,13 @@ def configuration(work, name, addresses):
         "name": name,
         "data_dir": f"{work}/{name}",
         "encryption": {"master_key": {"file": f"{work}/master.key"}},
-        "cluster": {"name": "sample", "bootstrap_delay": 0, "members": members},
+        "cluster": {"name": "sample", "bootstrap_delay": 0, "failover_operators": ["failover"], "members": members,
+                    "initial_policy": f"{work}/policy.yaml"},
         "client": {"listen": addresses[name]["client"], "threads": 1, "tls": dict(tls)},
         "peer": {"listen": addresses[name]["peer"], "tls": dict(tls)},
         "admin": {"listen": addresses[name]["admin"]},
         "raft": {"election_timeout": "300ms", "log_segment_bytes": 1 << 20},
-        "storage": {"disk_reserve_bytes": 1 << 20, "quota_bytes": 1 if name == "standby" else 0},
-        "backup": {"recovery_keys": [f"{work}/recovery.pub"], "targets": [{"name": "sample", "url": f"file://{work}/target"}]},
+        "storage": {"disk_reserve_bytes": 1 << 40 if name == "standby" else 1 << 20},
         "log": {"level": "warn"},
     }
 
@@ -68,6 +68,8 @@ def metrics(command, daemon):
         (work / "target").mkdir()
         log = stack.enter_context(open(work / "log", "ab"))
         nodes = []
+        (work / "policy.yaml").write_text(yaml.safe_dump(
+            {"backup": {"recovery_keys": [f"{work}/recovery.pub"], "targets": [{"name": "sample", "url": f"file://{work}/target"}]}}))
         for name in addresses:
             (work / f"{name}.yaml").write_text(yaml.safe_dump(configuration(work, name, addresses)))
             nodes.append(stack.enter_context(

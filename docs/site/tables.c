@@ -29,6 +29,7 @@ static void put_key(struct sr_json *json, const char *name, const struct sr_conf
     if (key->check != NULL && key->check("") != NULL) {
         sr_json_text(json, "rule", key->check(""));
     }
+    sr_json_number(json, "weaker", key->weaker);
     sr_json_begin(json, "choices", '[');
     for (size_t i = 0; key->choices != NULL && key->choices[i] != NULL; i++) {
         sr_json_text(json, NULL, key->choices[i]);
@@ -60,6 +61,7 @@ int main(void)
     struct sr_json json = {.out = &out};
     sr_json_begin(&json, NULL, '{');
     put_key(&json, "configuration", &sr_config_schema);
+    put_key(&json, "policy", &sr_policy_schema);
 
     sr_json_begin(&json, "errors", '[');
 #define X(name, code, text) put_error(&json, #code, text);

@@ -22,9 +22,10 @@ struct sr_admin;
 
 /* The outcome of configuration reloads. */
 struct sr_admin_reloads {
-    _Atomic(const char *) zone; /* NULL: unchanged since startup */
-    atomic_bool is_rejected;    /* the last reload was rejected */
-    atomic_uint need_restart;   /* changed settings that need a restart */
+    _Atomic uint64_t policy_version; /* that all components follow; 0: none yet */
+    _Atomic(const char *) zone;      /* NULL: unchanged since startup */
+    atomic_bool is_rejected;         /* the last reload was rejected */
+    atomic_uint need_restart;        /* changed settings that need a restart */
 };
 
 struct sr_admin_options {

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reports backups and restore tests in /status and /metrics. Every node reports the replicated
- * backup catalog, so one reachable node is enough. Counters cover only this node's own work.
+ * Reports backups and restore tests in /status, the findings, and /metrics. Every node reports the
+ * replicated backup catalog, so one reachable node is enough. Counters cover only this node's own
+ * work.
  */
 #include <string.h>
 
 #include "base/clock.h"
 #include "node/admin/exposition.h"
+#include "node/admin/findings.h"
 #include "node/admin/metrics_page.h"
 #include "node/admin/status_page.h"
 #include "storage/state/backup/backups.h"
@@ -151,6 +153,95 @@ void sr_backup_page(const struct sr_admin_options *node, struct sr_json *json)
     }
     sr_json_end(json, ']');
     sr_json_end(json, '}');
+    close_view(&backup);
+}
+
+/* ---- Findings ---- */
+
+/* The thresholds of deploy/alerts.yaml. */
+#define FULL_AGE_MS_MAX (UINT64_C(10) * 3600 * 1000)
+#define TEST_AGE_MS_MAX (UINT64_C(24) * 3600 * 1000)
+#define LAG_MS_MAX      300000
+
+#define SEE_STATUS      "run `strongroom backup status`, and check the target and its credentials"
+
+SR_FINDING_KIND(no_backups, SR_NOTICE, "configure a target; see docs/operations/backups.md");
+SR_FINDING_KIND(backup_failing, SR_WARNING, SEE_STATUS);
+SR_FINDING_KIND(backup_overdue, SR_WARNING, SEE_STATUS);
+SR_FINDING_KIND(backup_pending, SR_NOTICE, "wait, or run `strongroom backup create`");
+SR_FINDING_KIND(backup_missing, SR_WARNING,
+                "find out what deletes objects at the target, and run `strongroom backup create`");
+SR_FINDING_KIND(
+    restore_test_failed, SR_WARNING,
+    "run `strongroom backup create`, and check all backups with `strongroom backup verify`");
+SR_FINDING_KIND(restore_test_overdue, SR_NOTICE,
+                "see StrongroomRestoreTestOverdue in docs/operations/alerts.md");
+SR_FINDING_KIND(audit_entries_missing, SR_WARNING,
+                "see StrongroomAuditEntriesMissing in docs/operations/alerts.md");
+
+static void check_uploads(const struct view *backup, const struct sr_backup_target *target,
+                          struct sr_findings *findings)
+{
+    const char *name = target->name;
+    const Strongroom__BackupChain *full = sr_backup_chain(backup->catalog, name, SR_ARCHIVE_FULL);
+    const Strongroom__BackupChain *incremental =
+        sr_backup_chain(backup->catalog, name, SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupChain *failed =
+        full != NULL && full->failure[0] != 0 ? full : incremental;
+    if (failed != NULL && failed->failure[0] != 0) {
+        sr_findings_add(findings, &backup_failing, name, "backups to %s are failing: %s", name,
+                        failed->failure);
+    } else if (full == NULL || full->finished_ms == 0) {
+        sr_findings_add(findings, &backup_pending, name, "target %s has no full backup yet", name);
+    } else if (full->finished_ms < backup->view.overdue_ms &&
+               full->finished_ms + FULL_AGE_MS_MAX < sr_clock_wall_ms()) {
+        sr_findings_add(findings, &backup_overdue, name, "a full backup to %s is overdue", name);
+    } else if (sr_gauge_read(&target->incremental->lag_ms) > LAG_MS_MAX) {
+        sr_findings_add(findings, &backup_overdue, name,
+                        "target %s lacks the writes of the last %u minutes", name,
+                        (unsigned)(sr_gauge_read(&target->incremental->lag_ms) / 60000));
+    }
+}
+
+static void check_stored(const struct view *backup, const char *name, struct sr_findings *findings)
+{
+    const Strongroom__BackupEntry *tested = last_tested(backup, name);
+    unsigned missing = count_backups(backup, name).missing;
+    if (missing > 0) {
+        sr_findings_add(findings, &backup_missing, name,
+                        "full backups have disappeared from target %s: %u", name, missing);
+    }
+    if (tested != NULL && !tested->test_passed) {
+        sr_findings_add(findings, &restore_test_failed, name,
+                        "a backup at %s failed its restore test: %s", name, tested->test_failure);
+    } else if (tested != NULL && tested->tested_ms + TEST_AGE_MS_MAX < sr_clock_wall_ms()) {
+        sr_findings_add(findings, &restore_test_overdue, name,
+                        "no backup at %s has been tested for a day", name);
+    }
+}
+
+static void check_segments(const struct sr_backup_target *target, struct sr_findings *findings)
+{
+    long long missing = target->segments == NULL ? 0 : sr_gauge_read(&target->segments->missing);
+    if (missing > 0) {
+        sr_findings_add(findings, &audit_entries_missing, target->name,
+                        "%lld moved audit entries are missing or corrupt at target %s", missing,
+                        target->name);
+    }
+}
+
+void sr_backup_findings(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    struct view backup;
+    if (open_view(node, &backup)) {
+        for (unsigned i = 0; i < backup.view.count; i++) {
+            check_uploads(&backup, &backup.view.targets[i], findings);
+            check_stored(&backup, backup.view.targets[i].name, findings);
+            check_segments(&backup.view.targets[i], findings);
+        }
+    } else if (backup.view.count == 0) {
+        sr_findings_add(findings, &no_backups, "", "%s makes no backups", node->node_name);
+    }
     close_view(&backup);
 }
 

@@ -70,6 +70,40 @@ static void put_families(struct sr_buf *page, const struct sr_family *families, 
     sr_exposition_families(page, families, count, &series, 1);
 }
 
+/* Unary calls count when they complete. etcd's clients state their version, which is not kept. */
+static void put_client_requests(const struct sr_rpc_metrics *metrics, struct sr_buf *page)
+{
+    static const char name[] = "etcd_server_client_requests_total";
+    uint64_t unary = 0;
+    uint64_t streams = 0;
+    for (size_t i = 0; i < SR_RPC_METHODS_MAX; i++) {
+        const struct sr_rpc_method_metrics *method = &metrics->methods[i];
+        uint64_t started = sr_counter_read(&method->streams_started);
+        streams += started;
+        for (size_t code = 0; started == 0 && code < SR_RPC_CODES; code++) {
+            unary += sr_counter_read(&method->by_code[code]);
+        }
+    }
+    sr_exposition_header(page, name, "Client calls, by type.", SR_FAMILY_COUNTER);
+    sr_exposition_integer(page, name, "client_api_version=\"unknown\",type=\"unary\"",
+                          (long long)unary);
+    sr_exposition_integer(page, name, "client_api_version=\"unknown\",type=\"stream\"",
+                          (long long)streams);
+}
+
+static void put_range_duration(const struct sr_admin_options *node, struct sr_buf *page)
+{
+    static const struct sr_rpc_method_metrics unused;
+    static const struct sr_family family = {.name = "etcd_server_range_duration_seconds",
+                                            .help = "Duration of a Range call.",
+                                            .kind = SR_FAMILY_HISTOGRAM};
+    const struct sr_rpc_method_metrics *range = sr_admin_method(node, "/etcdserverpb.KV/Range");
+    range = range != NULL ? range : &unused;
+    const struct sr_series series[] = {{&range->duration_by_success[0], "success=\"false\""},
+                                       {&range->duration_by_success[1], "success=\"true\""}};
+    sr_exposition_families(page, &family, 1, series, COUNT(series));
+}
+
 void sr_etcd_metrics(const struct sr_admin_options *node, struct sr_buf *page)
 {
     struct sr_consensus_info info;
@@ -98,4 +132,6 @@ void sr_etcd_metrics(const struct sr_admin_options *node, struct sr_buf *page)
     put_families(page, log_families, COUNT(log_families), sr_raftlog_metrics(node->log));
     put_families(page, watch_families, COUNT(watch_families), node->watches);
     put_families(page, client_families, COUNT(client_families), sr_rpc_metrics(node->rpc));
+    put_client_requests(sr_rpc_metrics(node->rpc), page);
+    put_range_duration(node, page);
 }

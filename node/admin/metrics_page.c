@@ -14,6 +14,7 @@
 #include "node/admin/exposition.h"
 #include "proto/limits.h"
 #include "storage/mvcc/lease/leases.h"
+#include "storage/state/policy/policy_state.h"
 
 #define COUNT(table) (sizeof(table) / sizeof((table)[0]))
 
@@ -229,14 +230,34 @@ static const struct sr_family store_families[] = {
     STORE(GAUGE, unindexed_entries, "db_unindexed_entries",
           "Key versions in the database that are not yet indexed."),
     STORE(GAUGE, audit_enabled, "audit_enabled", "Whether the cluster keeps an audit log."),
-    STORE(GAUGE, audit_policy_incomplete, "audit_policy_incomplete",
-          "Whether the audit policy in effect covers less than this node's configuration."),
     STORE(GAUGE, audit_entries, "audit_last_entry", "Number of the last audit log entry."),
     STORE(GAUGE, audit_bytes, "audit_bytes", "Size of the audit log in the database."),
     STORE(GAUGE, audit_budget_bytes, "audit_budget_bytes",
           "Size of the audit log above which audited reads are throttled."),
     STORE(GAUGE, open_views, "open_read_views", "Open read views."),
 };
+
+static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
+{
+    static const char pending[] = "pending_actions";
+    Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    long long retirements = 0;
+    for (size_t i = 0; i < state->n_pending; i++) {
+        retirements += state->pending[i]->n_retire > 0;
+    }
+    sr_exposition_single(page, "policy_version", "Version of the policy that this node follows.",
+                         SR_FAMILY_GAUGE,
+                         node->reloads != NULL ? (long long)node->reloads->policy_version : 0);
+    sr_exposition_header(page, pending,
+                         "Actions that wait for the grace period or for a second administrator.",
+                         SR_FAMILY_GAUGE);
+    sr_exposition_integer(page, pending, "kind=\"policy\"",
+                          (long long)state->n_pending - retirements);
+    sr_exposition_integer(page, pending, "kind=\"retire\"", retirements);
+    sr_exposition_integer(page, pending, "kind=\"erasure\"",
+                          sr_gauge_read(&sr_store_metrics(node->store)->hidden_subjects));
+    sr_policy_state_free(state);
+}
 
 static void put_store(const struct sr_admin_options *node, struct sr_buf *page)
 {
@@ -261,6 +282,7 @@ static void put_store(const struct sr_admin_options *node, struct sr_buf *page)
     sr_exposition_real(page, "scrub_progress_ratio", "",
                        (double)sr_gauge_read(&sr_store_metrics(store)->scrub_percent) / 100);
     put_one(page, store_families, COUNT(store_families), sr_store_metrics(store));
+    put_policy(node, page);
 }
 
 /* ---- Watches ---- */

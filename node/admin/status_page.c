@@ -6,6 +6,7 @@
 #include "node/admin/status_page.h"
 #include "base/clock.h"
 #include "base/json.h"
+#include "node/admin/findings.h"
 #include "node/admin/members_view.h"
 #include "node/cluster/member_health.h"
 #include "proto/member.h"
@@ -200,6 +201,28 @@ static void put_cluster(struct sr_json *json, const struct sr_admin_members *vie
     }
 }
 
+static void put_findings(struct sr_json *json, const struct sr_admin_options *node)
+{
+    struct sr_arena arena;
+    sr_arena_init(&arena, SIZE_MAX / 2);
+    struct sr_findings findings = {.arena = &arena};
+    sr_findings_collect(node, &findings);
+    sr_json_line(json, " ");
+    sr_json_begin(json, "findings", '[');
+    for (size_t i = 0; i < findings.count; i++) {
+        sr_json_line(json, "  ");
+        sr_json_begin(json, NULL, '{');
+        sr_json_text(json, "name", findings.items[i]->name);
+        sr_json_text(json, "subject", findings.items[i]->subject);
+        sr_json_text(json, "severity", findings.items[i]->severity);
+        sr_json_text(json, "text", findings.items[i]->text);
+        sr_json_text(json, "remedy", findings.items[i]->remedy);
+        sr_json_end(json, '}');
+    }
+    sr_json_end(json, ']');
+    sr_arena_close(&arena);
+}
+
 void sr_status_page(const struct sr_admin_options *node, struct sr_buf *page)
 {
     struct sr_json json = {.out = page};
@@ -214,6 +237,7 @@ void sr_status_page(const struct sr_admin_options *node, struct sr_buf *page)
     put_fetching(&json, node);
     put_members(&json, node, &view);
     put_alarms(&json, &view);
+    put_findings(&json, node);
     sr_backup_page(node, &json);
     sr_json_end(&json, '}');
     sr_buf_append_u8(page, '\n');

@@ -16,16 +16,29 @@
 #include "node/api/lease/lease.h"
 #include "node/api/lock/lock.h"
 #include "node/api/maintenance/maintenance.h"
+#include "node/api/policy/policy.h"
 #include "node/api/watch/watch.h"
 
 /* Methods and service states are searched in this order, so the busiest come first. */
-static const struct api_service *const services[] = {
-    &api_kv_service,          &api_lease_service,      &api_auth_service,
-    &api_audit_service,       &api_erasure_service,    &api_watch_service,
-    &api_lock_service,        &api_cluster_service,    &api_cluster_admin_service,
-    &api_maintenance_service, &api_node_service,       &api_health_service,
-    &api_backup_service,      &api_encryption_service, &api_history_service,
-    &api_failover_service,    &api_identity_service,   NULL};
+static const struct api_service *const services[] = {&api_kv_service,
+                                                     &api_lease_service,
+                                                     &api_auth_service,
+                                                     &api_audit_service,
+                                                     &api_erasure_service,
+                                                     &api_watch_service,
+                                                     &api_lock_service,
+                                                     &api_cluster_service,
+                                                     &api_cluster_admin_service,
+                                                     &api_maintenance_service,
+                                                     &api_node_service,
+                                                     &api_health_service,
+                                                     &api_backup_service,
+                                                     &api_encryption_service,
+                                                     &api_history_service,
+                                                     &api_failover_service,
+                                                     &api_identity_service,
+                                                     &api_policy_service,
+                                                     NULL};
 
 static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command,
                     Strongroom__Caller *caller)
@@ -61,6 +74,7 @@ static const struct api_hooks hooks = {.share_of = api_share_of,
                                        .authenticate = api_authenticate_call,
                                        .authorize = api_authorize_call,
                                        .audit = api_audit_admits,
+                                       .is_audit_enabled = api_audit_is_on,
                                        .rejected = api_audit_on_fail,
                                        .prepare = prepare,
                                        .encode = encode,

@@ -1,17 +1,21 @@
 # Schedule and retention rules: pure functions.
 strongroom_library(sr_backup_policy
-    SOURCES erasure/location.c erasure/readable.c retention.c revision_times.c schedule.c
+    SOURCES erasure/location.c erasure/readable.c retention.c schedule.c
     LINK sr_config)
 # Backup metrics, which the admin port links without the jobs.
 strongroom_library(sr_backup_metrics
     SOURCES metrics.c
     LINK sr_base)
+# Reads the owners of the targets; the command links it too.
+strongroom_library(sr_owner_lookup
+    SOURCES owner_lookup.c
+    LINK sr_restore sr_config)
 # Backup jobs. They reach consensus only through a table of functions.
 strongroom_library(sr_backup_jobs
-    SOURCES audit_mover.c segment_check.c backup.c job.c job_due.c job_run.c prefix.c existence_check.c
+    SOURCES audit_mover.c segment_check.c backup.c history_check.c job.c job_due.c job_run.c prefix.c existence_check.c
         prune.c scheduler.c prefix_select.c erasure/subject_keys.c
-        related/marker.c related/objects.c related/related.c
-    LINK sr_backup_policy sr_backup_metrics sr_restore)
+        related/objects.c related/ownership.c related/related.c
+    LINK sr_backup_policy sr_backup_metrics sr_owner_lookup)
 # Restore tests.
 strongroom_library(sr_restore_tests
     SOURCES restore_test/restore_test_results.c restore_test/restore_test_run.c restore_test/restore_tests.c

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "storage/audit/checkpoint.h"
+#include "storage/backup/owner.h"
 #include "storage/backup/restore/subject_keys.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/state/audit/audit.h"
@@ -38,7 +39,12 @@ int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_con
     mover->context = context;
     for (unsigned i = 0; status == SR_OK && i < config->targets_count; i++) {
         struct sr_target_config target = sr_config_target_of(config, &config->targets[i]);
-        status = sr_target_open(&target, &mover->targets[i].target, err);
+        struct sr_mover_target *to = &mover->targets[i];
+        status = sr_target_open(&target, &to->target, err);
+        if (status == SR_OK) {
+            status = sr_config_open_subject_keys(config, &config->targets[i], &to->keys, err);
+            sr_owner_guard(to->target, to->keys, context->cluster_id);
+        }
     }
     return status;
 }
@@ -47,6 +53,9 @@ void sr_audit_mover_cancel(struct sr_audit_mover *mover)
 {
     for (size_t i = 0; i < SR_BACKUP_TARGETS_MAX && mover->targets[i].target != NULL; i++) {
         sr_target_cancel(mover->targets[i].target);
+        if (mover->targets[i].keys != NULL) {
+            sr_target_cancel(mover->targets[i].keys);
+        }
     }
 }
 
@@ -54,7 +63,8 @@ void sr_audit_mover_close(struct sr_audit_mover *mover)
 {
     for (size_t i = 0; i < SR_BACKUP_TARGETS_MAX; i++) {
         sr_target_close(mover->targets[i].target);
-        mover->targets[i].target = NULL;
+        sr_target_close(mover->targets[i].keys);
+        mover->targets[i].target = mover->targets[i].keys = NULL;
     }
 }
 

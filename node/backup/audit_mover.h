@@ -20,6 +20,7 @@ struct sr_audit_mover {
     const struct sr_backup_context *context;
     struct sr_mover_target {
         struct sr_target *target;
+        struct sr_target *keys; /* its subject_keys_url, for the owner object; may be NULL */
         bool probed;
         struct sr_segment_check check;
         struct sr_audit_segment uploaded; /* the last one that this member stored there */

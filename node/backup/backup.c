@@ -76,20 +76,14 @@ static int write_archive(struct sr_backup *backup, const struct sr_archive_keys 
                          const struct sr_archive_sink *sink, struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
-    struct sr_archive_options options = {
-        .keys = keys, .time_ms = backup->started_ms, .cluster_id = backup->prefix_id};
+    struct sr_archive_options options = {.keys = keys, .cluster_id = backup->prefix_id};
     if (backup->kind == SR_ARCHIVE_FULL) {
         return sr_archive_write_full(context->store, &options, sink, &backup->info, err);
     }
-    struct sr_time_marker *markers =
-        sr_time_samples_after(context->samples, backup->since, &options.marker_count);
-    options.markers = markers;
     options.audit_since =
         sr_backup_audit_since(backup->catalog, backup->config->name, backup->since);
-    int status = sr_archive_write_incremental(context->store, backup->since, 0, &options, sink,
-                                              &backup->info, err);
-    sr_free(markers);
-    return status;
+    return sr_archive_write_incremental(context->store, backup->since, 0, &options, sink,
+                                        &backup->info, err);
 }
 
 static int upload_archive(struct sr_backup *backup, const struct sr_archive_keys *keys,
@@ -146,12 +140,9 @@ static const Strongroom__BackupEntry *base_of(const struct sr_backup *backup)
 
 static void fill_times(struct sr_backup *backup, Strongroom__Manifest *manifest)
 {
-    const struct sr_backup_context *context = backup->context;
-    uint64_t seen_ms = sr_time_samples_time_of(context->samples, backup->info.header.revision);
-    backup->newest_change_ms =
-        seen_ms > 0 && seen_ms < backup->started_ms ? seen_ms : backup->started_ms;
-    if (backup->kind == SR_ARCHIVE_INCREMENTAL && backup->info.newest_time_ms > 0) {
-        backup->newest_change_ms = backup->info.newest_time_ms;
+    backup->newest_change_ms = backup->info.newest_time_ms;
+    if (backup->kind == SR_ARCHIVE_FULL && backup->newest_change_ms == 0) {
+        backup->newest_change_ms = backup->started_ms; /* nothing was ever written */
     }
     const Strongroom__BackupChain *chain =
         sr_backup_chain(backup->catalog, backup->config->name, backup->kind);

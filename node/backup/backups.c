@@ -42,13 +42,23 @@ static void flush(void *arg, uint64_t index)
     sr_consensus_flush(backups->consensus, index);
 }
 
+static bool may_be_rehearsal(struct sr_store *store)
+{
+    Strongroom__Membership *membership = NULL;
+    bool may_be =
+        sr_store_membership(store, &membership, NULL) != SR_OK || membership->rehearsal != NULL;
+    strongroom__membership__free_unpacked(membership, NULL);
+    return may_be;
+}
+
 static enum sr_backup_rank rank(void *arg)
 {
     const struct sr_backups *backups = arg;
     struct sr_consensus_info info;
     sr_consensus_info(backups->consensus, &info);
     if (info.role != SR_ROLE_VOTER || info.leader == 0 ||
-        !sr_backup_is_current(backups->store, backups->dir->current_cluster_id)) {
+        !sr_backup_is_current(backups->store, backups->dir->current_cluster_id) ||
+        may_be_rehearsal(backups->store)) {
         return SR_RANK_NONE;
     }
     /* A single voter has no follower to defer to. */
@@ -137,7 +147,7 @@ static int open_both(struct sr_backups *backups, const struct sr_config *config,
         .member_id = dir->member_id,
         .store = backups->store,
         .data_dir = dir->path,
-        .is_successor = backups->setup != NULL,
+        .is_successor = atomic_load(&backups->setup)->older != NULL,
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
         .env = env,
     };
@@ -168,24 +178,16 @@ void sr_backups_discard(struct sr_backups_setup *setup)
     }
 }
 
-int sr_backups_open(const struct sr_config *config, const struct sr_datadir *dir,
-                    struct sr_store *store, struct sr_origins *origins, struct sr_backups **ret,
-                    struct sr_err *err)
+struct sr_backups *sr_backups_new(const struct sr_config *config, const struct sr_datadir *dir,
+                                  struct sr_store *store, struct sr_origins *origins)
 {
     struct sr_backups *backups = sr_zalloc(sizeof(*backups));
-    struct sr_backups_setup *setup = NULL;
     backups->config = config;
     backups->dir = dir;
     backups->store = store;
-    int status = sr_backups_prepare(backups, config, &setup, err);
-    if (status != SR_OK) {
-        sr_free(backups);
-        return status;
-    }
-    backups->setup = setup;
+    backups->setup = sr_zalloc(sizeof(struct sr_backups_setup));
     backups->proposer = sr_proposer_new(origins);
-    *ret = backups;
-    return SR_OK;
+    return backups;
 }
 
 static void start_both(struct sr_backups *backups)
@@ -213,19 +215,13 @@ void sr_backups_start(struct sr_backups *backups, struct sr_consensus *consensus
     start_both(backups);
 }
 
-bool sr_backups_keys_differ(const struct sr_backups *backups, const struct sr_backups_setup *setup)
-{
-    const struct sr_backups_setup *old = backups->setup;
-    return old->scheduler != NULL && setup->scheduler != NULL &&
-           !sr_backup_scheduler_same_keys(old->scheduler, setup->scheduler);
-}
-
 void sr_backups_switch(struct sr_backups *backups, struct sr_backups_setup *setup)
 {
+    setup = setup != NULL ? setup : sr_zalloc(sizeof(*setup));
     stop_both(backups);
     setup->older = backups->setup;
     if (setup->older->scheduler != NULL) {
-        sr_backup_scheduler_retire(setup->older->scheduler, setup->scheduler);
+        sr_backup_scheduler_retire(setup->older->scheduler, setup->scheduler != NULL);
         sr_restore_tests_retire(setup->older->tests);
     }
     backups->setup = setup;

@@ -14,25 +14,22 @@
 
 struct sr_backups;
 
-/* Opens the backup scheduler and the restore tests. Call this before consensus starts. All
- * arguments but @ret and @err must outlive the result. Fails like sr_backup_scheduler_open and
- * sr_restore_tests_open. */
-int sr_backups_open(const struct sr_config *config, const struct sr_datadir *dir,
-                    struct sr_store *store, struct sr_origins *origins, struct sr_backups **ret,
-                    struct sr_err *err);
+/* Call this before consensus starts. The arguments must outlive the result, which makes no backups
+ * until the first sr_backups_switch. */
+struct sr_backups *sr_backups_new(const struct sr_config *config, const struct sr_datadir *dir,
+                                  struct sr_store *store, struct sr_origins *origins);
 void sr_backups_start(struct sr_backups *backups, struct sr_consensus *consensus);
 /* Stop, and free, the backup scheduler and the restore tests. Both functions accept NULL. */
 void sr_backups_stop(struct sr_backups *backups); /* before consensus stops */
 void sr_backups_free(struct sr_backups *backups); /* after consensus stops */
 
-/* Configuration reload, by one thread at a time between start and stop. Prepare changes nothing and
- * fails like sr_backups_open. Then either switch to its result or discard it. A switch aborts
- * running uploads, and @config must then outlive @backups. */
+/* Configuration, by one thread at a time between start and stop. Prepare changes nothing, and fails
+ * like sr_backup_scheduler_open and sr_restore_tests_open. Then either switch to its result or
+ * discard it. A switch aborts running uploads, and @config must then outlive @backups. A switch to
+ * NULL ends the backups. */
 struct sr_backups_setup;
 int sr_backups_prepare(struct sr_backups *backups, const struct sr_config *config,
                        struct sr_backups_setup **ret, struct sr_err *err);
-/* Whether the recovery keys of @setup differ from those in use. */
-bool sr_backups_keys_differ(const struct sr_backups *backups, const struct sr_backups_setup *setup);
 void sr_backups_switch(struct sr_backups *backups, struct sr_backups_setup *setup);
 void sr_backups_discard(struct sr_backups_setup *setup); /* accepts NULL */
 

@@ -9,7 +9,6 @@
 
 #include <stdatomic.h>
 
-#include "node/backup/revision_times.h"
 #include "node/backup/schedule.h"
 #include "node/config/backup.h"
 #include "proto/audit.pb-c.h"
@@ -19,7 +18,7 @@
 #include "storage/state/backup/backups.h"
 
 enum sr_backup_rank {
-    SR_RANK_NONE,     /* a learner, without a leader, or during a promotion: makes no backups */
+    SR_RANK_NONE,     /* a learner, leaderless, in a promotion, or a rehearsal: no backups */
     SR_RANK_FOLLOWER, /* makes backups */
     SR_RANK_LEADER    /* makes backups only if no follower does, to limit its load */
 };
@@ -54,7 +53,6 @@ struct sr_backup_context {
     struct sr_recovery_public recovery[SR_RECOVERY_KEYS_MAX];
     size_t recovery_count;
     uint8_t recovery_keys_id[SR_KEY_ID_BYTES]; /* one id for all recovery keys together */
-    struct sr_time_samples *samples;
     atomic_bool stopping;
 };
 

@@ -3,7 +3,7 @@
  * Checks that the backups still exist. Every member polls the target, so a deletion is noticed
  * within minutes instead of at restore time. Missing backups are flagged in the catalog, which
  * raises an alert and makes a full backup due immediately. If they reappear, for example because a
- * disk is remounted, the flag is cleared.
+ * disk is remounted, the flag is cleared. Missing subject keys are uploaded again.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -116,6 +116,17 @@ static void check_incrementals(struct sr_backup_job *job, const Strongroom__Back
     job->checked_revision = chain->until_revision;
 }
 
+/* An idle cluster makes no backup that would replace them. */
+static void check_subject_keys(struct sr_backup_job *job)
+{
+    struct sr_target *target =
+        job->keys.separate_target != NULL ? job->keys.separate_target : job->target;
+    struct sr_err err = {0};
+    if (sr_subject_keys_check_listed(job->context, target, &err) == SR_AGAIN) {
+        (void)sr_key_uploader_ensure(&job->keys, true, &err); /* it reports its own errors */
+    }
+}
+
 void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
 {
     const struct sr_backup_context *context = job->context;
@@ -123,13 +134,16 @@ void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCata
     uint64_t interval_ns =
         CHECK_INTERVAL_FACTOR * context->config->claim_timeout_ms * UINT64_C(1000000);
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, job->config->name, job->kind);
-    if (chain == NULL || chain->last_sequence == 0 || now_ns - job->checked_ns < interval_ns) {
+    if (chain == NULL || chain->last_sequence == 0 ||
+        (!job->must_check && now_ns - job->checked_ns < interval_ns)) {
         return;
     }
     uint64_t prefix_id = sr_backup_prefix_id(catalog, job->config->name, context->cluster_id);
     job->checked_ns = now_ns;
+    job->must_check = false;
     if (job->kind == SR_ARCHIVE_FULL) {
         check_full_backups(job, catalog, prefix_id);
+        check_subject_keys(job);
     } else {
         check_incrementals(job, catalog, chain, prefix_id);
     }

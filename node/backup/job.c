@@ -10,7 +10,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
+#include "storage/backup/owner.h"
 #include "storage/encryption/aead.h"
+#include "storage/state/history/time_search.h"
 
 /* ---- The target ---- */
 
@@ -31,8 +33,10 @@ int sr_backup_job_open(struct sr_backup_job *job, const struct sr_backup_context
     }
     if (status != SR_OK) {
         sr_err_prefix(err, "backup target %s", config->name);
+        return status;
     }
-    return status;
+    sr_owner_guard(job->target, job->keys.separate_target, context->cluster_id);
+    return SR_OK;
 }
 
 void sr_backup_job_close(struct sr_backup_job *job)
@@ -192,6 +196,10 @@ static void check_catalog(struct sr_backup_job *job, const Strongroom__BackupCat
 
 void sr_backup_job_step(struct sr_backup_job *job)
 {
+    if (atomic_exchange(&job->became_owner, false)) {
+        job->not_before_ns = 0;
+        job->must_check = job->checked_ns != 0;
+    }
     if (job->kind == SR_ARCHIVE_INCREMENTAL) {
         sr_key_uploader_step(&job->keys);
     }
@@ -274,9 +282,8 @@ static void measure_lag(struct sr_backup_job *job, const Strongroom__BackupCatal
     }
     int64_t lag = sr_store_revision(context->store) - since;
     uint64_t now_ms = sr_clock_wall_ms();
-    uint64_t written_ms = sr_time_samples_time_after(context->samples, since);
-    if (written_ms == 0 || !sr_time_samples_cover(context->samples, since)) {
-        /* It was written before this node's first sample, but after the last backup. */
+    uint64_t written_ms = sr_commit_time_of(context->store, since + 1);
+    if (written_ms == 0 || written_ms > now_ms) { /* estimate it by the last backup */
         uint64_t incremental_ms = chain_end(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
         written_ms = incremental_ms > 0 ? incremental_ms
                                         : chain_end(catalog, job->config->name, SR_ARCHIVE_FULL);

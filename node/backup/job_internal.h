@@ -51,4 +51,11 @@ void job_run(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog
 /* Whether a backup of this job is due according to @catalog. */
 bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 
+/* ---- history_check.c ---- */
+
+/* SR_CORRUPT: the target has backups of a history that this cluster has lost, so the claimed
+ * @backup must not be made. Any other error comes from the target. */
+int job_check_history(const struct sr_backup_job *job, const struct sr_backup *backup,
+                      struct sr_err *err);
+
 #endif

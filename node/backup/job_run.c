@@ -208,13 +208,14 @@ void job_fail(struct sr_backup_job *job, const Strongroom__BackupClaim *claim,
 
 /* ---- Preparation ---- */
 
-/* Checks once that the target matches its configuration. */
-static int probe(struct sr_backup_job *job, struct sr_err *err)
+/* Checks once that the target matches its configuration and the cluster's history. */
+static int probe(struct sr_backup_job *job, const struct sr_backup *backup, struct sr_err *err)
 {
     if (job->probed) {
         return SR_OK;
     }
     int status = sr_target_probe(job->target, true, err);
+    status = status == SR_OK ? job_check_history(job, backup, err) : status;
     job->probed = status == SR_OK;
     return status;
 }
@@ -296,6 +297,7 @@ static int finish_backup(struct sr_backup_job *job, struct sr_backup *backup, ui
         fail_backup(job, backup, number, SR_BACKUP_CATALOG, &err);
         sr_backup_job_prune(job); /* the catalog may be full */
     } else {
+        job->failed_sequence = backup->sequence; /* its manifest is at the target */
         atomic_store(&job->claim_number, 0);
     }
     return status;
@@ -349,7 +351,7 @@ static bool restart_chain(struct sr_backup_job *job, struct sr_backup *backup, i
 static int run_backup(struct sr_backup_job *job, struct sr_backup *backup, uint64_t number)
 {
     struct sr_err err = {0};
-    int status = probe(job, &err);
+    int status = probe(job, backup, &err);
     backup->is_target_error = status != SR_OK;
     if (status == SR_OK) {
         status = sr_backup_create(backup, &err);

@@ -12,9 +12,9 @@
 
 /* ---- Single backups ---- */
 
-int sr_prefix_find_owner(struct sr_target *target, const struct sr_object_parts *parts,
-                         const Strongroom__BackupCatalog *catalog, const char *target_name,
-                         enum sr_owner *ret, struct sr_err *err)
+int sr_prefix_read_own(struct sr_target *target, const struct sr_object_parts *parts,
+                       const Strongroom__BackupCatalog *catalog, const char *target_name,
+                       struct sr_manifest **ret, struct sr_err *err)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
     struct sr_manifest *manifest = NULL;
@@ -26,18 +26,30 @@ int sr_prefix_find_owner(struct sr_target *target, const struct sr_object_parts 
     const struct sr_manifest_expect expect = {
         .name = name, .cluster_id = parts->cluster_id, .target = target_name};
     int status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, err);
-    *ret = status == SR_NOT_FOUND ? SR_OWNER_NONE : SR_OWNER_FOREIGN;
+    *ret = NULL;
     if (status == SR_OK &&
         sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored) == SR_OK &&
         sr_backup_is_own_signer(catalog, manifest->public_key)) {
-        *ret = SR_OWNER_SELF;
+        *ret = manifest;
+        manifest = NULL;
     }
     sr_manifest_free(manifest);
     sr_free(data);
     /* An object that cannot be read counts as foreign. */
-    return status == SR_NOT_FOUND || status == SR_REJECTED || status == SR_LIMIT || status == SR_IO
-               ? SR_OK
-               : status;
+    return status == SR_REJECTED || status == SR_LIMIT || status == SR_IO ? SR_OK : status;
+}
+
+int sr_prefix_find_signer(struct sr_target *target, const struct sr_object_parts *parts,
+                          const Strongroom__BackupCatalog *catalog, const char *target_name,
+                          enum sr_signer *ret, struct sr_err *err)
+{
+    struct sr_manifest *manifest = NULL;
+    int status = sr_prefix_read_own(target, parts, catalog, target_name, &manifest, err);
+    *ret = status == SR_NOT_FOUND ? SR_SIGNER_NONE
+           : manifest != NULL     ? SR_SIGNER_SELF
+                                  : SR_SIGNER_FOREIGN;
+    sr_manifest_free(manifest);
+    return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
 struct head {
@@ -151,10 +163,10 @@ static int check_incremental_owner(struct sr_target *target, uint64_t prefix_id,
     sr_object_prefix(prefix_id, SR_ARCHIVE_INCREMENTAL, prefix);
     int status = sr_target_list(target, prefix, scan_object, scan, err);
     if (status == SR_OK && scan->count > 0) {
-        enum sr_owner owner = SR_OWNER_NONE;
-        status = sr_prefix_find_owner(target, &scan->list[(scan->count - 1) % SCANNED_MAX], catalog,
-                                      NULL, &owner, err);
-        *ret_foreign = owner == SR_OWNER_FOREIGN;
+        enum sr_signer signer = SR_SIGNER_NONE;
+        status = sr_prefix_find_signer(target, &scan->list[(scan->count - 1) % SCANNED_MAX],
+                                       catalog, NULL, &signer, err);
+        *ret_foreign = signer == SR_SIGNER_FOREIGN;
     }
     sr_free(scan);
     return status;
@@ -175,9 +187,9 @@ int sr_prefix_scan(struct sr_target *target, uint64_t prefix_id, enum sr_archive
     size_t count = scan->count < SCANNED_MAX ? scan->count : SCANNED_MAX;
     for (size_t i = 0; status == SR_OK && kind == SR_ARCHIVE_FULL && !ret->has_foreign && i < count;
          i++) {
-        enum sr_owner owner = SR_OWNER_NONE;
-        status = sr_prefix_find_owner(target, &scan->list[i], catalog, NULL, &owner, err);
-        ret->has_foreign = owner == SR_OWNER_FOREIGN;
+        enum sr_signer signer = SR_SIGNER_NONE;
+        status = sr_prefix_find_signer(target, &scan->list[i], catalog, NULL, &signer, err);
+        ret->has_foreign = signer == SR_SIGNER_FOREIGN;
     }
     if (status == SR_OK && kind == SR_ARCHIVE_FULL && count == 0 && ret->highest > 0) {
         /* A cluster has started a backup here, which may still be running. */

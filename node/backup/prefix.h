@@ -19,17 +19,22 @@
 #include "node/backup/context.h"
 #include "storage/backup/manifest.h"
 
-enum sr_owner {
-    SR_OWNER_NONE, /* the object does not exist */
-    SR_OWNER_SELF,
-    SR_OWNER_FOREIGN /* or unknown */
+enum sr_signer {
+    SR_SIGNER_NONE, /* the object does not exist */
+    SR_SIGNER_SELF,
+    SR_SIGNER_FOREIGN /* or unknown */
 };
 
 /* Determines the signer of the manifest of @parts. If this cluster signed it for a target other
  * than @target_name (NULL: any), it counts as foreign. Any error comes from the target. */
-int sr_prefix_find_owner(struct sr_target *target, const struct sr_object_parts *parts,
-                         const Strongroom__BackupCatalog *catalog, const char *target_name,
-                         enum sr_owner *ret, struct sr_err *err);
+int sr_prefix_find_signer(struct sr_target *target, const struct sr_object_parts *parts,
+                          const Strongroom__BackupCatalog *catalog, const char *target_name,
+                          enum sr_signer *ret, struct sr_err *err);
+/* Likewise, but returns the manifest, which the caller frees, or NULL if it is foreign.
+ * SR_NOT_FOUND. */
+int sr_prefix_read_own(struct sr_target *target, const struct sr_object_parts *parts,
+                       const Strongroom__BackupCatalog *catalog, const char *target_name,
+                       struct sr_manifest **ret, struct sr_err *err);
 /* Whether the archive of @parts, which has no manifest, is encrypted with this cluster's key. */
 bool sr_prefix_is_own_archive(struct sr_target *target, const struct sr_object_parts *parts,
                               const Strongroom__BackupCatalog *catalog);

@@ -73,12 +73,12 @@ static bool remove_object(struct prune *prune, const char *name)
 static bool is_ours(const struct prune *prune, const struct sr_object_parts *parts)
 {
     const struct sr_backup_job *job = prune->job;
-    enum sr_owner owner = SR_OWNER_FOREIGN;
+    enum sr_signer signer = SR_SIGNER_FOREIGN;
     struct sr_err ignored = {0};
-    int status = sr_prefix_find_owner(job->target, parts, prune->catalog, job->config->name, &owner,
-                                      &ignored);
-    return status == SR_OK && (owner == SR_OWNER_SELF ||
-                               (owner == SR_OWNER_NONE &&
+    int status = sr_prefix_find_signer(job->target, parts, prune->catalog, job->config->name,
+                                       &signer, &ignored);
+    return status == SR_OK && (signer == SR_SIGNER_SELF ||
+                               (signer == SR_SIGNER_NONE &&
                                 sr_prefix_is_own_archive(job->target, parts, prune->catalog)));
 }
 

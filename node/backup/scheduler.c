@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the threads of the backup scheduler: one for each job, one for the related clusters at each
- * target, the claim renewer, and the audit mover. They poll for work every half second, and stop
- * together.
+ * Runs the threads of the backup scheduler: one for each job, two for the owner and the related
+ * clusters at each target, the claim renewer, and the audit mover. They poll for work every half
+ * second, and stop together.
  */
 #include "node/backup/scheduler.h"
 
@@ -16,8 +16,10 @@
 #include "base/clock.h"
 #include "node/backup/audit_mover.h"
 #include "node/backup/job.h"
+#include "node/backup/related/ownership.h"
 #include "node/backup/related/related.h"
 #include "storage/snapshot/incremental.h"
+#include "storage/state/history/time_search.h"
 
 #define JOBS_MAX        (2 * SR_BACKUP_TARGETS_MAX)
 #define JOB_TICK_MS     500
@@ -30,7 +32,7 @@
 struct thread {
     struct sr_backup_scheduler *scheduler;
     struct sr_backup_job *job; /* NULL: it runs no job */
-    struct sr_related_task *related;
+    unsigned target;           /* its position, if the thread serves one */
     pthread_t id;
 };
 
@@ -40,7 +42,8 @@ struct sr_backup_scheduler {
     unsigned job_count;
     struct sr_audit_mover mover;
     struct sr_related_task related[SR_BACKUP_TARGETS_MAX];
-    struct thread threads[JOBS_MAX + SR_BACKUP_TARGETS_MAX + 2];
+    struct sr_ownership ownership[SR_BACKUP_TARGETS_MAX];
+    struct thread threads[JOBS_MAX + 2 * SR_BACKUP_TARGETS_MAX + 2];
     unsigned thread_count;
     pthread_mutex_t mutex;  /* guards what `changed` signals */
     pthread_cond_t changed; /* context.stopping, or a job's `requested` */
@@ -97,8 +100,9 @@ static int64_t needed_after(const struct sr_backup_scheduler *scheduler,
         }
         int64_t revision = chained ? chain->until_revision : newest->revision;
         uint64_t finished_ms = chained ? chain->finished_ms : newest->finished_ms;
-        uint64_t written_ms = sr_time_samples_time_after(context->samples, revision);
-        uint64_t lag_since_ms = written_ms > finished_ms ? written_ms : finished_ms;
+        uint64_t written_ms = sr_commit_time_of(context->store, revision + 1);
+        uint64_t lag_since_ms =
+            written_ms > finished_ms && written_ms <= now_ms ? written_ms : finished_ms;
         bool is_lagging = sr_store_revision(context->store) > revision;
         if (!is_lagging || lag_since_ms + COMPACTION_HOLD_MS_MAX > now_ms) {
             min_revision = revision < min_revision ? revision : min_revision;
@@ -112,7 +116,6 @@ static void update_state(struct sr_backup_scheduler *scheduler)
     const struct sr_backup_context *context = &scheduler->context;
     struct sr_err err = {0};
     Strongroom__BackupCatalog *catalog = NULL;
-    sr_time_samples_add(context->samples, sr_store_revision(context->store), sr_clock_wall_ms());
     if (sr_store_catalog_epoch(context->store) == 0 ||
         sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
         return;
@@ -166,31 +169,45 @@ static void *run_mover(void *arg)
 static void *run_related(void *arg)
 {
     const struct thread *thread = arg;
+    while (wait_for_tick(thread->scheduler, JOB_TICK_MS)) {
+        sr_related_step(&thread->scheduler->related[thread->target]);
+    }
+    return NULL;
+}
+
+static void *run_ownership(void *arg)
+{
+    const struct thread *thread = arg;
+    struct sr_backup_scheduler *scheduler = thread->scheduler;
+    uint64_t step_ms = scheduler->context.config->claim_timeout_ms / SR_OWNER_STEPS;
     do { /* a node that restarts checks for a successor at once */
-        sr_marker_step(thread->related);
-        sr_related_step(thread->related);
-    } while (wait_for_tick(thread->scheduler, JOB_TICK_MS));
+        if (sr_ownership_step(&scheduler->ownership[thread->target])) {
+            atomic_store(&thread->job[0].became_owner, true);
+            atomic_store(&thread->job[1].became_owner, true);
+        }
+    } while (wait_for_tick(scheduler, min_u64(JOB_TICK_MS, step_ms / 2)));
     return NULL;
 }
 
 static void start_thread(struct sr_backup_scheduler *scheduler, void *(*run)(void *arg),
-                         struct sr_backup_job *job, struct sr_related_task *related)
+                         struct sr_backup_job *job, unsigned target)
 {
     struct thread *thread = &scheduler->threads[scheduler->thread_count++];
-    *thread = (struct thread){.scheduler = scheduler, .job = job, .related = related};
+    *thread = (struct thread){.scheduler = scheduler, .job = job, .target = target};
     sr_check(pthread_create(&thread->id, NULL, run, thread) == 0);
 }
 
 void sr_backup_scheduler_start(struct sr_backup_scheduler *scheduler)
 {
     sr_check(scheduler->thread_count == 0);
-    start_thread(scheduler, run_jobs, NULL, NULL);
-    start_thread(scheduler, run_mover, NULL, NULL);
+    start_thread(scheduler, run_jobs, NULL, 0);
+    start_thread(scheduler, run_mover, NULL, 0);
     for (unsigned i = 0; i < scheduler->job_count; i++) {
-        start_thread(scheduler, run_jobs, &scheduler->jobs[i], NULL);
+        start_thread(scheduler, run_jobs, &scheduler->jobs[i], 0);
     }
     for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
-        start_thread(scheduler, run_related, NULL, &scheduler->related[i]);
+        start_thread(scheduler, run_related, NULL, i);
+        start_thread(scheduler, run_ownership, &scheduler->jobs[2 * i], i);
     }
 }
 
@@ -211,6 +228,7 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
     }
     for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
         sr_related_cancel(&scheduler->related[i]);
+        sr_target_cancel(scheduler->ownership[i].target);
     }
     sr_audit_mover_cancel(&scheduler->mover);
     for (unsigned i = 0; i < scheduler->thread_count; i++) {
@@ -241,6 +259,10 @@ static int open_jobs(struct sr_backup_scheduler *scheduler, struct sr_err *err)
             status = sr_related_open(&scheduler->related[i], &scheduler->context,
                                      &config->targets[i], err);
         }
+        if (status == SR_OK) {
+            status = sr_ownership_open(&scheduler->ownership[i], &scheduler->context,
+                                       &config->targets[i], err);
+        }
         if (status != SR_OK) {
             return status;
         }
@@ -258,6 +280,8 @@ static void close_jobs(struct sr_backup_scheduler *scheduler)
     sr_audit_mover_close(&scheduler->mover);
     for (unsigned i = 0; i < SR_BACKUP_TARGETS_MAX; i++) {
         sr_related_close(&scheduler->related[i]);
+        sr_target_close(scheduler->ownership[i].target);
+        scheduler->ownership[i].target = NULL;
     }
 }
 
@@ -265,8 +289,9 @@ static int read_keys(struct sr_backup_context *context, struct sr_err *err)
 {
     sr_check(context->config->recovery_keys_count <= SR_RECOVERY_KEYS_MAX); /* likewise */
     for (unsigned i = 0; i < context->config->recovery_keys_count; i++) {
-        int status = sr_recovery_public_read(context->config->recovery_keys[i],
-                                             &context->recovery[context->recovery_count++], err);
+        const char *text = context->config->recovery_keys[i];
+        int status = sr_recovery_public_parse(text, strlen(text),
+                                              &context->recovery[context->recovery_count++], err);
         if (status != SR_OK) {
             return status;
         }
@@ -293,7 +318,6 @@ int sr_backup_scheduler_open(const struct sr_backup_scheduler_options *options,
     context->member_id = options->member_id;
     context->store = options->store;
     context->env = options->env;
-    context->samples = sr_time_samples_new();
     sr_schedule_init(&context->schedule, options->config, options->cluster_id);
     int status = read_keys(context, err);
     if (status == SR_OK) {
@@ -314,7 +338,6 @@ void sr_backup_scheduler_free(struct sr_backup_scheduler *scheduler)
     }
     sr_backup_scheduler_stop(scheduler);
     close_jobs(scheduler);
-    sr_time_samples_free(scheduler->context.samples);
     pthread_cond_destroy(&scheduler->changed);
     pthread_mutex_destroy(&scheduler->mutex);
     sr_free(scheduler);
@@ -347,33 +370,22 @@ void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
             .name = job->config->name,
             .url = job->config->url,
             .region = job->config->region == NULL ? "" : job->config->region,
+            .owner = sr_ownership_summary(&scheduler->ownership[i / 2]),
             .full = &job->metrics,
             .incremental = &scheduler->jobs[i + 1].metrics,
             .segments = &scheduler->mover.targets[i / 2].check.metrics,
         };
     }
-    ret->next_ms = sr_schedule_next(&context->schedule, sr_clock_wall_ms());
+    uint64_t now_ms = sr_clock_wall_ms();
+    uint64_t last_ms = sr_schedule_last(&context->schedule, now_ms);
+    ret->next_ms = sr_schedule_next(&context->schedule, now_ms);
+    ret->overdue_ms = last_ms == 0 ? 0 : sr_schedule_last(&context->schedule, last_ms - 1);
 }
 
-bool sr_backup_scheduler_same_keys(const struct sr_backup_scheduler *a,
-                                   const struct sr_backup_scheduler *b)
-{
-    return memcmp(a->context.recovery_keys_id, b->context.recovery_keys_id,
-                  sizeof(a->context.recovery_keys_id)) == 0;
-}
-
-/* ---- A reload ---- */
-
-void sr_backup_scheduler_retire(struct sr_backup_scheduler *scheduler,
-                                struct sr_backup_scheduler *successor)
+void sr_backup_scheduler_retire(struct sr_backup_scheduler *scheduler, bool has_successor)
 {
     close_jobs(scheduler);
-    if (successor != NULL) {
-        sr_time_samples_free(successor->context.samples);
-        successor->context.samples = scheduler->context.samples;
-    } else {
-        sr_time_samples_free(scheduler->context.samples);
+    if (!has_successor) {
         sr_store_keep_after(scheduler->context.store, INT64_MAX);
     }
-    scheduler->context.samples = NULL;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The backup scheduler of a node. It runs two jobs for each target (node/backup/job.h), each on its
- * own thread. The renewer thread renews claims, samples revision times, holds back compaction of
+ * own thread. The renewer thread renews claims, holds back compaction of
  * revisions that are not backed up yet, and updates the metrics.
  *
  * The scheduler runs if the configuration has a "backup" section. It waits until the cluster has a
@@ -12,6 +12,7 @@
 
 #include "node/backup/context.h"
 #include "node/backup/metrics.h"
+#include "node/backup/related/ownership.h"
 
 struct sr_backup_scheduler;
 
@@ -47,24 +48,21 @@ struct sr_backup_scheduler_view {
         const char *name;
         const char *url;
         const char *region; /* "": not configured */
+        struct sr_owner_summary owner;
         const struct sr_backup_job_metrics *full;
         const struct sr_backup_job_metrics *incremental;
         const struct sr_segment_metrics *segments;
         const struct sr_restore_test_metrics *tests; /* NULL: this node runs no restore tests */
     } targets[SR_BACKUP_TARGETS_MAX];
-    uint64_t next_ms; /* when the next full backup is scheduled */
+    uint64_t next_ms;    /* when the next full backup is scheduled */
+    uint64_t overdue_ms; /* two scheduled full backups were missed if the last one is older */
 };
 /* Fills @ret with the scheduler's status. Any thread. @scheduler may be NULL. */
 void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
                               struct sr_backup_scheduler_view *ret);
 
-/* Whether both encrypt for the same recovery keys. */
-bool sr_backup_scheduler_same_keys(const struct sr_backup_scheduler *a,
-                                   const struct sr_backup_scheduler *b);
-
-/* After stop: frees everything except what views point to. @successor (may be NULL) has not started
- * yet, and inherits the revision time samples. */
-void sr_backup_scheduler_retire(struct sr_backup_scheduler *scheduler,
-                                struct sr_backup_scheduler *successor);
+/* After stop: frees everything except what views point to. Without a successor, compaction stops
+ * waiting for backups. */
+void sr_backup_scheduler_retire(struct sr_backup_scheduler *scheduler, bool has_successor);
 
 #endif

@@ -1,27 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Proposes audit policy extensions and prune records. A failed proposal is retried in the next
- * round.
+ * Proposes prune records. A failed proposal is retried in the next round.
  */
 #include "node/cluster/audit.h"
 
 #include "base/clock.h"
-#include "storage/audit/block.h"
-#include "storage/encryption/aead.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/cluster/cluster.h"
 
 #define TIMEOUT_MS 2000
-
-Strongroom__V1__AuditPolicy sr_audit_policy_of(const struct sr_config *config)
-{
-    Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
-    policy.enabled = config->audit.enabled;
-    policy.read_prefixes = config->audit.read_prefixes;
-    policy.n_read_prefixes = config->audit.read_prefixes_count;
-    policy.retention_ms = config->audit.retention_ms;
-    return policy;
-}
 
 /* Returns the last entry that every target has. Pruning later ones would leave a gap in backups. */
 static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr_store *store)
@@ -31,7 +18,7 @@ static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr
     if (sr_store_catalog(store, &state, NULL) != SR_OK) {
         return 0;
     }
-    /* The catalog also lists targets that are configured only on other nodes. */
+    /* The catalog also lists targets that were removed from the policy. */
     for (size_t i = 0; i < state->n_chain + (config == NULL ? 0 : config->targets_count); i++) {
         const char *name =
             i < state->n_chain ? state->chain[i]->target : config->targets[i - state->n_chain].name;
@@ -55,20 +42,12 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
                           struct sr_proposer *proposer)
 {
     Strongroom__V1__AuditState *state = sr_store_audit(store);
-    Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(config);
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditPrune prune = STRONGROOM__V1__AUDIT_PRUNE__INIT;
     struct sr_buf prune_record = {0};
     struct sr_err err = {0};
-    if (!sr_audit_policy_includes(state->policy, &wanted)) {
-        change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
-        change.extend = &wanted;
-        uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
-        sr_random_bytes(random, sizeof(random));
-        change.random = (ProtobufCBinaryData){sizeof(random), random};
-        (void)sr_proposer_audit_change(proposer, &change, config->name, TIMEOUT_MS);
-    } else if (state->policy->enabled &&
-               (state->expired == 0 || state->expired_by != self || is_single_member(store))) {
+    if (state->policy->enabled &&
+        (state->expired == 0 || state->expired_by != self || is_single_member(store))) {
         uint64_t until = backed_up_until(config->backup, store);
         until = state->expired > 0 && state->expired < until ? state->expired : until;
         /* Entries expire by the earliest possible time, and count as misdated only if they are

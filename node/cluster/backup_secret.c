@@ -151,7 +151,7 @@ static bool do_standbys_have(const struct sr_controller_env *env,
     return true;
 }
 
-/* Ends the trust in successor markers that descend from a retired key, once no standby can be
+/* Ends the trust in successors whose keys descend from a retired key, once no standby can be
  * promoted with that key (decision 0122). The key may have been rotated because it leaked. */
 static void confirm_key(struct sr_backup_secret_task *state,
                         const struct sr_controller_options *options,

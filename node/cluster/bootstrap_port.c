@@ -13,6 +13,7 @@
 #include "base/thread.h"
 #include "node/net/wake.h"
 #include "node/peer/peers.h"
+#include "storage/policy/diff.h"
 
 struct sr_bootstrap_port {
     const struct sr_config *config;
@@ -39,6 +40,7 @@ static void respond(void *arg, const char *address, const Strongroom__Hello *req
         response->cluster_id = port->shared->cluster_id;
         response->incarnation = port->shared->incarnation;
         response->config_id = port->config->cluster.id;
+        response->policy_id = sr_policy_id(&port->config->policy);
     } else {
         response->rejection_code = STRONGROOM__HELLO__REJECTION__BUSY;
         response->rejection = rejection;

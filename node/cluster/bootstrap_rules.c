@@ -48,6 +48,9 @@ const char *sr_bootstrap_saw_member(struct sr_bootstrap_rules *rules, size_t mem
         return "its cluster.name or the names or roles in its cluster.members differ from this "
                "node's";
     }
+    if (response->policy_id != rules->policy_id) {
+        return "its cluster.initial_policy differs from this node's";
+    }
     rules->round[member] = response->incarnation;
     return response->incarnation == 0 ? "its cluster.bootstrap_delay has not elapsed" : NULL;
 }

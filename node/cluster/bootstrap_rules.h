@@ -14,6 +14,7 @@
 /* The caller sets the first four fields and zeroes the rest. */
 struct sr_bootstrap_rules {
     uint64_t config_id; /* the hash of cluster.name and the names of the initial members */
+    uint64_t policy_id; /* the hash of the initial policy, which any of them may propose */
     size_t member_count;
     size_t self;                     /* this node's position in the order of member IDs */
     struct sr_bootstrap_state state; /* complete once state.initial is not empty */

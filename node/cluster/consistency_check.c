@@ -37,17 +37,6 @@ static void quarantine(const struct sr_controller_options *options, uint64_t mem
     }
 }
 
-static bool has_reported(const struct sr_hash_report *reports, size_t count, uint64_t member,
-                         uint64_t index)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (reports[i].member == member && reports[i].index == index) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool is_down(const struct sr_controller_options *options, uint64_t member)
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
@@ -66,25 +55,20 @@ static void compare_hashes(struct sr_consistency_check *check,
                            const Strongroom__Membership *membership)
 {
     struct sr_hash_report reports[SR_MEMBERS_MAX];
-    uint64_t members[SR_MEMBERS_MAX];
     uint64_t diverged[SR_MEMBERS_MAX];
-    size_t member_count = 0;
     size_t diverged_count = 0;
     size_t count = options->env.reports(options->env.arg, reports);
     bool timed_out = now_ms - check->checking_since_ms >= REPORT_TIMEOUT_MS;
-    for (size_t i = 0; i < membership->n_members; i++) {
+    bool complete = true;
+    for (size_t i = 0; i < membership->n_members && !timed_out; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
-        /* Half of the members may be standbys, so the loss of their region must not prevent a
-         * majority. */
-        bool is_skipped = member->standby && (timed_out || is_down(options, member->id)) &&
-                          !has_reported(reports, count, member->id, check->checking_index);
-        if (member->feature_level > 0 && !is_skipped) {
-            members[member_count++] = member->id;
-        }
+        complete =
+            complete &&
+            (member->feature_level == 0 || (member->standby && is_down(options, member->id)) ||
+             sr_consistency_report_of(reports, count, check->checking_index, member->id) != NULL);
     }
-    enum sr_consistency_result found =
-        sr_consistency_compare(reports, count, check->checking_index, members, member_count,
-                               timed_out, diverged, &diverged_count);
+    enum sr_consistency_result found = sr_consistency_compare(
+        reports, count, check->checking_index, membership, complete, diverged, &diverged_count);
     if (found == SR_CONSISTENCY_PENDING && !timed_out) {
         return;
     }

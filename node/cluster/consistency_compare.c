@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds the state that a majority of all members reported. A member that reported any other state
+ * Finds the state that a majority of the voters reported. A member that reported any other state
  * has diverged.
  */
 #include "node/cluster/consistency_compare.h"
@@ -8,8 +8,8 @@
 #include "base/check.h"
 #include <string.h>
 
-static const struct sr_hash_report *report_of(const struct sr_hash_report *reports, size_t count,
-                                              uint64_t index, uint64_t member)
+const struct sr_hash_report *sr_consistency_report_of(const struct sr_hash_report *reports,
+                                                      size_t count, uint64_t index, uint64_t member)
 {
     for (size_t i = 0; i < count; i++) {
         if (reports[i].member == member && reports[i].index == index) {
@@ -28,14 +28,21 @@ static bool reports_equal(const struct sr_hash_report *a, const struct sr_hash_r
 struct reported {
     const struct sr_hash_report *list[SR_MEMBERS_MAX];
     size_t count;
+    size_t expected; /* the members that have ever started */
 };
 
 static struct reported collect(const struct sr_hash_report *reports, size_t count, uint64_t index,
-                               const uint64_t *members, size_t member_count)
+                               const Strongroom__Membership *membership, bool only_voters)
 {
     struct reported reported = {0};
-    for (size_t i = 0; i < member_count && i < SR_MEMBERS_MAX; i++) {
-        const struct sr_hash_report *one = report_of(reports, count, index, members[i]);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        if (member->feature_level == 0 || (only_voters && !member->voter)) {
+            continue;
+        }
+        const struct sr_hash_report *one =
+            sr_consistency_report_of(reports, count, index, member->id);
+        reported.expected++;
         if (one != NULL) {
             reported.list[reported.count++] = one;
         }
@@ -54,16 +61,17 @@ static size_t count_matching(const struct reported *reported, const struct sr_ha
 
 enum sr_consistency_result
 sr_consistency_compare(const struct sr_hash_report *reports, size_t count, uint64_t index,
-                       const uint64_t *members, size_t member_count, bool complete,
+                       const Strongroom__Membership *membership, bool complete,
                        uint64_t ret_diverged[SR_MEMBERS_MAX], size_t *ret_diverged_count)
 {
-    sr_check(member_count <= SR_MEMBERS_MAX);
-    struct reported reported = collect(reports, count, index, members, member_count);
+    sr_check(membership->n_members <= SR_MEMBERS_MAX);
+    struct reported voters = collect(reports, count, index, membership, true);
+    struct reported reported = collect(reports, count, index, membership, false);
     const struct sr_hash_report *majority = NULL;
     size_t diverged = 0;
-    complete = complete || reported.count == member_count;
+    complete = complete || reported.count == reported.expected;
     for (size_t i = 0; i < reported.count; i++) {
-        if (count_matching(&reported, reported.list[i]) > member_count / 2) {
+        if (count_matching(&voters, reported.list[i]) > voters.expected / 2) {
             majority = reported.list[i];
         }
     }

@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "node/consensus/core/progress.h"
+#include "proto/cluster.pb-c.h"
 #include "proto/limits.h"
 
 enum sr_consistency_result {
@@ -20,11 +21,17 @@ enum sr_consistency_result {
     SR_CONSISTENCY_INCONCLUSIVE /* reports differ, and no state has a majority */
 };
 
-/* Compares the reports of @members for @index. With SR_CONSISTENCY_DIVERGED, @ret_diverged holds
- * the IDs of the diverged members. @complete: no more reports will arrive. */
+/* Returns the report of @member for @index, or NULL. */
+const struct sr_hash_report *sr_consistency_report_of(const struct sr_hash_report *reports,
+                                                      size_t count, uint64_t index,
+                                                      uint64_t member);
+
+/* Compares the reports of the members for @index. Only voters form a majority. With
+ * SR_CONSISTENCY_DIVERGED, @ret_diverged holds the IDs of the diverged members. @complete: no more
+ * reports will arrive. */
 enum sr_consistency_result
 sr_consistency_compare(const struct sr_hash_report *reports, size_t count, uint64_t index,
-                       const uint64_t *members, size_t member_count, bool complete,
+                       const Strongroom__Membership *membership, bool complete,
                        uint64_t ret_diverged[SR_MEMBERS_MAX], size_t *ret_diverged_count);
 
 #endif

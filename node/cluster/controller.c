@@ -18,6 +18,7 @@
 #include "node/cluster/consistency_check.h"
 #include "node/cluster/history.h"
 #include "node/cluster/zone_preference.h"
+#include "proto/lineage.h"
 #include "proto/rpc.pb-c.h"
 
 /* Minimum interval between changes. */
@@ -158,15 +159,42 @@ static void publish_member(struct sr_controller *controller, uint64_t now_ms,
     }
 }
 
+/* Ends the measurement of a rehearsal's recovery time. */
+static void record_serving(struct sr_controller *controller, uint64_t now_ms)
+{
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_REHEARSAL_SERVING;
+    change.rehearsal_serving = sr_clock_wall_ms();
+    propose_change(controller, now_ms, "recorded that the rehearsal serves", &change);
+}
+
+/* Makes the other members, and those that join later, ignore the promotion too. */
+static void record_dismissal(struct sr_controller *controller, uint64_t now_ms,
+                             const Strongroom__Membership *membership)
+{
+    const Strongroom__MemberInfo *self = find_member(membership, controller->options.self);
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_DISMISS;
+    change.dismiss = controller->options.dismissed_id;
+    if (change.dismiss != 0 && self != NULL && self->voter &&
+        !sr_is_dismissed(membership->dismissed, membership->n_dismissed, change.dismiss)) {
+        propose_change(controller, now_ms, "recorded that a promotion is undone", &change);
+    }
+}
+
 static void reconcile_membership(struct sr_controller *controller, uint64_t now_ms, bool is_leader,
                                  const Strongroom__Membership *membership)
 {
+    if (is_leader && membership->rehearsal != NULL && membership->rehearsal->serving_ms == 0) {
+        record_serving(controller, now_ms);
+    }
     /* The membership is created only after every initial member has reported its level. */
     if (now_ms < controller->change_after_ms || atomic_load(&controller->feature_level) == 0) {
         return;
     }
     if (membership->epoch > 0) {
         publish_member(controller, now_ms, membership);
+        record_dismissal(controller, now_ms, membership);
     } else if (is_leader) {
         init_membership(controller, now_ms);
     }

@@ -12,9 +12,11 @@
 #include "base/clock.h"
 #include "node/cluster/audit.h"
 #include "node/cluster/erasure.h"
+#include "node/cluster/policy/task.h"
+#include "storage/state/policy/policy_state.h"
 
 #define TICK_MS 1000
-/* Shorter interval until the membership exists, because members cannot be changed without it. */
+/* Shorter interval until the membership and the policy exist, because much waits for them. */
 #define BOOTSTRAP_TICK_MS 100
 /* A change that times out is reconsidered in a later round. */
 #define CHANGE_TIMEOUT_MS 10000
@@ -29,6 +31,7 @@ struct sr_controller_loop {
     Strongroom__MemberInfo members[SR_MEMBERS_MAX];
     Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
     struct sr_erasure_task erasure;
+    struct sr_policy_task policy;
     pthread_t thread;
     pthread_mutex_t mutex; /* protects stopping */
     pthread_cond_t changed;
@@ -93,6 +96,11 @@ static enum sr_api_error backup(void *arg, const Strongroom__BackupChange *comma
 static enum sr_api_error compact(void *arg, int64_t revision)
 {
     const struct sr_controller_loop *loop = arg;
+    /* A compaction cannot be undone, so it must follow from the cluster's current retention. */
+    uint64_t version = loop->options.config->policy_version;
+    if (version == 0 || version != sr_store_policy_version(loop->options.store)) {
+        return SR_API_POLICY_UNKNOWN;
+    }
     return sr_proposer_compact(loop->options.proposer, revision, loop->options.config->name,
                                CHANGE_TIMEOUT_MS);
 }
@@ -179,12 +187,13 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
         .store = options->store,
         .feature_level = config->cluster.max_feature_level,
         .incarnation = options->incarnation,
+        .dismissed_id = options->dismissed_id,
         .backup = config->backup != NULL,
-        .check_interval_ms = config->cluster.consistency_check_interval_ms,
-        .history_retention_ms = config->storage.history_retention_ms,
-        .history_retention_revisions = config->storage.history_retention_revisions,
-        .preferred_zones = (const char *const *)config->cluster.preferred_zones,
-        .preferred_zone_count = config->cluster.preferred_zones_count,
+        .check_interval_ms = config->policy.cluster.consistency_check_interval_ms,
+        .history_retention_ms = config->policy.storage.history_retention_ms,
+        .history_retention_revisions = config->policy.storage.history_retention_revisions,
+        .preferred_zones = (const char *const *)config->policy.cluster.preferred_zones,
+        .preferred_zone_count = config->policy.cluster.preferred_zones_count,
         .env = {.is_leader = is_leader,
                 .feature_level_of = feature_level_of,
                 .incarnation_of = incarnation_of,
@@ -220,18 +229,22 @@ static void *run_rounds(void *arg)
     struct sr_controller_loop *loop = arg;
     unsigned tick_ms = 0;
     while (wait_for_tick(loop, tick_ms)) {
+        sr_policy_task_tick(&loop->policy, &loop->options);
+        loop->options.follow_policy(loop->options.arg);
         if (loop->wanted != loop->options.config) {
             loop->options.config = loop->wanted;
             struct sr_controller_options options = describe_controller(loop);
             sr_controller_configure(loop->controller, &options);
         }
-        tick_ms = sr_controller_tick(loop->controller) ? TICK_MS : BOOTSTRAP_TICK_MS;
+        bool is_set_up =
+            sr_controller_tick(loop->controller) && loop->options.config->policy_version > 0;
+        tick_ms = is_set_up ? TICK_MS : BOOTSTRAP_TICK_MS;
         sr_audit_policy_tick(loop->options.config, loop->options.self, loop->options.store,
                              loop->options.proposer);
-        Strongroom__V1__AuditPolicy wanted = sr_audit_policy_of(loop->options.config);
         trim_log(&loop->options);
-        sr_store_set_audit_budget(loop->options.store, loop->options.config->audit.budget_bytes);
-        sr_audit_update_metrics(loop->options.store, &wanted);
+        sr_store_set_audit_budget(loop->options.store,
+                                  loop->options.config->policy.audit.budget_bytes);
+        sr_audit_update_metrics(loop->options.store);
         sr_erasure_task_tick(&loop->erasure, &loop->options);
     }
     return NULL;

@@ -15,7 +15,8 @@ struct sr_controller_loop;
 struct sr_controller_loop_options {
     const struct sr_config *config; /* all pointers here must outlive the loop */
     uint64_t self;
-    uint64_t incarnation; /* of the data directory */
+    uint64_t incarnation;  /* of the data directory */
+    uint64_t dismissed_id; /* as in struct sr_controller_options */
     struct sr_store *store;
     const struct sr_raftlog *log;
     struct sr_consensus *consensus;
@@ -23,6 +24,8 @@ struct sr_controller_loop_options {
     /* See struct sr_api_env. NULL: progress is unavailable. */
     size_t (*progress)(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
                        uint64_t *ret_age_ms);
+    /* Called in each round, so that the node can follow a new policy. May block. */
+    void (*follow_policy)(void *arg);
     void *arg;
 };
 

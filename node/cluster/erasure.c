@@ -13,7 +13,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/secret.h"
 #include "storage/encryption/aead.h"
@@ -26,10 +25,6 @@
 #define WARNING_INTERVAL_ROUNDS 60
 /* Keeps many simultaneously due erasures from delaying the controller's other work. */
 #define DESTRUCTIONS_PER_ROUND 16
-/* How often the grace periods advance. An interruption extends them by up to this much more. */
-#define ELAPSE_INTERVAL_MS 10000
-/* The most that one round counts. A longer one may have waited for a stalled cluster. */
-#define ROUND_MS_MAX 2000
 
 static enum sr_api_error propose(const struct sr_controller_loop_options *node,
                                  const Strongroom__ErasureChange *change)
@@ -37,37 +32,18 @@ static enum sr_api_error propose(const struct sr_controller_loop_options *node,
     return sr_proposer_erasure(node->proposer, change, node->config->name, CHANGE_TIMEOUT_MS);
 }
 
-static void configure(struct sr_erasure_task *task, const struct sr_controller_loop_options *node,
-                      const Strongroom__ErasureState *state)
+/* Takes over the erasure state of the cluster from which this one was created. */
+static void inherit(const struct sr_controller_loop_options *node)
 {
-    const struct sr_config *config = node->config;
     Strongroom__ErasureConfigure wanted = STRONGROOM__ERASURE_CONFIGURE__INIT;
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
-    char *patterns[SR_SUBJECT_PATTERNS_MAX];
     uint8_t random[SR_KEY_BYTES];
-    task->backoff_rounds -= task->backoff_rounds > 0;
-    for (unsigned i = 0; task->backoff_rounds == 0 && i < config->erasure.subjects_count; i++) {
-        if (!sr_erasure_has_pattern(state, config->erasure.subjects[i])) {
-            patterns[wanted.n_patterns++] = config->erasure.subjects[i];
-        }
-    }
-    if (wanted.n_patterns == 0 && !sr_erasure_is_inherited(node->store, state)) {
-        return;
-    }
     sr_random_bytes(random, sizeof(random));
-    sr_random_bytes(&wanted.lineage, sizeof(wanted.lineage));
-    wanted.patterns = patterns;
     wanted.random = (ProtobufCBinaryData){sizeof(random), random};
     change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE;
     change.configure = &wanted;
-    enum sr_api_error error = propose(node, &change);
+    (void)propose(node, &change); /* retried in the next round on failure */
     sr_secret_wipe(random, sizeof(random));
-    if (error == SR_API_SUBJECT_PATTERN) {
-        task->backoff_rounds = WARNING_INTERVAL_ROUNDS;
-        sr_log(SR_LOG_ERROR, "erasure",
-               "new subject patterns rejected; this node rejects writes that match them",
-               "reason=\"%s\"", sr_api_error_text(error));
-    }
 }
 
 static bool has_file(const struct sr_controller_loop_options *node, const char *name)
@@ -164,43 +140,6 @@ static void complete(const struct sr_controller_loop_options *node,
     }
 }
 
-/* Whether this node is the leader, and knows of nothing that would block a cancellation. */
-static bool can_commit(const struct sr_controller_loop_options *node,
-                       const struct sr_consensus_info *info)
-{
-    return info->is_leader && !info->log_full && info->disk_stall_ms < ROUND_MS_MAX &&
-           (sr_store_alarms(node->store) & SR_ALARM_CORRUPT) == 0;
-}
-
-/* Advances the grace periods. Time counts only between two of these commands that succeed in one
- * term, because whatever blocks a cancellation also blocks them. */
-static void count_time(struct sr_erasure_task *task, const struct sr_controller_loop_options *node,
-                       const struct sr_consensus_info *info, const Strongroom__ErasureState *state)
-{
-    if (state->n_hidden == 0 || !can_commit(node, info)) {
-        task->counting_term = 0;
-        return;
-    }
-    uint64_t round_ms = sr_clock_monotonic_ns() / 1000000 - task->last_round_ms;
-    bool is_first = task->counting_term != info->term;
-    task->counted_ms =
-        is_first ? 0 : task->counted_ms + (round_ms < ROUND_MS_MAX ? round_ms : ROUND_MS_MAX);
-    bool is_due = is_first || task->counted_ms >= ELAPSE_INTERVAL_MS;
-    for (size_t i = 0; i < state->n_hidden; i++) {
-        is_due |= task->counted_ms >= sr_grace_period_left_ms(state->hidden[i]);
-    }
-    if (is_due) {
-        Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
-        Strongroom__ErasureElapse elapse = STRONGROOM__ERASURE_ELAPSE__INIT;
-        elapse.elapsed_ms = task->counted_ms;
-        change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE;
-        change.elapse = &elapse;
-        task->counting_term = propose(node, &change) == SR_API_NONE ? info->term : 0;
-        task->counted_ms = 0;
-    }
-    task->last_round_ms = sr_clock_monotonic_ns() / 1000000;
-}
-
 /* Destroys the keys of subjects whose grace period has expired. */
 static void expire(const struct sr_controller_loop_options *node,
                    const Strongroom__ErasureState *state)
@@ -230,19 +169,18 @@ void sr_erasure_task_tick(struct sr_erasure_task *task,
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
     if (info.leader == 0) {
-        task->counting_term = 0;
         return;
     }
     Strongroom__ErasureState *state = sr_store_erasure(node->store);
-    configure(task, node, state);
-    if (!sr_erasure_is_inherited(node->store, state)) {
+    if (sr_erasure_is_inherited(node->store, state)) {
+        inherit(node);
+    } else {
         confirm(task, node, state);
         /* Without the membership, there would seem to be no member to wait for. */
         if (info.is_leader && state->completed < state->erasures &&
             sr_store_membership_epoch(node->store) > 0) {
             complete(node, state);
         }
-        count_time(task, node, &info, state);
         if (info.is_leader) {
             expire(node, state);
         }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Performs a member's share of erasure (decision 0062), on the controller's thread. Each member
- * proposes its configured subject patterns, and confirms when it has destroyed erased keys. The
- * leader also completes erasures and expires their grace periods (decision 0079).
+ * confirms when it has destroyed erased keys. The leader also completes erasures, and destroys the
+ * keys of those whose grace period has expired (decision 0079).
  */
 #ifndef SR_NODE_CLUSTER_ERASURE_H
 #define SR_NODE_CLUSTER_ERASURE_H
@@ -15,14 +15,9 @@ struct sr_erasure_task {
     uint64_t erasures;
     uint32_t key_epoch;
     uint64_t index;
-    uint64_t key_index;      /* the log must be truncated up to here */
-    int64_t compacted;       /* the history must be compacted up to here; 0: not needed */
-    unsigned rounds;         /* spent waiting */
-    unsigned backoff_rounds; /* until rejected patterns are proposed again */
-    /* On the leader: time for the grace periods that is not committed yet (decision 0133). */
-    uint64_t counting_term; /* 0: not counting */
-    uint64_t counted_ms;
-    uint64_t last_round_ms; /* monotonic */
+    uint64_t key_index; /* the log must be truncated up to here */
+    int64_t compacted;  /* the history must be compacted up to here; 0: not needed */
+    unsigned rounds;    /* spent waiting */
 };
 
 /* Runs one round. Blocks while it proposes. */

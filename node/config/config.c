@@ -3,8 +3,8 @@
  * Loads a configuration. The first step that fails ends the load:
  *
  *   source.c     parse the file, and record the line of each field
- *   load.c       check each field against schema.c, and fill struct sr_config
- *   config.c     derive the cluster and member IDs
+ *   schema.c     check each field against this table, and fill struct sr_config
+ *   config.c     derive defaults and IDs, and load the initial policy
  *   validate.c   check the rules that involve several fields
  */
 #include "node/config/config.h"
@@ -17,9 +17,11 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
-#include "node/config/load.h"
+#include "node/config/schema.h"
 #include "node/config/validate.h"
+#include "proto/level.h"
 #include "storage/encryption/algorithms.h"
+#include "storage/encryption/archive_key.h"
 #include "storage/encryption/name_cipher.h"
 
 /* ---- IDs ---- */
@@ -87,12 +89,115 @@ static int check_backup_algorithms(const struct sr_config_backup *backup, struct
     return status;
 }
 
-static int load_source(const struct sr_config_source *source, struct sr_config **ret,
-                       struct sr_err *err)
+/* Rejects a field that @schema does not have, if it has another name or belongs in the other file.
+ */
+static int check_misplaced(const struct sr_config_source *source,
+                           const struct sr_config_key *schema, struct sr_err *err)
+{
+    bool is_policy = schema == &sr_policy_schema;
+    for (size_t i = 0; i < source->field_count; i++) {
+        const char *path = source->fields[i].path;
+        if (sr_schema_find(schema, path) != NULL) {
+            continue;
+        }
+        if (sr_config_renamed(path) != NULL) {
+            return sr_config_reject(source, err, path, "renamed to %s", sr_config_renamed(path));
+        }
+        if (sr_schema_find(is_policy ? &sr_config_schema : &sr_policy_schema, path) != NULL) {
+            return sr_config_reject(source, err, path, "belongs in %s",
+                                    is_policy ? "each node's file"
+                                              : "the policy: see docs/operations/policy.md");
+        }
+        break; /* sr_schema_fill reports it */
+    }
+    return SR_OK;
+}
+
+/* Replaces each path in backup.recovery_keys with the key in that file. */
+static int read_recovery_keys(struct sr_config_source *source, struct sr_err *err)
+{
+    static const char list[] = "backup.recovery_keys[";
+    for (size_t i = 0; i < source->field_count; i++) {
+        struct sr_config_field *field = &source->fields[i];
+        struct sr_recovery_public key;
+        struct sr_err cause = {0};
+        char text[SR_RECOVERY_TEXT_CHARS_MAX];
+        if (strncmp(field->path, list, sizeof(list) - 1) != 0 || field->scalar == NULL ||
+            field->scalar[0] != '/') {
+            continue;
+        }
+        if (sr_recovery_public_read(field->scalar, &key, &cause) != SR_OK) {
+            return sr_config_reject(source, err, field->path, "%s", cause.text);
+        }
+        sr_recovery_public_format(&key, text);
+        sr_free(field->scalar);
+        field->scalar = sr_strdup(text);
+    }
+    return SR_OK;
+}
+
+/* Loads config->policy from @path, and derives config->backup. */
+static int load_policy(const char *path, struct sr_config *config, struct sr_err *err)
+{
+    struct sr_config_source source;
+    int status = sr_config_source_open(&source, path, err);
+    status = status == SR_OK ? check_misplaced(&source, &sr_policy_schema, err) : status;
+    status = status == SR_OK ? read_recovery_keys(&source, err) : status;
+    status = status == SR_OK ? sr_policy_load(&source, &config->policy, err) : status;
+    if (status == SR_OK) {
+        config->backup = sr_config_backup_with_access(config->policy.backup, config->target_access,
+                                                      config->target_access_count);
+        status = sr_config_check_targets(&source, config->backup, err);
+    }
+    sr_config_source_close(&source);
+    return status;
+}
+
+int sr_config_load_policy(const char *path, struct sr_policy *ret, struct sr_err *err)
+{
+    struct sr_config config = {0};
+    int status = load_policy(path, &config, err);
+    sr_free(config.backup);
+    *ret = config.policy;
+    return status;
+}
+
+/* Sets the defaults that depend on other keys, or that the table cannot express. */
+static void derive_defaults(const struct sr_config_source *source, struct sr_config *config)
+{
+    if (config->client.request_timeout_ms == 0) {
+        config->client.request_timeout_ms =
+            SR_REQUEST_TIMEOUT_MS + 2 * config->raft.election_timeout_ms;
+    }
+    /* Lets tests of rolling upgrades run this binary as if it were the next version. */
+    if (getenv("STRONGROOM_UNSAFE_TEST_NEXT_FEATURE_LEVEL") != NULL &&
+        sr_config_source_find(source, "cluster.max_feature_level") == NULL) {
+        config->cluster.max_feature_level = SR_FEATURE_LEVEL + 1;
+    }
+    config->policy = sr_policy_defaults();
+}
+
+static int fill(const struct sr_config_source *source, const char *policy_path,
+                struct sr_config *config, struct sr_err *err)
+{
+    if (check_misplaced(source, &sr_config_schema, err) != SR_OK ||
+        sr_schema_fill(&sr_config_schema, source, config, err) != SR_OK) {
+        return SR_INVALID;
+    }
+    derive_defaults(source, config);
+    if (config->admin.listen == NULL) {
+        config->admin.listen = sr_strdup("127.0.0.1:2381");
+    }
+    int status = sr_algorithms_check(SR_ALGORITHMS_NODE, err);
+    policy_path = policy_path != NULL ? policy_path : config->cluster.initial_policy;
+    return status == SR_OK && policy_path != NULL ? load_policy(policy_path, config, err) : status;
+}
+
+static int load_source(const struct sr_config_source *source, const char *policy_path,
+                       struct sr_config **ret, struct sr_err *err)
 {
     struct sr_config *config = sr_zalloc(sizeof(*config));
-    int status = sr_config_fill(source, config, err);
-    status = status == SR_OK ? sr_algorithms_check(SR_ALGORITHMS_NODE, err) : status;
+    int status = fill(source, policy_path, config, err);
     if (status == SR_OK) {
         derive_ids(config);
         status = sr_config_validate(source, config, err);
@@ -108,12 +213,34 @@ static int load_source(const struct sr_config_source *source, struct sr_config *
     return SR_OK;
 }
 
+void sr_config_set_defaults(struct sr_config *config)
+{
+    sr_schema_set_defaults(&sr_config_schema, config);
+    derive_defaults(&(struct sr_config_source){0}, config);
+}
+
+void sr_config_free(struct sr_config *config)
+{
+    if (config != NULL) {
+        sr_schema_free(&sr_config_schema, config);
+        sr_policy_close(&config->policy);
+        sr_free(config->backup);
+        sr_free(config);
+    }
+}
+
 int sr_config_load(const char *path, struct sr_config **ret, struct sr_err *err)
+{
+    return sr_config_load_with_policy(path, NULL, ret, err);
+}
+
+int sr_config_load_with_policy(const char *path, const char *policy_path, struct sr_config **ret,
+                               struct sr_err *err)
 {
     struct sr_config_source source;
     int status = sr_config_source_open(&source, path, err);
     if (status == SR_OK) {
-        status = load_source(&source, ret, err);
+        status = load_source(&source, policy_path, ret, err);
     }
     sr_config_source_close(&source);
     if (status == SR_OK && (*ret)->encryption.openssl_only) {
@@ -171,17 +298,6 @@ char *sr_config_region(const struct sr_config_member *member)
 {
     static char none[] = "";
     return member->region != NULL ? member->region : none;
-}
-
-bool sr_config_allows_region(const struct sr_config *config, const char *region)
-{
-    unsigned count = config->backup == NULL ? 0 : config->backup->allowed_regions_count;
-    for (unsigned i = 0; i < count; i++) {
-        if (strcmp(region, config->backup->allowed_regions[i]) == 0) {
-            return true;
-        }
-    }
-    return count == 0;
 }
 
 struct sr_master_key_source sr_config_master_key(const struct sr_config *config)

@@ -14,6 +14,7 @@
 #include "node/config/backup.h"
 #include "proto/limits.h"
 #include "storage/encryption/master_key.h"
+#include "storage/policy/policy.h"
 
 struct sr_config_tls {
     char *certificate;
@@ -43,13 +44,8 @@ struct sr_config {
     char *master_key_file;       /* exactly one of these three is set */
     char *master_key_command;
     char *master_key_credential;
-    struct { /* limits for automatic key rotation; 0: never */
-        uint64_t master_key_max_age_ms;
+    struct {
         uint64_t master_key_check_interval_ms; /* how often master_key_command is tested */
-        uint64_t data_key_max_age_ms;
-        uint64_t data_key_max_uses;
-        uint64_t backup_secret_max_age_ms;
-        uint64_t backup_secret_max_uses;
         uint64_t reencrypt_bytes_per_second;
         bool openssl_only; /* sr_config_load applies it to the whole process */
     } encryption;
@@ -63,17 +59,10 @@ struct sr_config {
             unsigned peers_count;
             char *token_file; /* NULL: none is needed */
         } * join;
+        char *initial_policy; /* a file; NULL: none */
         bool joined; /* members and id came from the cluster, not the file (node/cluster/join.h) */
-        char **preferred_zones; /* where the leader should be, the best zone first */
-        unsigned preferred_zones_count;
-        char **administrators; /* identities that may change the cluster; empty: all */
-        unsigned administrators_count;
         char **failover_operators; /* identities that may promote a region; empty: none */
         unsigned failover_operators_count;
-        char **sealers; /* identities that may seal; empty: the listed administrators */
-        unsigned sealers_count;
-        unsigned zone_failure_tolerance;
-        unsigned consistency_check_interval_ms;
         unsigned bootstrap_delay_ms;
         uint64_t clock_confirmed_ms; /* since 1970 (base/clock.h); 0: none */
         unsigned max_feature_level;
@@ -86,10 +75,8 @@ struct sr_config {
         struct sr_config_tls tls;
         unsigned threads; /* 0: see sr_config_client_threads */
         unsigned max_connections;
-        unsigned max_request_bytes;
         unsigned request_timeout_ms;
         unsigned drain_timeout_ms;
-        unsigned share_percent; /* 0: identities have no limits */
         unsigned watch_progress_interval_ms;
     } client;
     struct {
@@ -113,31 +100,11 @@ struct sr_config {
         uint64_t index_buffer_entries;
         uint64_t memtable_bytes;
         uint64_t disk_reserve_bytes;
-        uint64_t quota_bytes;          /* 0, the default: only the disk limits the database */
-        uint64_t history_retention_ms; /* 0: no limit */
-        uint64_t history_retention_revisions; /* 0: no limit; only one of the two is set */
-        uint64_t compression_min_bytes;       /* 0: values are not compressed */
-        uint64_t start_check_bytes;           /* 0: startup checks everything */
+        uint64_t compression_min_bytes; /* 0: values are not compressed */
+        uint64_t start_check_bytes;     /* 0: startup checks everything */
         uint64_t scrub_bytes_per_second;
         uint64_t scrub_interval_ms;
     } storage;
-    struct {
-        bool required; /* authentication is always on (decision 0083) */
-        unsigned password_min_length;
-        unsigned password_min_classes;
-        unsigned max_login_attempts; /* 0: no lockout */
-        uint64_t lockout_duration_ms;
-        uint64_t token_idle_timeout_ms;
-        uint64_t token_max_age_ms;
-        uint64_t max_staleness_ms;
-    } auth;
-    struct {
-        bool enabled;
-        char **read_prefixes;
-        unsigned read_prefixes_count;
-        uint64_t retention_ms;
-        uint64_t budget_bytes; /* 0, the default: half of the database's size limit */
-    } audit;
     struct {
         unsigned election_timeout_ms;
         unsigned tick_interval_ms;
@@ -149,22 +116,28 @@ struct sr_config {
         bool log_buffered_io;
         uint64_t snapshot_bytes_per_second; /* 0: no limit */
     } raft;
-    struct sr_config_backup *backup; /* NULL: nothing is backed up */
-
-    struct {
-        char **subjects; /* patterns (proto/subject.h) */
-        unsigned subjects_count;
-        uint64_t grace_period_ms;
-    } erasure;
+    /* Only the names and the local settings: how this node reaches the policy's backup targets. */
+    struct sr_config_target *target_access;
+    unsigned target_access_count;
     struct {
         enum sr_log_level level;
         enum sr_log_format format;
     } log;
+
+    /* Not from the node's file. The policy is that of cluster.initial_policy, or else the defaults,
+     * until the node has replaced it with the cluster's (node/reload.h). */
+    struct sr_policy policy;
+    uint64_t policy_version;         /* 0: it is not the cluster's */
+    struct sr_config_backup *backup; /* policy.backup with target_access; NULL: no backups */
 };
 
-/* Reads and validates @path. The caller frees @ret with sr_config_free. Errors: SR_NOT_FOUND,
- * SR_IO, and SR_INVALID with the text "<file>:<line>: <key>: <reason>". */
+/* Reads and validates @path, and the policy file that it names. The caller frees @ret with
+ * sr_config_free. Errors: SR_NOT_FOUND, SR_IO, and SR_INVALID with the text "<file>:<line>: <key>:
+ * <reason>". */
 int sr_config_load(const char *path, struct sr_config **ret, struct sr_err *err);
+/* The same, with the policy file @policy_path instead, unless that is NULL. */
+int sr_config_load_with_policy(const char *path, const char *policy_path, struct sr_config **ret,
+                               struct sr_err *err);
 void sr_config_free(struct sr_config *config); /* accepts NULL */
 /* Sets the numbers and choices of a zeroed @config to their defaults, and allocates nothing. */
 void sr_config_set_defaults(struct sr_config *config);
@@ -181,7 +154,8 @@ struct sr_master_key_source sr_config_master_key(const struct sr_config *config)
 const struct sr_config_member *sr_config_self(const struct sr_config *config);
 /* Returns the region of @member as the membership has it: "" if there is none. */
 char *sr_config_region(const struct sr_config_member *member);
-/* Whether backup.allowed_regions permits a standby in @region. True if there is no such list. */
-bool sr_config_allows_region(const struct sr_config *config, const char *region);
+/* Reads and validates the policy file @path, and replaces the paths of recovery keys with the keys.
+ * The caller closes @ret, even after an error. Errors as of sr_config_load. */
+int sr_config_load_policy(const char *path, struct sr_policy *ret, struct sr_err *err);
 
 #endif

@@ -113,8 +113,9 @@ void sr_config_merge(const struct sr_config *running, const struct sr_config *fr
     /* The admin port cannot switch between HTTP and HTTPS while it listens. */
     bool switches_tls = (running->admin.tls == NULL) != (fresh->admin.tls == NULL);
     for (const struct sr_config_key *key = sr_config_schema.keys; key->name != NULL; key++) {
-        if (strcmp(key->name, "cluster.members") == 0 || strcmp(key->name, "cluster.join") == 0) {
-            continue; /* after its first start, a node gets the membership from the cluster */
+        if (strcmp(key->name, "cluster.members") == 0 || strcmp(key->name, "cluster.join") == 0 ||
+            strcmp(key->name, "cluster.initial_policy") == 0) {
+            continue; /* after its first start, a node gets these from the cluster */
         }
         bool applies = key->is_reloadable && !(switches_tls && strcmp(key->name, "admin.tls") == 0);
         const char *from = (const char *)fresh;

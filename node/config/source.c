@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,16 +13,16 @@
 #include <unistd.h>
 #include <yaml.h>
 
-#include "base/alloc.h"
+#include "base/buf.h"
 #include "base/check.h"
 
 #define FILE_BYTES_MAX (1024 * 1024L)
 #define DEPTH_MAX      8
-#define FIELDS_MAX     4096
 
 /* ---- Reading ---- */
 
-static int read_all(int fd, struct sr_config_source *source, struct sr_err *err)
+static int read_all(int fd, const struct sr_config_source *source, struct sr_buf *text,
+                    struct sr_err *err)
 {
     struct stat file;
     if (fstat(fd, &file) != 0) {
@@ -33,7 +32,7 @@ static int read_all(int fd, struct sr_config_source *source, struct sr_err *err)
         return sr_err_set(err, SR_INVALID, "%s: not a regular file of at most 1 MiB", source->file);
     }
     size_t size = (size_t)file.st_size;
-    uint8_t *data = sr_buf_extend(&source->text, size);
+    uint8_t *data = sr_buf_extend(text, size);
     size_t used = 0;
     while (used < size) {
         ssize_t n = read(fd, data + used, size - used);
@@ -48,17 +47,17 @@ static int read_all(int fd, struct sr_config_source *source, struct sr_err *err)
         }
         used += (size_t)n;
     }
-    source->text.size = used;
+    text->size = used;
     return SR_OK;
 }
 
-static int read_file(struct sr_config_source *source, struct sr_err *err)
+static int read_file(const struct sr_config_source *source, struct sr_buf *text, struct sr_err *err)
 {
     int fd = open(source->file, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_IO, errno, "%s", source->file);
     }
-    int status = read_all(fd, source, err);
+    int status = read_all(fd, source, text, err);
     close(fd);
     return status;
 }
@@ -103,16 +102,9 @@ static void extend_path(struct walk *walk, const char *key)
 static int add_field(struct walk *walk, size_t line, const char *scalar, bool is_list,
                      struct sr_err *err)
 {
-    struct sr_config_source *source = walk->source;
-    if (source->field_count == FIELDS_MAX) {
-        return reject_at(source, err, line, "too many fields");
-    }
-    struct sr_config_field *field = &source->fields[source->field_count++];
-    field->path = sr_strdup(walk->path);
-    field->is_list = is_list;
-    field->line = (unsigned)line;
-    field->scalar = scalar == NULL ? NULL : sr_strdup(scalar);
-    return SR_OK;
+    return sr_config_source_add(walk->source, walk->path, (unsigned)line, scalar, is_list)
+               ? SR_OK
+               : reject_at(walk->source, err, line, "too many fields");
 }
 
 /* Starts a value at @line in the innermost level. Returns the line to report for it: that of its
@@ -219,82 +211,31 @@ static int walk_events(struct walk *walk, yaml_parser_t *parser, struct sr_err *
     }
 }
 
-int sr_config_source_open(struct sr_config_source *source, const char *file, struct sr_err *err)
+static int parse(struct sr_config_source *source, const struct sr_buf *text, struct sr_err *err)
 {
-    *source = (struct sr_config_source){.file = file};
-    int status = read_file(source, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    if (source->text.size == 0) {
-        return reject_at(source, err, 1, "the file has no fields");
-    }
     yaml_parser_t parser;
     if (!yaml_parser_initialize(&parser)) {
-        return sr_err_set(err, SR_INTERNAL, "%s: failed to initialize the YAML parser", file);
+        return sr_err_set(err, SR_INTERNAL, "%s: failed to initialize the YAML parser",
+                          source->file);
     }
-    yaml_parser_set_input_string(&parser, source->text.data, source->text.size);
-    source->fields = sr_calloc(FIELDS_MAX, sizeof(*source->fields));
+    yaml_parser_set_input_string(&parser, text->data, text->size);
     struct walk walk = {.source = source};
-    status = walk_events(&walk, &parser, err);
+    int status = walk_events(&walk, &parser, err);
     yaml_parser_delete(&parser);
+    return status;
+}
+
+int sr_config_source_open(struct sr_config_source *source, const char *file, struct sr_err *err)
+{
+    struct sr_buf text = {0};
+    *source = (struct sr_config_source){.file = file};
+    int status = read_file(source, &text, err);
+    if (status == SR_OK && text.size > 0) {
+        status = parse(source, &text, err);
+    }
+    sr_buf_close(&text);
     if (status == SR_OK && source->field_count == 0) {
         return reject_at(source, err, 1, "the file has no fields");
     }
     return status;
-}
-
-void sr_config_source_close(struct sr_config_source *source)
-{
-    for (size_t i = 0; i < source->field_count; i++) {
-        sr_free(source->fields[i].path);
-        sr_free(source->fields[i].scalar);
-    }
-    sr_free(source->fields);
-    sr_buf_close(&source->text);
-    *source = (struct sr_config_source){0};
-}
-
-/* ---- Lookup ---- */
-
-const struct sr_config_field *sr_config_source_find(const struct sr_config_source *source,
-                                                    const char *path)
-{
-    for (size_t i = 0; i < source->field_count; i++) {
-        if (strcmp(source->fields[i].path, path) == 0) {
-            return &source->fields[i];
-        }
-    }
-    return NULL;
-}
-
-static unsigned line_of(const struct sr_config_source *source, const char *path)
-{
-    char parent[SR_CONFIG_PATH_MAX];
-    snprintf(parent, sizeof(parent), "%s", path);
-    for (;;) {
-        const struct sr_config_field *field = sr_config_source_find(source, parent);
-        if (field != NULL) {
-            return field->line;
-        }
-        char *dot = strrchr(parent, '.');
-        char *bracket = strrchr(parent, '[');
-        char *cut = dot > bracket ? dot : bracket;
-        if (cut == NULL) {
-            return 1;
-        }
-        *cut = 0;
-    }
-}
-
-int sr_config_reject(const struct sr_config_source *source, struct sr_err *err, const char *path,
-                     const char *reason, ...)
-{
-    char text[256];
-    va_list arguments;
-    va_start(arguments, reason);
-    vsnprintf(text, sizeof(text), reason, arguments);
-    va_end(arguments);
-    return sr_err_set(err, SR_INVALID, "%s:%u: %s: %s", source->file, line_of(source, path), path,
-                      text);
 }

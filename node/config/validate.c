@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks the rules that involve several configuration keys, apart from those of the backup section.
+ * Checks the rules that involve several configuration keys, and those between a node's file and
+ * the initial policy.
  * schema.c has the rules for single values.
  */
 #include "node/config/validate.h"
@@ -11,7 +12,6 @@
 
 #include "proto/limits.h"
 #include "proto/member.h"
-#include "proto/subject.h"
 
 static bool is_loopback(const char *address)
 {
@@ -90,6 +90,18 @@ static int check_cluster(const struct sr_config_source *source, const struct sr_
     return SR_OK;
 }
 
+static bool has_voter(const struct sr_config *config, const char *region)
+{
+    for (unsigned i = 0; i < config->cluster.members_count; i++) {
+        const struct sr_config_member *member = &config->cluster.members[i];
+        if (!member->standby && member->region != NULL && strcmp(member->region, region) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A failover fences each voter, and then makes it a standby. So these rules apply to voters too. */
 static int check_standbys(const struct sr_config_source *source, const struct sr_config *config,
                           struct sr_err *err)
 {
@@ -101,18 +113,31 @@ static int check_standbys(const struct sr_config_source *source, const struct sr
     if (standbys == config->cluster.members_count && config->cluster.join == NULL) {
         return sr_config_reject(source, err, "cluster.members", "needs at least one voter");
     }
-    for (unsigned i = 0; standbys > 0 && i < config->cluster.members_count; i++) {
+    bool has_regions = false;
+    for (unsigned i = 0; i < config->cluster.members_count; i++) {
         const struct sr_config_member *member = &config->cluster.members[i];
         (void)snprintf(path, sizeof(path), "cluster.members[%u].region", i);
-        if (member->region == NULL) {
+        if (member->region == NULL && standbys > 0) {
             return sr_config_reject(source, err, path, "required when a member is a standby");
         }
-        if (member->standby && !sr_config_allows_region(config, member->region)) {
+        if (member->region == NULL) {
+            continue;
+        }
+        has_regions = true;
+        if (!sr_policy_allows_region(&config->policy, member->region)) {
             return sr_config_reject(source, err, path, "\"%s\" is not in backup.allowed_regions",
                                     member->region);
         }
+        if (member->standby && has_voter(config, member->region)) {
+            return sr_config_reject(source, err, path,
+                                    "\"%s\" has a voter; a standby must be in another region",
+                                    member->region);
+        }
     }
-    return SR_OK;
+    return has_regions && config->cluster.failover_operators_count == 0
+               ? sr_config_reject(source, err, "cluster.failover_operators",
+                                  "required when a member has a region")
+               : SR_OK;
 }
 
 static int check_ports(const struct sr_config_source *source, const struct sr_config *config,
@@ -125,7 +150,8 @@ static int check_ports(const struct sr_config_source *source, const struct sr_co
     if (config->admin.tls != NULL && config->admin.tls->client_certificate_optional) {
         return sr_config_reject(source, err, "admin.tls.client_certificates", only_clients);
     }
-    if (config->client.tls.client_certificate_optional && !config->auth.required) {
+    if (config->client.tls.client_certificate_optional && config->cluster.initial_policy != NULL &&
+        !config->policy.auth.required) {
         return sr_config_reject(source, err, "client.tls.client_certificates",
                                 "can be optional only with auth.required: true");
     }
@@ -141,40 +167,12 @@ static int check_ports(const struct sr_config_source *source, const struct sr_co
     return SR_OK;
 }
 
-static int check_subjects(const struct sr_config_source *source, const struct sr_config *config,
-                          struct sr_err *err)
-{
-    char *const *patterns = config->erasure.subjects;
-    char path[SR_CONFIG_PATH_MAX];
-    for (unsigned i = 0; i < config->erasure.subjects_count; i++) {
-        for (unsigned k = 0; k < i; k++) {
-            if (sr_subject_patterns_overlap(patterns[k], patterns[i])) {
-                (void)snprintf(path, sizeof(path), "erasure.subjects[%u]", i);
-                return sr_config_reject(
-                    source, err, path,
-                    "overlaps erasure.subjects[%u]: a record has only one subject", k);
-            }
-        }
-    }
-    return SR_OK;
-}
-
 int sr_config_validate(const struct sr_config_source *source, const struct sr_config *config,
                        struct sr_err *err)
 {
     if (check_master_key(source, config, err) || check_cluster(source, config, err) ||
-        check_standbys(source, config, err) || check_ports(source, config, err) ||
-        check_subjects(source, config, err) ||
-        (config->backup != NULL && sr_config_validate_backup(source, config->backup, err))) {
+        check_standbys(source, config, err) || check_ports(source, config, err)) {
         return SR_INVALID;
-    }
-    if (config->storage.history_retention_ms > 0 &&
-        config->storage.history_retention_revisions > 0) {
-        return sr_config_reject(source, err, "storage.history_retention_revisions",
-                                "cannot be combined with storage.history_retention");
-    }
-    if (config->audit.read_prefixes_count > 0 && !config->audit.enabled) {
-        return sr_config_reject(source, err, "audit.read_prefixes", "requires audit.enabled: true");
     }
     if (config->raft.tick_interval_ms * 3 > config->raft.election_timeout_ms) {
         return sr_config_reject(source, err, "raft.tick_interval",

@@ -8,11 +8,9 @@
 #include "node/config/config.h"
 #include "node/config/source.h"
 
-/* These validate the configuration. They return SR_INVALID, with the file, line, and field in @err,
+/* Validates the configuration. Returns SR_INVALID, with the file, line, and field in @err,
  * for the first violated rule. */
 int sr_config_validate(const struct sr_config_source *source, const struct sr_config *config,
                        struct sr_err *err);
-int sr_config_validate_backup(const struct sr_config_source *source,
-                              const struct sr_config_backup *backup, struct sr_err *err);
 
 #endif

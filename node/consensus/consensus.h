@@ -69,9 +69,9 @@ struct sr_consensus_options {
     /* Reports a fatal error: the node must stop. Called once, on any thread. SR_REMOVED: this node
      * was permanently removed from the cluster. */
     void (*on_failure)(void *arg, const struct sr_err *err);
-    /* Reports a successor of the cluster, just before the failure SR_SUPERSEDED. Called at most
-     * once, on the consensus loop. @lineage is valid during the call. */
-    void (*on_successor)(void *arg, const Strongroom__Lineage *lineage);
+    /* Verifies a reported successor of the cluster. True causes the failure SR_SUPERSEDED. Called
+     * on the consensus loop. @lineage is valid during the call. */
+    bool (*on_successor)(void *arg, const Strongroom__Lineage *lineage);
     /* Handles an incoming bulk connection on a dedicated thread; see struct sr_peer_events. May be
      * NULL. */
     void (*on_bulk)(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose purpose,
@@ -115,7 +115,7 @@ void sr_consensus_hold(struct sr_consensus *consensus, uint64_t index);
  * sr_consensus_info. Any thread. */
 void sr_consensus_detach(struct sr_consensus *consensus, bool is_detached);
 /* Fails this node with SR_SUPERSEDED, and notifies its peers, if @lineage has a successor of its
- * cluster. The caller has authenticated @lineage, which is copied. Any thread. */
+ * cluster that on_successor accepts. @lineage is copied. Any thread. */
 void sr_consensus_supersede(struct sr_consensus *consensus, const Strongroom__Lineage *lineage);
 /* Stops everything in order, including the applier, and frees @consensus. Blocks. */
 void sr_consensus_stop(struct sr_consensus *consensus);

@@ -104,9 +104,16 @@ static bool env_is_up(void *arg, uint64_t member)
     return consensus->peers != NULL && sr_peers_is_up(consensus->peers, member);
 }
 
-static bool env_is_command(void *arg, struct sr_bytes packed)
+static bool env_is_command(void *arg, struct sr_bytes packed, uint64_t learner)
 {
-    (void)arg;
+    const struct sr_consensus *consensus = arg;
+    for (size_t i = 0; learner != 0 && i < consensus->membership.link_count; i++) {
+        const struct sr_consensus_link *link = &consensus->membership.links[i];
+        /* A standby can invent a member in a hint. */
+        if (link->id == learner && (link->is_standby || link->is_learned)) {
+            return sr_command_allows_standby(packed, learner);
+        }
+    }
     return sr_command_check(packed, NULL) == SR_OK;
 }
 

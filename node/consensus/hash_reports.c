@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Delivers the hash reports of a consistency check to the leader. A lost report is not resent; the
- * next check produces another.
+ * Delivers the hash reports of a consistency check to all members: the leader compares them, and so
+ * does any member that handles a switchover. A lost report is not resent; the next check produces
+ * another.
  */
 #include <string.h>
 
@@ -43,7 +44,6 @@ void sr_consensus_hashes_send(struct sr_consensus *consensus)
     struct sr_consensus_hashes *hashes = &consensus->hashes;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     Strongroom__HashReport message = STRONGROOM__HASH_REPORT__INIT;
-    struct sr_consensus_info info;
     pthread_mutex_lock(consensus->info_mutex);
     struct sr_hash_report report = hashes->own;
     bool wanted = hashes->own_pending;
@@ -52,17 +52,13 @@ void sr_consensus_hashes_send(struct sr_consensus *consensus)
     if (!wanted) {
         return;
     }
-    sr_core_info(consensus->core, &info);
-    if (info.is_leader) {
-        store_report(consensus, &report);
-    } else if (info.leader != 0 && consensus->peers != NULL) {
-        message.index = report.index;
-        message.revision = report.revision;
-        message.hash = (ProtobufCBinaryData){.len = sizeof(report.hash), .data = report.hash};
-        envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HASH_REPORT;
-        envelope.hash_report = &message;
-        (void)sr_peers_send(consensus->peers, info.leader, &envelope, NULL, 0);
-    }
+    store_report(consensus, &report);
+    message.index = report.index;
+    message.revision = report.revision;
+    message.hash = (ProtobufCBinaryData){.len = sizeof(report.hash), .data = report.hash};
+    envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HASH_REPORT;
+    envelope.hash_report = &message;
+    sr_core_broadcast(consensus->core, &envelope);
 }
 
 /* ---- any thread ---- */

@@ -161,7 +161,8 @@ static void update_core(struct sr_consensus *consensus, const Strongroom__Member
     size_t count = 0;
     for (; count < from->n_members && count < SR_MEMBERS_MAX; count++) {
         members[count] = (struct sr_core_member){.id = from->members[count]->id,
-                                                 .voter = can_vote(from->members[count])};
+                                                 .voter = can_vote(from->members[count]),
+                                                 .standby = from->members[count]->standby};
     }
     sr_core_set_members(consensus->core, members, count);
     update_core_learned(consensus);
@@ -455,7 +456,8 @@ void sr_consensus_membership_received(struct sr_consensus *consensus, uint64_t m
     update_peers(consensus);
 }
 
-/* Requires a majority of the other members, because a single one may be faulty. */
+/* Requires a majority of the other members, because a single one may be faulty. One standby is
+ * never enough. */
 void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t member,
                                     bool reports_removed)
 {
@@ -463,6 +465,7 @@ void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t mem
     unsigned others = 0;
     unsigned deny = 0;
     bool is_new = false;
+    bool has_primary = false;
     for (size_t i = 0; i < membership->link_count; i++) {
         struct sr_consensus_link *link = &membership->links[i];
         if (link->id == member) {
@@ -472,9 +475,10 @@ void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t mem
         if (link->id != consensus->options.self && !link->is_learned && !link->is_leaving) {
             others++;
             deny += link->reports_removed;
+            has_primary = has_primary || (link->reports_removed && !link->is_standby);
         }
     }
-    if (deny > others / 2) {
+    if (deny > others / 2 && (has_primary || deny > 1)) {
         struct sr_err err;
         sr_err_set(
             &err, SR_REMOVED,

@@ -175,6 +175,16 @@ enum sr_api_error sr_proposer_erasure(struct sr_proposer *proposer,
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
+enum sr_api_error sr_proposer_policy(struct sr_proposer *proposer,
+                                     const Strongroom__V1__PolicyChange *change, const char *actor,
+                                     unsigned timeout_ms)
+{
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_POLICY;
+    command.policy = unconst(change);
+    return propose_command(proposer, &command, actor, timeout_ms);
+}
+
 enum sr_api_error sr_proposer_compact(struct sr_proposer *proposer, int64_t revision,
                                       const char *actor, unsigned timeout_ms)
 {

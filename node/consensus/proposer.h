@@ -12,6 +12,7 @@
 #include "proto/audit.pb-c.h"
 #include "proto/backup.pb-c.h"
 #include "proto/cluster.pb-c.h"
+#include "proto/policy.pb-c.h"
 #include "proto/subjects.pb-c.h"
 
 struct sr_proposer;
@@ -42,6 +43,10 @@ enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
 enum sr_api_error sr_proposer_erasure(struct sr_proposer *proposer,
                                       const Strongroom__ErasureChange *change, const char *actor,
                                       unsigned timeout_ms);
+/* The same for the policy. */
+enum sr_api_error sr_proposer_policy(struct sr_proposer *proposer,
+                                     const Strongroom__V1__PolicyChange *change, const char *actor,
+                                     unsigned timeout_ms);
 /* The same for a compaction to @revision, as a client would request it. */
 enum sr_api_error sr_proposer_compact(struct sr_proposer *proposer, int64_t revision,
                                       const char *actor, unsigned timeout_ms);

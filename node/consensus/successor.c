@@ -7,24 +7,11 @@
 
 #include "node/consensus/loop.h"
 #include "proto/lineage.h"
-#include "storage/state/cluster/cluster.h"
 
 static bool is_successor(const struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
 {
     return sr_lineage_is_valid(lineage) &&
            sr_lineage_successor(lineage, consensus->options.cluster_id) != NULL;
-}
-
-/* A member without a membership has no state that a false report could make unavailable. */
-static bool allows_promotion(const struct sr_consensus *consensus)
-{
-    Strongroom__Membership *membership = NULL;
-    if (sr_store_membership(consensus->options.store, &membership, NULL) != SR_OK) {
-        return false;
-    }
-    bool is_allowed = membership->epoch == 0 || sr_membership_allows_promotion(membership);
-    strongroom__membership__free_unpacked(membership, NULL);
-    return is_allowed;
 }
 
 static void notify_peers(struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
@@ -47,12 +34,12 @@ void sr_consensus_successor_received(void *arg, const Strongroom__Lineage *linea
     struct sr_consensus *consensus = arg;
     struct sr_err err;
     if (atomic_load(&consensus->failed) || consensus->peers == NULL ||
-        !is_successor(consensus, lineage) || !allows_promotion(consensus)) {
+        !is_successor(consensus, lineage) ||
+        !consensus->options.on_successor(consensus->options.arg, lineage)) {
         return;
     }
     sr_err_set(&err, SR_SUPERSEDED, "region %s was promoted to cluster %016" PRIx64,
                sr_lineage_last(lineage)->region, sr_lineage_last(lineage)->cluster_id);
-    consensus->options.on_successor(consensus->options.arg, lineage);
     sr_core_fail(consensus->core, &err);
     notify_peers(consensus, lineage);
 }

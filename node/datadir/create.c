@@ -112,6 +112,7 @@ static int write_identity(struct sr_create *create, const struct sr_create_sourc
     membership.previous_clusters = previous + previous_count - membership.n_previous_clusters;
     if (from->membership != NULL) {
         membership.epoch = from->membership->epoch + 1;
+        membership.rehearsal = from->membership->rehearsal;
         membership.removed = from->membership->removed;
         membership.n_removed = from->membership->n_removed;
     }
@@ -138,8 +139,9 @@ static void describe_login(struct sr_audit_origin *origin)
 
 static struct sr_audit_origin origin_of(const struct sr_config *config)
 {
-    struct sr_audit_origin origin = {
-        .operation = "restore", .time_ms = sr_clock_wall_ms(), .starts_log = config->audit.enabled};
+    struct sr_audit_origin origin = {.operation = "restore",
+                                     .time_ms = sr_clock_wall_ms(),
+                                     .starts_log = config->policy.audit.enabled};
     struct passwd account;
     struct passwd *found = NULL;
     char strings[4096];
@@ -209,7 +211,8 @@ static int finish_state(const struct sr_create *create, struct sr_store_point *r
     struct sr_store *store = NULL;
     int status = sr_store_open(&options, &store, err);
     if (status == SR_OK) {
-        status = create->bump > 0 ? sr_store_skip_offline(store, create->bump, err) : SR_OK;
+        status = create->skips_revisions ? sr_store_skip_offline(store, create->origin.time_ms, err)
+                                         : SR_OK;
         status = status == SR_OK ? sr_audit_record_origin(store, &create->origin, err) : status;
         sr_store_point(store, ret);
         sr_store_close(store);

@@ -41,7 +41,7 @@ struct sr_create {
     uint64_t cluster_id;               /* random */
     uint64_t member_id;                /* random */
     struct sr_audit_origin origin;     /* a "restore" by this process; the caller may amend it */
-    int64_t bump;                      /* revisions that finish skips; the caller may set it */
+    bool skips_revisions; /* finish skips to sr_first_revision; the caller may set it */
     struct sr_datadir dir;
     struct sr_buf configuration; /* with this member as the only voter, as libraft encodes it */
     struct sr_buf membership;    /* packed; it reserves slots for the other configured members */

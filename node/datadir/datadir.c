@@ -6,9 +6,12 @@
 #include "node/datadir/datadir.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -30,11 +33,28 @@ static int join_path(char *out, const char *dir, const char *name, struct sr_err
     return SR_OK;
 }
 
+/* Makes Btrfs overwrite new files below @path in place, like `chattr +C`. Otherwise even a vote
+ * needs free space, and a shredded file keeps its old blocks. Other file systems reject this. */
+static void disable_copy_on_write(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int flags = 0;
+    if (fd < 0) {
+        return;
+    }
+    if (ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) == 0) {
+        flags |= FS_NOCOW_FL;
+        (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
+    }
+    close(fd);
+}
+
 static int make_dir(const char *path, struct sr_err *err)
 {
     if (mkdir(path, 0700) != 0 && errno != EEXIST) {
         return sr_err_errno(err, SR_IO, errno, "create directory %s", path);
     }
+    disable_copy_on_write(path);
     return SR_OK;
 }
 
@@ -98,7 +118,7 @@ static int check_identity(const struct sr_datadir *dir, const struct sr_config *
     return SR_OK;
 }
 
-/* A node that joins a promoted cluster needs its current ID before it has any state. */
+/* Before it has any state, a node needs its cluster's current ID, and the undone promotions. */
 static int copy_joined_lineage(const struct sr_datadir *dir, struct sr_err *err)
 {
     Strongroom__V1__LineageFile file = STRONGROOM__V1__LINEAGE_FILE__INIT;
@@ -106,7 +126,11 @@ static int copy_joined_lineage(const struct sr_datadir *dir, struct sr_err *err)
     int status = sr_joined_read(dir->path, &joined, err);
     if (status == SR_OK) {
         file.lineage = joined->membership->lineage;
-        status = file.lineage != NULL ? sr_lineage_file_write(dir->path, &file, err) : SR_OK;
+        file.dismissed = joined->membership->dismissed;
+        file.n_dismissed = joined->membership->n_dismissed;
+        status = file.lineage != NULL || file.n_dismissed > 0
+                     ? sr_lineage_file_write(dir->path, &file, err)
+                     : SR_OK;
         strongroom__join_reply__free_unpacked(joined, NULL);
     }
     return status;

@@ -14,6 +14,7 @@
  *   DIR/clock          the reference for the wall clock (node/datadir/clock_guard.h)
  *   DIR/diverged       only after the leader's log conflicted with committed entries: the reason
  *   DIR/lineage        only after a promotion has begun (node/datadir/lineage_file.h)
+ *   DIR/rewrap         only during a master key rotation (node/datadir/rewrap_request.h)
  *   DIR/sealed         only while the node is sealed (node/datadir/seal_marker.h)
  *   DIR/restore-test/  the work directory of restore tests (node/backup/restore_test)
  *

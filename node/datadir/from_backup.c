@@ -57,7 +57,10 @@ static int make_state(struct sr_restore *restore, const struct sr_create *create
         .staged = {.writer = sr_create_writer_options(create),
                    .configuration = {create->configuration.data, create->configuration.size},
                    .membership = {create->membership.data, create->membership.size},
-                   .revision_bump = restore->bump,
+                   .skips_revisions = true,
+                   .newest_users = restore->newest_users,
+                   .newest_policy = restore->newest_policy,
+                   .drops_policy = restore->drops_policy,
                    .origin = create->origin},
         .stopping = restore->fetch->stopping,
         .progress = restore->staged,
@@ -78,6 +81,9 @@ static void describe_origin(const struct sr_restore *restore, struct sr_audit_or
         (void)snprintf(origin->detail + used, sizeof(origin->detail) - used,
                        " recovery_key=%016" PRIx64, sr_get_u64(key->public_half.id));
     }
+    used = strlen(origin->detail);
+    (void)snprintf(origin->detail + used, sizeof(origin->detail) - used, "%s",
+                   restore->drops_policy ? " new_policy=1" : "");
 }
 
 /* Deletes what an interrupted attempt has built, but keeps its downloaded archives. */
@@ -88,6 +94,21 @@ static int clear(const struct sr_restore *restore, struct sr_err *err)
     return size < (int)sizeof(path)
                ? sr_tree_remove(path, err)
                : sr_err_set(err, SR_INVALID, "%s: path is too long", restore->dest->work);
+}
+
+/* A restore to an earlier point loses writes on purpose, so it measures no recovery point. The
+ * revision of a time inside an archive is not known yet, and stays 0. */
+static Strongroom__Rehearsal describe_rehearsal(const struct sr_restore *restore)
+{
+    const struct sr_plan *plan = restore->plan;
+    Strongroom__Rehearsal rehearsal = STRONGROOM__REHEARSAL__INIT;
+    rehearsal.from_cluster_id = plan->cluster_id;
+    rehearsal.revision = plan->until_ms != 0 && sr_plan_stops_within(plan) ? 0 : plan->revision;
+    rehearsal.started_ms = restore->rehearsal_ms;
+    if (plan->until_ms == 0 && plan->until_revision == 0) {
+        rehearsal.revision_time_ms = sr_plan_time(sr_plan_last(plan));
+    }
+    return rehearsal;
 }
 
 int sr_restore_create(struct sr_restore *restore, struct sr_restored *ret, struct sr_err *err)
@@ -101,6 +122,8 @@ int sr_restore_create(struct sr_restore *restore, struct sr_restored *ret, struc
     Strongroom__Membership previous = STRONGROOM__MEMBERSHIP__INIT;
     previous.previous_clusters = newest->predecessors;
     previous.n_previous_clusters = newest->n_predecessors;
+    Strongroom__Rehearsal rehearsal = describe_rehearsal(restore);
+    previous.rehearsal = restore->rehearsal_ms != 0 ? &rehearsal : NULL;
     int status = clear(restore, err);
     if (status == SR_OK) {
         status = sr_create_begin(&create, restore->config, restore->dest,

@@ -16,10 +16,6 @@
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/restore/stage.h"
 
-/* How far revisions jump at a restore. No cluster is that far ahead of its backups. See
- * docs/operations/disaster.md for the reason. */
-#define SR_RESTORE_BUMP 1000000000
-
 struct sr_restore {
     struct sr_config *config; /* of the new node */
     const struct sr_plan *plan;
@@ -27,8 +23,11 @@ struct sr_restore {
     struct sr_fetch *fetch;    /* as sr_fetch_all takes it */
     const struct sr_archive_keyring *keys;
     struct sr_subject_source subjects;
+    struct sr_bytes newest_users;      /* as in struct sr_staged_options */
+    struct sr_bytes newest_policy;     /* likewise */
     const struct sr_destination *dest; /* of data_dir */
-    int64_t bump;                      /* added to the revision; 0: nothing */
+    bool drops_policy;                 /* as in struct sr_staged_options */
+    uint64_t rehearsal_ms;             /* when the rehearsal started; 0: this is none */
     /* For sr_fetch_all.progress and sr_stage.progress. */
     void (*fetched)(void *arg, size_t completed, uint64_t bytes);
     void (*staged)(void *arg, size_t number, uint64_t bytes);

@@ -7,7 +7,7 @@
 #include "node/datadir/create.h"
 
 int sr_from_etcd_create(struct sr_config *config, const struct sr_destination *dest, int fd,
-                        bool without_digest, int64_t bump, struct sr_from_etcd *ret,
+                        bool without_digest, bool skips_revisions, struct sr_from_etcd *ret,
                         struct sr_err *err)
 {
     struct sr_create create = {.dir = {.lock_fd = -1}};
@@ -19,13 +19,13 @@ int sr_from_etcd_create(struct sr_config *config, const struct sr_destination *d
         struct sr_import import = {
             .fd = fd,
             .without_digest = without_digest,
-            .patterns = config->erasure.subjects,
-            .pattern_count = config->erasure.subjects_count,
+            .patterns = config->policy.erasure.subjects,
+            .pattern_count = config->policy.erasure.subjects_count,
             .staged = {.writer = sr_create_writer_options(&create),
                        .configuration = {create.configuration.data, create.configuration.size},
                        .membership = {create.membership.data, create.membership.size},
-                       .revision_bump = bump,
-                       .mark_compacted = bump > 0,
+                       .skips_revisions = skips_revisions,
+                       .mark_compacted = skips_revisions,
                        .origin = create.origin}};
         status = sr_import_run(&import, &created.result, err);
     }

@@ -16,11 +16,11 @@ struct sr_from_etcd {
 };
 
 /* Creates the data directory of @config, which must be missing or empty, from the file @fd.
- * @without_digest and @bump: see struct sr_import and struct sr_staged_options; with a bump, all
- * earlier revisions are compacted. dest->work must exist. The IDs and members of @config are
- * replaced. Blocks. SR_EXISTS, and the errors of sr_import_run. */
+ * @without_digest and @skips_revisions: see struct sr_import and struct sr_staged_options; with the
+ * latter, all earlier revisions are compacted. dest->work must exist. The IDs and members of
+ * @config are replaced. Blocks. SR_EXISTS, and the errors of sr_import_run. */
 int sr_from_etcd_create(struct sr_config *config, const struct sr_destination *dest, int fd,
-                        bool without_digest, int64_t bump, struct sr_from_etcd *ret,
+                        bool without_digest, bool skips_revisions, struct sr_from_etcd *ret,
                         struct sr_err *err);
 
 #endif

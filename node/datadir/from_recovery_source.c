@@ -46,7 +46,7 @@ static int make_state(const struct sr_create *create, const struct sr_recovery_s
 }
 
 int sr_recover_create(struct sr_config *config, struct sr_recovery_source *source,
-                      const struct sr_destination *dest, int64_t bump, struct sr_recovered *ret,
+                      const struct sr_destination *dest, struct sr_recovered *ret,
                       struct sr_err *err)
 {
     Strongroom__Membership *previous = NULL;
@@ -56,7 +56,7 @@ int sr_recover_create(struct sr_config *config, struct sr_recovery_source *sourc
     if (status == SR_OK) {
         status = sr_create_begin(&create, config, dest,
                                  (struct sr_create_source){source->cluster_id, previous}, err);
-        create.bump = bump;
+        create.skips_revisions = true;
     }
     if (status == SR_OK) {
         status = make_state(&create, source, err);

@@ -30,10 +30,10 @@ struct sr_recovered {
 };
 
 /* Creates the data directory of @config, which must be missing or empty, at @dest from @source,
- * whose log has been applied. dest->work must exist. @bump revisions are skipped. The IDs of
+ * whose log has been applied. dest->work must exist. The IDs of
  * @config are replaced. SR_EXISTS, and storage errors. */
 int sr_recover_create(struct sr_config *config, struct sr_recovery_source *source,
-                      const struct sr_destination *dest, int64_t bump, struct sr_recovered *ret,
+                      const struct sr_destination *dest, struct sr_recovered *ret,
                       struct sr_err *err);
 
 #endif

@@ -296,6 +296,10 @@ static int install(struct installation *installation, struct sr_err *err)
     bool staged = exists(installation->paths.staged);
     bool has_old_state = exists(installation->paths.database);
     bool is_log_ahead = false;
+    const Strongroom__V1__LineageFile *lineage = installation->dir->lineage;
+    if (staged && has_old_state && lineage != NULL && lineage->detached) {
+        return reject_snapshot(installation, "a promotion relies on this node's position", err);
+    }
     int status = read_point(
         installation, staged ? installation->paths.staged : installation->dir->state_path, err);
     if (status != SR_OK) {

@@ -4,6 +4,8 @@
  */
 #include "node/datadir/lineage_file.h"
 
+#include "base/buf.h"
+#include "base/check.h"
 #include "node/datadir/message_file.h"
 #include "proto/lineage.h"
 
@@ -12,7 +14,9 @@
 static bool is_valid(const ProtobufCMessage *message)
 {
     const Strongroom__V1__LineageFile *file = (const Strongroom__V1__LineageFile *)message;
-    return sr_lineage_is_valid(file->lineage) && sr_lineage_is_valid(file->successor);
+    return sr_lineage_is_valid(file->lineage) && sr_lineage_is_valid(file->successor) &&
+           (file->proposal == NULL || sr_promotion_is_valid(file->proposal)) &&
+           (file->accepted == NULL || sr_promotion_is_valid(file->accepted));
 }
 
 int sr_lineage_file_read(const char *dir, Strongroom__V1__LineageFile **ret, struct sr_err *err)
@@ -33,6 +37,18 @@ void sr_lineage_file_free(Strongroom__V1__LineageFile *file)
     if (file != NULL) {
         strongroom__v1__lineage_file__free_unpacked(file, NULL);
     }
+}
+
+Strongroom__V1__LineageFile *sr_lineage_file_copy(const Strongroom__V1__LineageFile *file)
+{
+    struct sr_buf packed = {0};
+    size_t size = strongroom__v1__lineage_file__get_packed_size(file);
+    (void)strongroom__v1__lineage_file__pack(file, sr_buf_extend(&packed, size));
+    Strongroom__V1__LineageFile *copy =
+        strongroom__v1__lineage_file__unpack(NULL, size, packed.data);
+    sr_check(copy != NULL);
+    sr_buf_close(&packed);
+    return copy;
 }
 
 int sr_lineage_file_write(const char *dir, const Strongroom__V1__LineageFile *file,

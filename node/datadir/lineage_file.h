@@ -2,7 +2,7 @@
  *
  * Reads and writes DIR/lineage, which records this node's part in promotions (decision 0119). It is
  * a packed LineageFile (proto/promotion.proto) with a checksum, and is replaced atomically. It
- * holds only IDs and log positions, and nothing in it is ever copied to the state.
+ * is not authenticated: other nodes verify the signatures in it before they act on them.
  */
 #ifndef SR_NODE_DATADIR_LINEAGE_FILE_H
 #define SR_NODE_DATADIR_LINEAGE_FILE_H
@@ -14,6 +14,7 @@
  * which accepts NULL. SR_CORRUPT, SR_IO. */
 int sr_lineage_file_read(const char *dir, Strongroom__V1__LineageFile **ret, struct sr_err *err);
 void sr_lineage_file_free(Strongroom__V1__LineageFile *file);
+Strongroom__V1__LineageFile *sr_lineage_file_copy(const Strongroom__V1__LineageFile *file);
 /* Replaces the file in @dir durably. Blocks. SR_IO, SR_NO_SPACE. */
 int sr_lineage_file_write(const char *dir, const Strongroom__V1__LineageFile *file,
                           struct sr_err *err);

@@ -53,6 +53,9 @@ static inline uint64_t sr_rotation_now_ms(void)
 int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
 /* Rotates the master key if it is due. SR_NOT_FOUND: the source has no new one. */
 int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err);
+/* Serves DIR/rewrap (node/datadir/rewrap_request.h). SR_NOT_FOUND (without @err): there is no
+ * request. SR_REJECTED: it has failed. Other errors: it is still pending. Takes rotate_mutex. */
+int sr_master_key_serve_request(struct sr_rotation *rotation, struct sr_err *err);
 /* Gets the master keys from their source. SR_KEY: also if none of them wraps the keyring. Always
  * free @ret. This function and the next one require rotate_mutex. */
 int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret,

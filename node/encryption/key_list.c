@@ -48,12 +48,12 @@ static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
     sr_keyring_metadata(rotation->options.dir->keyring, &info);
     struct sr_key_info *key =
         add_key(list, SR_MASTER_KEY, sr_master_key_setting(&source), &info.master_key);
-    key->due_ms = due_at(key->created_ms, config->encryption.master_key_max_age_ms);
+    key->due_ms = due_at(key->created_ms, config->policy.encryption.master_key_max_age_ms);
     key->blocker = list->blockers[SR_MASTER_KEY].text;
 
     key = add_key(list, SR_DATA_KEY, "keyring", &info.data_keys[info.count - 1]);
-    key->due_ms =
-        due_at(key->created_ms, apply_jitter(rotation, config->encryption.data_key_max_age_ms));
+    key->due_ms = due_at(key->created_ms,
+                         apply_jitter(rotation, config->policy.encryption.data_key_max_age_ms));
     key->uses = sr_uses_count(rotation);
     bool is_reencrypted = sr_store_oldest_key(rotation->options.store) == key->id;
     for (size_t i = info.count - 1; i-- > 0;) {
@@ -73,7 +73,7 @@ static void list_backup_secrets(struct sr_rotation *rotation, struct sr_key_list
                     &(struct sr_key_metadata){.since_ms = catalog->secret_created_ms});
         sr_fingerprint(catalog->public_key.data, key->fingerprint);
         key->due_ms =
-            due_at(key->created_ms, rotation->config->encryption.backup_secret_max_age_ms);
+            due_at(key->created_ms, rotation->config->policy.encryption.backup_secret_max_age_ms);
         key->uses = sr_backup_secret_uses(catalog);
         key->blocker = list->blockers[SR_BACKUP_SECRET_KEY].text;
         for (size_t i = catalog->n_retired_keys; i-- > 0;) {
@@ -104,8 +104,8 @@ bool sr_rotation_is_due(struct sr_rotation *rotation, enum sr_key_kind kind)
 {
     const struct sr_config *config = rotation->config;
     uint64_t uses_max = kind == SR_DATA_KEY
-                            ? apply_jitter(rotation, config->encryption.data_key_max_uses)
-                            : config->encryption.backup_secret_max_uses;
+                            ? apply_jitter(rotation, config->policy.encryption.data_key_max_uses)
+                            : config->policy.encryption.backup_secret_max_uses;
     struct sr_key_list *list = sr_alloc(sizeof(*list));
     bool is_due = false;
     list->count = 0;
@@ -127,8 +127,9 @@ void sr_rotation_configure(struct sr_rotation *rotation, const struct sr_config 
         struct sr_recovery_public key;
         struct sr_err err;
         keys[i].kind = SR_RECOVERY_KEY;
-        keys[i].source = config->backup->recovery_keys[i];
-        if (sr_recovery_public_read(keys[i].source, &key, &err) == SR_OK) {
+        keys[i].source = "policy";
+        const char *text = config->backup->recovery_keys[i];
+        if (sr_recovery_public_parse(text, strlen(text), &key, &err) == SR_OK) {
             (void)snprintf(keys[i].fingerprint, sizeof(keys[i].fingerprint), "%016" PRIx64,
                            sr_get_u64(key.id));
         }

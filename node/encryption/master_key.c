@@ -5,6 +5,7 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 
+#include "node/datadir/rewrap_request.h"
 #include "node/encryption/internal.h"
 #include "storage/state/audit/audit.h"
 
@@ -41,7 +42,8 @@ int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err)
 static int audit(struct sr_rotation *rotation, const char *operation, const char *detail,
                  const char *actor, struct sr_err *err)
 {
-    if (sr_store_audit_epoch(rotation->options.store) == 0 && !rotation->config->audit.enabled) {
+    if (sr_store_audit_epoch(rotation->options.store) == 0 &&
+        !rotation->config->policy.audit.enabled) {
         return SR_OK;
     }
     enum sr_api_error error = sr_proposer_audit(rotation->options.proposer, operation, detail,
@@ -106,7 +108,7 @@ static int handle_unchanged_key(struct sr_rotation *rotation, const char *actor,
     return sr_err_set(
         err, SR_NOT_FOUND,
         "master key unchanged: it is still the first key of its source; put a new one before it. "
-        "If it is a systemd credential, as with the package, then restart the node");
+        "If the node reads it as a systemd credential, then restart the node");
 }
 
 /* The source is queried twice, because one that generates a key on each call would lock the node
@@ -134,6 +136,40 @@ int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct
     sr_master_keys_free(master_keys);
     sr_master_keys_free(again);
     return status;
+}
+
+/* Succeeds without a change if the first key is in use, so that a request can be repeated. */
+static int rewrap_on_request(struct sr_rotation *rotation, struct sr_err *err)
+{
+    struct sr_master_keys *master_keys = NULL;
+    size_t position = 0;
+    pthread_mutex_lock(&rotation->rotate_mutex);
+    int status = fetch_master_keys(rotation, &master_keys, err);
+    if (status == SR_OK) {
+        status =
+            sr_keyring_find_master_key(rotation->options.dir->keyring, master_keys, &position, err);
+    }
+    sr_master_keys_free(master_keys);
+    if (status == SR_OK && position != 0) {
+        status = sr_master_key_rewrap(rotation, "a local command", err);
+    }
+    pthread_mutex_unlock(&rotation->rotate_mutex);
+    return status;
+}
+
+int sr_master_key_serve_request(struct sr_rotation *rotation, struct sr_err *err)
+{
+    const char *dir = rotation->options.dir->path;
+    if (!sr_rewrap_request_is_pending(dir)) {
+        return SR_NOT_FOUND;
+    }
+    int status = rewrap_on_request(rotation, err);
+    struct sr_err failure = {0};
+    if (sr_rewrap_request_finish(dir, status == SR_OK ? NULL : err->text, &failure) != SR_OK) {
+        *err = failure;
+        return failure.status;
+    }
+    return status == SR_OK ? SR_OK : SR_REJECTED;
 }
 
 /* An automatic rotation accepts a new master key only from a source that also has the current one.

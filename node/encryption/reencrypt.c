@@ -163,25 +163,24 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
         .memtable_entries_max = config->storage.memtable_entries,
         .memtable_bytes_max = TRANSACTION_BYTES,
         .index_buffer_entries_max = config->storage.index_buffer_entries,
-        /* The copy aborts before the node would have to reject writes. */
-        .disk_reserve_bytes = 2 * config->storage.disk_reserve_bytes,
         .check_bytes_max = 1, /* the writer has checked all of it */
     };
     const struct sr_store_metrics *metrics = sr_store_metrics(reencrypt->store);
     uint64_t bytes = (uint64_t)sr_gauge_read(&metrics->in_use_bytes);
     uint64_t free_bytes = (uint64_t)sr_gauge_read(&metrics->disk_free_bytes);
     uint64_t copy_bytes = bytes + bytes / 4;
-    if (reencrypt->may_use_reserve && free_bytes < copy_bytes + 2 * options.disk_reserve_bytes) {
-        uint64_t spare = free_bytes > copy_bytes ? (free_bytes - copy_bytes) / 2 : 0;
-        options.disk_reserve_bytes = spare > TRANSACTION_BYTES ? spare : TRANSACTION_BYTES;
-    }
-    uint64_t needed = copy_bytes + options.disk_reserve_bytes;
+    uint64_t reserve = config->storage.disk_reserve_bytes;
+    uint64_t kept = reencrypt->may_use_reserve ? TRANSACTION_BYTES : reserve;
+    uint64_t needed = copy_bytes + kept;
     if (free_bytes < needed) {
         return sr_err_set(err, SR_NO_SPACE,
                           "a copy of the state needs %" PRIu64
                           " MiB of free disk space; available: %" PRIu64,
                           needed >> 20, free_bytes >> 20);
     }
+    /* As far as there is space, the copy aborts before the node would have to reject writes. */
+    uint64_t spare = (free_bytes - needed) / 2;
+    options.disk_reserve_bytes = kept + (spare < reserve ? spare : reserve);
     sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->store) + 1);
     int status = make_workdir(reencrypt, err);
     if (status == SR_OK) {

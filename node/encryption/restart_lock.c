@@ -55,9 +55,10 @@ static int check_safe_to_restart(struct sr_rotation *rotation,
         }
         all_healthy = all_healthy && (members[i].healthy || !members[i].voter);
     }
-    if (!all_healthy && sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
-                                          (int)rotation->config->cluster.zone_failure_tolerance,
-                                          reason) != SR_RULE_NONE) {
+    if (!all_healthy &&
+        sr_rules_validate(members, membership->n_members, SR_ACTION_DRAIN, self, "",
+                          (int)rotation->config->policy.cluster.zone_failure_tolerance,
+                          reason) != SR_RULE_NONE) {
         return sr_err_set(err, SR_AGAIN, "this node cannot safely restart: %s", reason);
     }
     return SR_OK;

@@ -128,6 +128,20 @@ static void run_task(struct sr_rotation *rotation, enum sr_key_kind kind, struct
     task->done_ms = sr_rotation_now_ms();
 }
 
+/* Returns the time of the next check. It is later if the request could not be ended. */
+static uint64_t serve_rewrap_request(struct sr_rotation *rotation)
+{
+    struct sr_err err = {0};
+    int status = sr_master_key_serve_request(rotation, &err);
+    if (status == SR_OK) {
+        set_blocker(rotation, SR_MASTER_KEY, status, &err);
+    } else if (status != SR_NOT_FOUND) {
+        sr_log(SR_LOG_WARN, "encryption", "requested rewrap failed", "reason=\"%s\"", err.text);
+    }
+    bool is_pending = status != SR_OK && status != SR_NOT_FOUND && status != SR_REJECTED;
+    return is_pending ? sr_rotation_now_ms() + MINUTE_MS : 0;
+}
+
 static void save_uses(struct sr_rotation *rotation)
 {
     pthread_mutex_lock(&rotation->rotate_mutex);
@@ -145,10 +159,14 @@ static void *rotation_main(void *arg)
                          .done_ms = rotation->started_ms},
         [SR_BACKUP_SECRET_KEY] = {.run = maintain_backup_secret, .interval_ms = SECOND_MS}};
     uint64_t saved_ms = rotation->started_ms;
+    uint64_t request_due_ms = 0;
     struct sr_err err;
     (void)sr_reencrypt_discard(&rotation->reencrypt, &err); /* the next step will report an error */
     while (!rotation->is_reencrypted && sr_clock_sleep(ROUND_MS, &rotation->stop)) {
         sr_rotation_release_lock(rotation);
+        if (sr_rotation_now_ms() >= request_due_ms) {
+            request_due_ms = serve_rewrap_request(rotation);
+        }
         bool is_defragmenting = sr_defragment_step(rotation);
         for (enum sr_key_kind kind = SR_MASTER_KEY;
              kind <= SR_BACKUP_SECRET_KEY && !rotation->is_reencrypted; kind++) {

@@ -1,4 +1,4 @@
 # Needs no threads or network, so the command and the simulator link it too.
 strongroom_library(sr_failover
-    SOURCES plan.c position.c source.c startup.c
-    LINK sr_datadir)
+    SOURCES acceptor.c plan.c position.c quorum.c source.c startup.c statement.c
+    LINK sr_datadir sr_restore)

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the rules of a promotion. Two rules prevent two clusters in one region: each quorum of
- * the new voters is a majority of the region's members, and a member follows only one successor of
- * its cluster.
+ * The proposer of a promotion. It joins the round of another run if it can, so that two operators
+ * do not outbid each other. The nodes check each step (acceptor.h).
  */
 #include "node/failover/plan.h"
 
 #include <string.h>
 
+#include "base/check.h"
 #include "node/failover/position.h"
 #include "proto/lineage.h"
 #include "storage/state/cluster/cluster_command.h"
@@ -19,271 +19,488 @@
 /* For a member that responds, but cannot detach, as with a full disk. */
 #define DETACH_WAIT_MS 5000
 
-/* The region's members that responded. */
-struct region {
-    const char *name;
-    const sr_failover_status *newest; /* of the latest cluster, with its latest membership */
-    const sr_failover_status *members[SR_MEMBERS_MAX]; /* those in that cluster */
-    size_t count;
-    bool has_followers; /* some are in a predecessor, and will follow or stop */
+/* The latest cluster in a survey. */
+struct view {
+    const char *region;
+    const sr_failover_status *newest; /* has its latest membership; NULL: no member responds */
+    struct sr_statuses acceptors;     /* that respond */
+    size_t acceptor_count;            /* including the others */
+    bool has_followers; /* members of the region are in a predecessor, and will follow or stop */
+    bool has_leader;    /* in any region */
+    bool is_starting;   /* an acceptor does not know yet */
 };
 
-static const Strongroom__MemberInfo *member_in(const char *region, const sr_failover_status *status,
-                                               uint64_t id)
-{
-    const Strongroom__MemberInfo *member = sr_cluster_member(status->membership, id);
-    return member != NULL && strcmp(member->region, region) == 0 ? member : NULL;
-}
+struct plan {
+    struct sr_failover_run *run;
+    struct view view;
+    uint64_t now_ms;
+    uint64_t waited_ms; /* since the run first saw this cluster */
+    struct sr_arena *arena;
+};
 
-static bool can_take_part(const char *region, const sr_failover_status *status, uint64_t id)
+/* ---- The survey ---- */
+
+static bool is_in(const char *region, const Strongroom__Membership *membership,
+                  const sr_failover_status *status)
 {
-    const Strongroom__MemberInfo *member = member_in(region, status, id);
-    return member != NULL && (member->voter || member->standby) && member->feature_level > 0 &&
-           member->token_hash.len == 0;
+    const Strongroom__MemberInfo *member = sr_cluster_member(membership, status->header->member_id);
+    return member != NULL && strcmp(member->region, region) == 0;
 }
 
 static bool is_newer(const sr_failover_status *a, const sr_failover_status *b)
 {
-    uint64_t a_term = sr_lineage_term(a->lineage);
-    uint64_t b_term = sr_lineage_term(b->lineage);
-    return a_term > b_term || (a_term == b_term && a->membership->epoch > b->membership->epoch);
+    return a->header->cluster_id == b->header->cluster_id
+               ? a->membership->epoch > b->membership->epoch
+               : sr_lineage_successor(a->lineage, b->header->cluster_id) != NULL;
 }
 
-static size_t count_in_cluster(const struct sr_failover_survey *survey, uint64_t cluster_id)
+static const sr_failover_status *find_newest(const char *region,
+                                             const struct sr_failover_survey *survey)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < survey->count; i++) {
+    const sr_failover_status *newest = NULL;
+    for (size_t i = 0; newest == NULL && i < survey->count; i++) {
         const sr_failover_status *status = survey->statuses[i];
-        count += status->header->cluster_id == cluster_id &&
-                 member_in(survey->region, status, status->header->member_id) != NULL;
+        newest = is_in(region, status->membership, status) ? status : NULL;
     }
-    return count;
+    for (size_t i = 0; newest != NULL && i < survey->count; i++) {
+        newest = is_newer(survey->statuses[i], newest) ? survey->statuses[i] : newest;
+    }
+    return newest;
 }
 
-/* Two sources can have started two successors of one cluster. Only the one with more members in
- * the region can have a quorum. */
-static bool is_preferred(const struct sr_failover_survey *survey, const sr_failover_status *a,
-                         const sr_failover_status *b)
+static struct view view_of(const char *region, const struct sr_failover_survey *survey)
 {
-    uint64_t a_id = a->header->cluster_id;
-    uint64_t b_id = b->header->cluster_id;
-    bool are_related = a_id == b_id || sr_lineage_successor(a->lineage, b_id) != NULL ||
-                       sr_lineage_successor(b->lineage, a_id) != NULL;
-    return are_related ? is_newer(a, b)
-                       : count_in_cluster(survey, a_id) > count_in_cluster(survey, b_id);
-}
-
-static struct region region_of(const struct sr_failover_survey *survey)
-{
-    struct region region = {.name = survey->region};
+    struct view view = {.region = region, .newest = find_newest(region, survey)};
+    if (view.newest == NULL) {
+        return view;
+    }
+    const Strongroom__Membership *membership = view.newest->membership;
     for (size_t i = 0; i < survey->count; i++) {
-        const sr_failover_status *status = survey->statuses[i];
-        if (member_in(region.name, status, status->header->member_id) != NULL &&
-            (region.newest == NULL || is_preferred(survey, status, region.newest))) {
-            region.newest = status;
-        }
-    }
-    for (size_t i = 0; region.newest != NULL && i < survey->count; i++) {
         const sr_failover_status *status = survey->statuses[i];
         uint64_t cluster_id = status->header->cluster_id;
-        if (!can_take_part(region.name, region.newest, status->header->member_id)) {
-            continue;
+        bool is_member = cluster_id == view.newest->header->cluster_id;
+        if (is_member && sr_is_acceptor(membership, region, status->header->member_id)) {
+            view.acceptors.of[view.acceptors.count++] = status;
+            view.is_starting |= status->starting != 0;
         }
-        if (cluster_id == region.newest->header->cluster_id) {
-            region.members[region.count++] = status;
-        }
-        region.has_followers |= sr_lineage_successor(region.newest->lineage, cluster_id) != NULL;
+        view.has_leader |= is_member && status->leader != 0;
+        view.has_followers |= is_in(region, membership, status) &&
+                              sr_lineage_successor(view.newest->lineage, cluster_id) != NULL;
     }
-    return region;
+    view.acceptor_count = sr_count_acceptors(membership, region, &view.acceptors);
+    return view;
 }
+
+static struct sr_statuses in_region(const struct view *view, const struct sr_statuses *statuses)
+{
+    struct sr_statuses found = {0};
+    for (size_t i = 0; i < statuses->count; i++) {
+        if (is_in(view->region, view->newest->membership, statuses->of[i])) {
+            found.of[found.count++] = statuses->of[i];
+        }
+    }
+    return found;
+}
+
+static struct sr_statuses detached(const struct sr_statuses *statuses)
+{
+    struct sr_statuses found = {0};
+    for (size_t i = 0; i < statuses->count; i++) {
+        if (statuses->of[i]->detached) {
+            found.of[found.count++] = statuses->of[i];
+        }
+    }
+    return found;
+}
+
+static struct sr_statuses without(const struct sr_statuses *all, const struct sr_statuses *some)
+{
+    struct sr_statuses found = {0};
+    for (size_t i = 0; i < all->count; i++) {
+        if (sr_statuses_find(some, all->of[i]->header->member_id) == NULL) {
+            found.of[found.count++] = all->of[i];
+        }
+    }
+    return found;
+}
+
+/* Returns the promotion that began the cluster of @status, unless that member has applied it. */
+static const Strongroom__Promotion *pending_promotion(const sr_failover_status *status)
+{
+    return sr_lineage_term(status->lineage) > sr_lineage_term(status->membership->lineage)
+               ? sr_lineage_last(status->lineage)
+               : NULL;
+}
+
+const sr_failover_status *sr_failover_source(const char *region,
+                                             const struct sr_failover_survey *survey)
+{
+    struct view view = view_of(region, survey);
+    struct sr_statuses voters = in_region(&view, &view.acceptors);
+    const Strongroom__Promotion *decided = sr_latest_accepted(&view.acceptors);
+    return decided != NULL    ? sr_statuses_find(&view.acceptors, decided->voters[0])
+           : voters.count > 0 ? sr_choose_source(&voters)
+                              : NULL;
+}
+
+/* ---- Requests ---- */
 
 static struct sr_failover_step step_of(enum sr_failover_action action, const char *reason)
 {
     return (struct sr_failover_step){.action = action, .reason = reason};
 }
 
+static void *copy(const struct plan *plan, const void *data, size_t size)
+{
+    void *memory = sr_arena_alloc(plan->arena, size);
+    sr_check(memory != NULL);
+    return memcpy(memory, data, size);
+}
+
+static Strongroom__Signature *sign(const struct plan *plan, struct sr_statement statement)
+{
+    return plan->run->sign(plan->run->arg, &statement, plan->arena);
+}
+
+static struct sr_failover_step call(const struct plan *plan, enum sr_failover_method method,
+                                    struct sr_statuses members, uint64_t round,
+                                    const Strongroom__Promotion *decision)
+{
+    struct sr_failover_step step = {
+        SR_FAILOVER_CALL, "a standby has not stored the decision", NULL, members,
+        method,           STRONGROOM__V1__FAILOVER_REQUEST__INIT};
+    sr_failover_request *request = &step.request;
+    sr_failover_status *statuses[SR_MEMBERS_MAX] = {0};
+    for (size_t i = 0; i < plan->view.acceptors.count; i++) {
+        statuses[i] = copy(plan, plan->view.acceptors.of[i], sizeof(sr_failover_status));
+        statuses[i]->membership = NULL;
+        statuses[i]->lineage = NULL;
+    }
+    request->statuses = copy(plan, statuses, sizeof(statuses));
+    request->n_statuses = plan->view.acceptors.count;
+    request->cluster_id = plan->view.newest->header->cluster_id;
+    request->round = round;
+    request->allows_minority = plan->run->allows_minority;
+    request->decision = decision == NULL ? NULL : copy(plan, decision, sizeof(*decision));
+    if (decision != NULL && method == SR_FAILOVER_PROMOTE) {
+        request->decision->signature =
+            sign(plan, sr_statement_of_promotion(SR_STATEMENT_DECISION, decision));
+    }
+    if (plan->run->force || plan->run->allows_minority) {
+        request->approval = sign(plan, sr_statement_of_approval(request));
+    }
+    return step;
+}
+
+/* While a leader is active, the logs advance until they are detached. A second proposal then
+ * follows.
+ */
+static const Strongroom__Promotion *new_decision(const struct plan *plan,
+                                                 const struct sr_statuses *voters)
+{
+    const struct sr_failover_run *run = plan->run;
+    const sr_failover_status *source = sr_choose_source(voters);
+    Strongroom__Promotion decision = STRONGROOM__PROMOTION__INIT;
+    uint64_t ids[SR_MEMBERS_MAX] = {source->header->member_id};
+    decision.n_voters = 1;
+    for (size_t i = 0; i < voters->count; i++) {
+        if (voters->of[i] != source) {
+            ids[decision.n_voters++] = voters->of[i]->header->member_id;
+        }
+    }
+    decision.voters = copy(plan, ids, sizeof(ids));
+    sr_decision_set_source(&decision, source);
+    /* Different decisions of one run get different IDs. */
+    struct sr_statement content = sr_statement_of_promotion(SR_STATEMENT_PROPOSAL, &decision);
+    decision.cluster_id = (run->random ^ sr_get_u64(content.digest)) | 1;
+    decision.region = copy(plan, run->region, strlen(run->region) + 1);
+    decision.decided_by = copy(plan, run->actor, strlen(run->actor) + 1);
+    decision.forced = run->force;
+    decision.rehearsal = run->is_rehearsal;
+    decision.started_ms = run->is_rehearsal ? plan->view.newest->time_ms - plan->now_ms : 0;
+    decision.signature = sign(plan, sr_statement_of_promotion(SR_STATEMENT_PROPOSAL, &decision));
+    return copy(plan, &decision, sizeof(decision));
+}
+
+/* ---- Rounds ---- */
+
+static bool are_enough(const struct plan *plan, size_t count)
+{
+    return count > (plan->run->allows_minority ? 0 : plan->view.acceptor_count / 2);
+}
+
+static bool is_late(const struct plan *plan)
+{
+    uint64_t deadline_ms = plan->run->progress.deadline_ms;
+    return deadline_ms != 0 && plan->now_ms >= deadline_ms;
+}
+
+static const sr_failover_status *in_latest_round(const struct plan *plan)
+{
+    const struct sr_statuses *acceptors = &plan->view.acceptors;
+    const sr_failover_status *latest = acceptors->of[0];
+    for (size_t i = 1; i < acceptors->count; i++) {
+        latest = acceptors->of[i]->round > latest->round ? acceptors->of[i] : latest;
+    }
+    return latest;
+}
+
+/* A member that does not store a proposal in time is treated like one that does not respond. */
+static struct sr_statuses participants(const struct plan *plan)
+{
+    const struct view *view = &plan->view;
+    const sr_failover_status *latest = in_latest_round(plan);
+    struct sr_statuses stored =
+        sr_statuses_proposing(&view->acceptors, latest->round, latest->proposal);
+    return is_late(plan) && are_enough(plan, stored.count) && in_region(view, &stored).count > 0
+               ? stored
+               : view->acceptors;
+}
+
+/* Returns the latest round, or the next if that has another proposal than @decision. */
+static uint64_t round_for(const struct plan *plan, const Strongroom__Promotion *decision)
+{
+    uint64_t round = in_latest_round(plan)->round;
+    for (size_t i = 0; i < plan->view.acceptors.count; i++) {
+        const sr_failover_status *status = plan->view.acceptors.of[i];
+        if (status->round == round && !sr_decision_equals(status->proposal, decision)) {
+            return round + 1;
+        }
+    }
+    return round > 0 ? round : 1;
+}
+
+/* Returns the next call toward @decision. The last one goes to @executors. */
+static struct sr_failover_step propose(const struct plan *plan, struct sr_statuses members,
+                                       const Strongroom__Promotion *decision,
+                                       struct sr_statuses executors)
+{
+    uint64_t round = round_for(plan, decision);
+    struct sr_statuses stored = sr_statuses_proposing(&members, round, decision);
+    struct sr_statuses accepted = sr_statuses_accepting(&members, round, decision);
+    if (are_enough(plan, accepted.count)) {
+        return call(plan, decision != NULL ? SR_FAILOVER_PROMOTE : SR_FAILOVER_ATTACH, executors,
+                    round, decision);
+    }
+    if (stored.count == members.count) {
+        return call(plan, SR_FAILOVER_DECIDE, without(&members, &accepted), round, decision);
+    }
+    if (plan->run->progress.deadline_ms == 0) {
+        plan->run->progress.deadline_ms = plan->now_ms + DETACH_WAIT_MS;
+    }
+    return call(plan, SR_FAILOVER_DETACH, without(&plan->view.acceptors, &stored), round, decision);
+}
+
+/* The nodes reject another operator's proposal if that certificate was revoked since. */
+static bool can_join(const struct plan *plan, const sr_failover_status *latest,
+                     const struct sr_statuses *voters)
+{
+    const Strongroom__Promotion *proposal = latest->proposal;
+    struct sr_statuses stored =
+        sr_statuses_proposing(&plan->view.acceptors, latest->round, proposal);
+    return proposal != NULL && proposal->n_voters == voters->count &&
+           (proposal->rehearsal != 0) == plan->run->is_rehearsal &&
+           sr_decision_fits(proposal, voters) && (!is_late(plan) || are_enough(plan, stored.count));
+}
+
+/* If the source is lost, the others enter its cluster without it, which is then promoted in turn.
+ * So a cluster never has two successors. */
+static struct sr_failover_step promote(const struct plan *plan)
+{
+    struct sr_statuses members = participants(plan);
+    struct sr_statuses voters = in_region(&plan->view, &members);
+    const Strongroom__Promotion *decision = sr_latest_accepted(&members);
+    if (decision == NULL) {
+        const sr_failover_status *latest = in_latest_round(plan);
+        decision = can_join(plan, latest, &voters) ? latest->proposal : new_decision(plan, &voters);
+    }
+    const sr_failover_status *source = sr_statuses_find(&plan->view.acceptors, decision->voters[0]);
+    struct sr_failover_step step = propose(
+        plan, members, decision, source != NULL ? (struct sr_statuses){{source}, 1} : members);
+    plan->run->progress.has_restarted |= step.method == SR_FAILOVER_PROMOTE;
+    if (step.method == SR_FAILOVER_PROMOTE && source != NULL) {
+        plan->run->progress.promoted_id = decision->cluster_id;
+    }
+    return step;
+}
+
+static struct sr_failover_step cancel(const struct plan *plan)
+{
+    const struct view *view = &plan->view;
+    struct sr_statuses members = detached(&view->acceptors);
+    bool needs_all = sr_latest_accepted(&view->acceptors) != NULL && !plan->run->allows_minority;
+    if (members.count == 0) {
+        return view->has_followers || pending_promotion(view->newest) != NULL
+                   ? step_of(SR_FAILOVER_REJECT,
+                             "the new cluster already exists: run the command without --cancel")
+                   : step_of(SR_FAILOVER_DONE, NULL);
+    }
+    if (needs_all ? view->acceptors.count < view->acceptor_count
+                  : !are_enough(plan, view->acceptors.count)) {
+        return step_of(plan->waited_ms < LEADER_WAIT_MS ? SR_FAILOVER_WAIT : SR_FAILOVER_REJECT,
+                       "too few standbys respond to cancel the unfinished promotion: start the "
+                       "others, or if they can never run again, use --i-know-they-are-gone");
+    }
+    return propose(plan, needs_all ? view->acceptors : participants(plan), NULL, members);
+}
+
 /* ---- The region has a leader ---- */
 
-static const sr_failover_status *find_leader(const struct region *region)
+static const sr_failover_status *find_leader(const struct sr_statuses *members)
 {
-    for (size_t i = 0; i < region->count; i++) {
-        if (region->members[i]->leader == region->members[i]->header->member_id) {
-            return region->members[i];
+    for (size_t i = 0; i < members->count; i++) {
+        if (members->of[i]->leader == members->of[i]->header->member_id) {
+            return members->of[i];
         }
     }
     return NULL;
 }
 
-static struct sr_failover_step finish(const struct region *region, const sr_failover_status *leader)
+static struct sr_failover_step finish(const struct plan *plan, const struct sr_statuses *voters,
+                                      const sr_failover_status *leader)
 {
     const Strongroom__Promotion *promotion = sr_lineage_last(leader->lineage);
-    if (promotion == NULL || strcmp(promotion->region, region->name) != 0) {
+    if (promotion == NULL || strcmp(promotion->region, plan->view.region) != 0) {
         return step_of(SR_FAILOVER_REJECT, "this region is the primary, and has a leader");
     }
-    if (sr_lineage_term(leader->membership->lineage) < promotion->term) {
+    if (pending_promotion(leader) != NULL) {
         return step_of(SR_FAILOVER_WAIT, "a majority of the new voters has not caught up");
     }
-    /* A run that found no leader in time has begun to promote the new cluster again. */
-    for (size_t i = 0; i < region->count; i++) {
-        if (region->members[i]->detached) {
-            return step_of(SR_FAILOVER_REJECT,
-                           "the new cluster serves, and clients can move to it, but one of its "
-                           "members is detached: run the command with --cancel to attach it");
-        }
+    if (detached(voters).count > 0) {
+        return cancel(plan); /* a run that found no leader has begun another promotion */
     }
-    if (region->has_followers || leader->voters_ready < region->count) {
+    if (plan->view.has_followers || leader->voters_ready < voters->count) {
         return step_of(SR_FAILOVER_WAIT, "the new cluster serves, and clients can move to it, but "
                                          "not all of its voters have caught up");
     }
-    return (struct sr_failover_step){.action = SR_FAILOVER_DONE, .members = {leader}, .count = 1};
+    return (struct sr_failover_step){.action = SR_FAILOVER_DONE, .members = {{leader}, 1}};
 }
 
 /* ---- It has none ---- */
 
-static bool is_leader_active(const struct sr_failover_survey *survey, const struct region *region)
+/* Returns why the region may get a leader without a new decision, or NULL. */
+static const char *reason_to_wait(const struct plan *plan)
 {
-    for (size_t i = 0; i < survey->count; i++) {
-        const sr_failover_status *status = survey->statuses[i];
-        if (status->leader != 0 &&
-            sr_lineage_successor(region->newest->lineage, status->header->cluster_id) == NULL) {
-            return true;
-        }
+    const struct view *view = &plan->view;
+    const Strongroom__Promotion *decided = sr_latest_accepted(&view->acceptors);
+    const Strongroom__Promotion *pending = pending_promotion(view->newest);
+    const Strongroom__Promotion *last = decided != NULL ? decided : pending;
+    bool has_source = last != NULL && sr_statuses_find(&view->acceptors, last->voters[0]) != NULL;
+    uint64_t cluster_id = decided != NULL ? decided->cluster_id : view->newest->header->cluster_id;
+    bool is_own = plan->run->progress.promoted_id == cluster_id;
+    bool gives_up = plan->run->replaces_source && !is_own &&
+                    plan->waited_ms >= (has_source ? ELECTION_WAIT_MS : LEADER_WAIT_MS);
+    if (last != NULL && !has_source && !gives_up) {
+        return "the promotion is decided, but its source does not respond: start it, or if it is "
+               "lost, use --new-source";
     }
-    return false;
+    if (decided == NULL && pending != NULL && !gives_up) {
+        return "the new cluster has not elected a leader: start its voters, or if they are lost, "
+               "use --new-source";
+    }
+    bool may_elect = is_own || (plan->waited_ms < ELECTION_WAIT_MS &&
+                                sr_region_has_voters(view->newest->membership, view->region));
+    return view->has_followers || (last == NULL && may_elect)
+               ? "the region has not elected a leader"
+               : NULL;
 }
 
-/* Whether the region has voters, by its membership or by a promotion that is not applied yet. */
-static bool may_elect_leader(const struct region *region)
+/* Returns why the nodes would reject a promotion, or NULL. */
+static const char *reason_to_reject(const struct plan *plan)
 {
-    const sr_failover_status *newest = region->newest;
-    const Strongroom__Promotion *promotion = sr_lineage_last(newest->lineage);
-    if (promotion != NULL && promotion->term > sr_lineage_term(newest->membership->lineage)) {
-        return strcmp(promotion->region, region->name) == 0;
+    const struct view *view = &plan->view;
+    if (view->newest->membership->epoch == 0) {
+        return "no standby has stored the cluster's membership yet";
     }
-    return sr_cluster_member(newest->membership, newest->header->member_id)->voter;
+    if (view->has_leader && !plan->run->force) {
+        return "the primary region still has a quorum: use `strongroom cluster switchover`, or "
+               "--force and a second certificate to stop it and lose its latest writes";
+    }
+    const Strongroom__Promotion *decided = sr_latest_accepted(&view->acceptors);
+    if (decided != NULL && (decided->rehearsal != 0) != plan->run->is_rehearsal) {
+        return decided->rehearsal
+                   ? "a rehearsal is already decided: finish it with --rehearsal, or use --cancel"
+                   : "a real promotion is already decided, so this cannot be a rehearsal";
+    }
+    if (are_enough(plan, view->acceptors.count)) {
+        return NULL;
+    }
+    return sr_region_has_voters(view->newest->membership, view->region)
+               ? "this region has the voters, but no majority: to fail over to another region, "
+                 "name it with --region"
+               : "too few standbys respond for a majority: start the others, or if they can never "
+                 "run again, use --i-know-they-are-gone";
 }
 
-/* A majority is not enough: of five members, two sets of three voters can have disjoint quorums. */
-static bool are_enough(const struct region *region)
+/* Returns a region whose standby has entries that a new decision for @voters would lose, or NULL.
+ * While a leader is active, the logs differ by what is in transit. */
+static const char *find_region_ahead(const struct view *view, const struct sr_statuses *voters)
 {
-    const Strongroom__Membership *membership = region->newest->membership;
-    size_t all = 0;
-    for (size_t i = 0; i < membership->n_members; i++) {
-        all += can_take_part(region->name, region->newest, membership->members[i]->id);
+    if (view->has_leader || detached(&view->acceptors).count > 0) {
+        return NULL;
     }
-    return region->count / 2 + 1 > all / 2;
+    const sr_failover_status *best = sr_choose_source(&view->acceptors);
+    const sr_failover_status *source = sr_choose_source(voters);
+    return !is_in(view->region, view->newest->membership, best) &&
+                   sr_position_is_ahead(&(struct sr_position){.last_index = best->last_index,
+                                                              .last_term = best->last_term},
+                                        &(struct sr_position){.last_index = source->last_index,
+                                                              .last_term = source->last_term})
+               ? sr_cluster_member(view->newest->membership, best->header->member_id)->region
+               : NULL;
 }
 
-static struct sr_position position_of(const sr_failover_status *status)
+/* Begins or continues a decision, unless the operator has to choose first. */
+static struct sr_failover_step decide(const struct plan *plan, const struct sr_statuses *voters)
 {
-    return (struct sr_position){status->term, status->last_index, status->last_term,
-                                status->applied_index, status->applied_term};
+    const struct sr_failover_run *run = plan->run;
+    const sr_failover_status *witness = sr_find_live_owner(&plan->view.acceptors);
+    if (witness != NULL && !run->force && !run->is_rehearsal) {
+        struct sr_failover_step step = step_of(
+            SR_FAILOVER_REJECT, "a running cluster owns a backup target: use --rehearsal for an "
+                                "exercise, or --force and a second certificate to replace it");
+        step.owner = witness->owner;
+        return step;
+    }
+    if (plan->view.is_starting && !run->force && plan->waited_ms < ELECTION_WAIT_MS) {
+        return step_of(SR_FAILOVER_WAIT, "a standby has just started, and may yet find a leader");
+    }
+    struct sr_failover_step step = step_of(
+        SR_FAILOVER_REJECT, "another region has later log entries, so choose one with --region");
+    step.owner = run->is_region_implied ? find_region_ahead(&plan->view, voters) : NULL;
+    return step.owner != NULL ? step : promote(plan);
 }
 
-static bool contains_all(const struct region *region, const struct sr_position *source)
+struct sr_failover_step sr_failover_plan(struct sr_failover_run *run,
+                                         const struct sr_failover_survey *survey,
+                                         struct sr_arena *arena)
 {
-    for (size_t i = 0; i < region->count; i++) {
-        struct sr_position member = position_of(region->members[i]);
-        if (!sr_position_contains(source, &member)) {
-            return false;
-        }
+    struct plan plan = {run, view_of(run->region, survey), survey->now_ms, 0, arena};
+    struct sr_statuses voters = in_region(&plan.view, &plan.view.acceptors);
+    if (plan.view.newest == NULL || voters.count == 0) {
+        return step_of(SR_FAILOVER_WAIT, "no standby of the region responds");
     }
-    return true;
-}
-
-/* The member that has applied the most contains all others, so there always is a source. */
-static struct sr_failover_step choose_source(const struct region *region)
-{
-    struct sr_failover_step step = {.action = SR_FAILOVER_PROMOTE, .count = region->count};
-    struct sr_position best = {0};
-    size_t source = region->count;
-    for (size_t i = 0; i < region->count; i++) {
-        struct sr_position position = position_of(region->members[i]);
-        bool is_better = source == region->count || sr_position_is_ahead(&position, &best);
-        if (is_better && contains_all(region, &position)) {
-            best = position;
-            source = i;
-        }
+    uint64_t term = sr_lineage_term(plan.view.newest->lineage);
+    if (term > run->progress.term) {
+        run->progress.term = term;
+        run->progress.since_ms = survey->now_ms;
+        run->progress.deadline_ms = 0;
     }
-    for (size_t i = 0; i < region->count; i++) {
-        step.members[i] = region->members[(source + i) % region->count];
+    plan.waited_ms = survey->now_ms - run->progress.since_ms;
+    const sr_failover_status *leader = find_leader(&voters);
+    if (run->cancels || leader != NULL) {
+        return run->cancels ? cancel(&plan) : finish(&plan, &voters, leader);
     }
-    return step;
-}
-
-/* A member that does not detach in time is treated like one that does not respond. */
-static struct sr_failover_step detach_or_promote(const struct sr_failover_survey *survey,
-                                                 const struct region *region)
-{
-    struct sr_failover_step step =
-        step_of(SR_FAILOVER_DETACH, "a standby has not detached; check its disk");
-    struct region detached = {.name = region->name, .newest = region->newest};
-    for (size_t i = 0; i < region->count; i++) {
-        if (region->members[i]->detached) {
-            detached.members[detached.count++] = region->members[i];
-        } else {
-            step.members[step.count++] = region->members[i];
-        }
+    const char *reason = reason_to_wait(&plan);
+    if (reason != NULL) {
+        return step_of(SR_FAILOVER_WAIT, reason);
     }
-    bool can_start = detached.count > 0 && (survey->allows_minority || are_enough(&detached));
-    return step.count == 0 || (can_start && survey->detaching_ms >= DETACH_WAIT_MS)
-               ? choose_source(&detached)
-               : step;
-}
-
-struct sr_failover_step sr_failover_plan(const struct sr_failover_survey *survey)
-{
-    struct region region = region_of(survey);
-    const sr_failover_status *leader = find_leader(&region);
-    if (leader != NULL) {
-        return finish(&region, leader);
+    reason = reason_to_reject(&plan);
+    if (reason != NULL) {
+        /* Members restart when they follow a source. */
+        bool waits = plan.waited_ms < LEADER_WAIT_MS || term < run->progress.term ||
+                     (run->progress.has_restarted && !plan.view.has_leader);
+        return step_of(waits ? SR_FAILOVER_WAIT : SR_FAILOVER_REJECT, reason);
     }
-    if (survey->has_promoted || region.count == 0 || region.has_followers ||
-        (may_elect_leader(&region) && survey->waited_ms < ELECTION_WAIT_MS)) {
-        return step_of(SR_FAILOVER_WAIT, region.count == 0 ? "no standby of the region responds"
-                                                           : "the region has not elected a leader");
-    }
-    if (region.newest->membership->epoch == 0) {
-        return step_of(SR_FAILOVER_REJECT, "no standby has stored the cluster's membership yet");
-    }
-    if (!survey->force && is_leader_active(survey, &region)) {
-        return step_of(survey->waited_ms < LEADER_WAIT_MS ? SR_FAILOVER_WAIT : SR_FAILOVER_REJECT,
-                       "the primary region still has a quorum: use `strongroom cluster "
-                       "switchover`, or --force to stop it and lose its latest writes");
-    }
-    if (!survey->allows_minority && !are_enough(&region)) {
-        return step_of(
-            survey->waited_ms < LEADER_WAIT_MS ? SR_FAILOVER_WAIT : SR_FAILOVER_REJECT,
-            may_elect_leader(&region)
-                ? "this region has the voters, but no majority: to fail over to another region, "
-                  "name it with --region"
-                : "too few standbys respond to make the new quorum a majority of the region: start "
-                  "the others, or make sure that they can never run again and use "
-                  "--i-know-they-are-gone");
-    }
-    return detach_or_promote(survey, &region);
-}
-
-/* ---- Canceling ---- */
-
-struct sr_failover_step sr_failover_plan_cancel(const struct sr_failover_survey *survey)
-{
-    struct region region = region_of(survey);
-    const sr_failover_status *leader = find_leader(&region);
-    struct sr_failover_step step = step_of(SR_FAILOVER_ATTACH, NULL);
-    for (size_t i = 0; i < survey->count; i++) {
-        const sr_failover_status *status = survey->statuses[i];
-        uint64_t cluster_id = (leader != NULL ? leader : survey->statuses[0])->header->cluster_id;
-        bool is_member = status->header->cluster_id == cluster_id;
-        if (is_member && status->detached) {
-            step.members[step.count++] = status;
-        }
-        /* If the region has a leader, members of a predecessor or a sibling are ignored. */
-        if (!is_member &&
-            (leader == NULL || sr_lineage_successor(status->lineage, cluster_id) != NULL)) {
-            return step_of(SR_FAILOVER_REJECT,
-                           "the new cluster already exists: run the command without --cancel");
-        }
-    }
-    return step;
+    return decide(&plan, &voters);
 }

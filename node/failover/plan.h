@@ -1,53 +1,77 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Chooses the next step of `strongroom cluster promote` from the status of the members (decision
- * 0119). It keeps no state, so running the command again continues an interrupted promotion.
+ * 0138). The members store all progress, so another run continues an interrupted promotion.
  *
- *    wait until no leader is active ──► detach ──► promote the source ──► wait for its voters
+ *    wait until no leader is active ──► Detach ──► Decide ──► Promote ──► wait for the new voters
  */
 #ifndef SR_NODE_FAILOVER_PLAN_H
 #define SR_NODE_FAILOVER_PLAN_H
 
-#include <stdbool.h>
+#include "base/alloc.h"
+#include "node/failover/acceptor.h"
+#include "node/failover/quorum.h"
 
-#include "proto/limits.h"
-#include "proto/promotion.pb-c.h"
-
-typedef Strongroom__V1__FailoverStatusResponse sr_failover_status;
+/* Members can know of different members. */
+#define SR_SURVEY_MAX ((size_t)2 * SR_MEMBERS_MAX)
 
 struct sr_failover_survey {
-    const char *region; /* to be promoted */
-    /* Of the members that responded, in any region. Each has a header and a membership. */
-    const sr_failover_status *statuses[SR_MEMBERS_MAX];
+    /* Of the distinct members that responded, in any region. Each has a header and a membership,
+     * and its promotions are valid. */
+    const sr_failover_status *statuses[SR_SURVEY_MAX];
     size_t count;
-    uint64_t waited_ms;    /* since the command started */
-    uint64_t detaching_ms; /* since its first step SR_FAILOVER_DETACH; 0: there was none */
-    bool has_promoted;     /* this run has already promoted a source */
-    bool force;            /* although a leader in another region is active */
-    bool allows_minority;  /* the operator confirms that the other members of the region are gone */
+    uint64_t now_ms; /* since the run started */
+};
+
+/* One run of the command. */
+struct sr_failover_run {
+    const char *region;   /* to be promoted */
+    const char *actor;    /* the identity of the operator's certificate */
+    uint64_t random;      /* the IDs of new clusters are derived from it */
+    bool force;           /* although a leader in another region is active */
+    bool allows_minority; /* the operator confirms that the other standbys are gone */
+    bool replaces_source; /* promote again if the decided cluster does not start */
+    bool cancels;
+    bool is_rehearsal;
+    bool is_region_implied; /* the operator has not named it */
+    /* Returns a signature in @arena: of an approval by the second certificate, or NULL if there is
+     * none, and of other statements by the operator's. */
+    Strongroom__Signature *(*sign)(void *arg, const struct sr_statement *statement,
+                                   struct sr_arena *arena);
+    void *arg;
+    /* Private to sr_failover_plan. Initialize it to zero. */
+    struct sr_failover_progress {
+        uint64_t term;        /* of the newest lineage so far */
+        uint64_t since_ms;    /* when that appeared */
+        uint64_t deadline_ms; /* for members to detach from that cluster; 0: none was called */
+        uint64_t promoted_id; /* the cluster whose source this run has called */
+        bool has_restarted;   /* it has made members restart, which do not respond meanwhile */
+    } progress;
 };
 
 enum sr_failover_action {
-    SR_FAILOVER_WAIT,    /* survey again; see `reason` */
-    SR_FAILOVER_DETACH,  /* the members; see `reason` if that takes long */
-    SR_FAILOVER_PROMOTE, /* the first of the members, with all of them as voters */
-    SR_FAILOVER_ATTACH,  /* the members; only from sr_failover_plan_cancel */
-    SR_FAILOVER_DONE,    /* the first of the members has the result in its membership */
-    SR_FAILOVER_REJECT   /* see `reason` */
+    SR_FAILOVER_WAIT, /* survey again */
+    SR_FAILOVER_CALL, /* send the request to the members, and survey again */
+    SR_FAILOVER_DONE, /* unless the run cancels, the first member is the new leader */
+    SR_FAILOVER_REJECT
 };
 
 struct sr_failover_step {
     enum sr_failover_action action;
-    const sr_failover_status *members[SR_MEMBERS_MAX]; /* from the survey */
-    size_t count;
-    const char *reason; /* static */
+    const char *reason; /* why the run waits or fails; static */
+    const char *owner;  /* the cluster or region that the reason refers to; NULL: none */
+    struct sr_statuses members;
+    enum sr_failover_method method;
+    sr_failover_request request;
 };
 
-/* Pure. */
-struct sr_failover_step sr_failover_plan(const struct sr_failover_survey *survey);
-
-/* Returns SR_FAILOVER_ATTACH with the detached members, or SR_FAILOVER_REJECT if a promotion has
- * already created their next cluster. The caller checks that the whole region responded. Pure. */
-struct sr_failover_step sr_failover_plan_cancel(const struct sr_failover_survey *survey);
+/* The result points into @survey, @run, and @arena, which must be unlimited. Does no I/O. */
+struct sr_failover_step sr_failover_plan(struct sr_failover_run *run,
+                                         const struct sr_failover_survey *survey,
+                                         struct sr_arena *arena);
+/* Returns the member whose log a promotion of @region would continue, or NULL if that does not
+ * respond. Pure. */
+const sr_failover_status *sr_failover_source(const char *region,
+                                             const struct sr_failover_survey *survey);
 
 #endif

@@ -10,12 +10,9 @@
 #include "proto/batch.h"
 #include "proto/command.h"
 #include "proto/lineage.h"
-#include "storage/mvcc/audit/audit_table.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/promotion.h"
 #include "storage/state/entry.h"
-
-#define TERM_BUMP 1000000
 
 static int append(const struct sr_failover_storage *storage, uint64_t term, enum sr_entry_type type,
                   const struct sr_buf *data, struct sr_err *err)
@@ -28,81 +25,36 @@ static int append(const struct sr_failover_storage *storage, uint64_t term, enum
 
 /* ---- The promotion entry ---- */
 
-/* A command, and the storage that it points to. */
-struct builder {
-    Strongroom__Lineage lineage;
-    Strongroom__Promotion *promotions[SR_PROMOTIONS_MAX];
-    Strongroom__Promotion promotion;
-    struct sr_promotion_request request;
-};
-
-static void extend_lineage(struct builder *builder, const Strongroom__Lineage *from)
+static void pack_batch(Strongroom__Lineage *lineage, ProtobufCBinaryData client,
+                       struct sr_buf *batch)
 {
-    Strongroom__Lineage *lineage = &builder->lineage;
-    size_t count = from == NULL ? 0 : from->n_promotions;
-    strongroom__lineage__init(lineage);
-    lineage->promotions = builder->promotions;
-    for (size_t i = count == SR_PROMOTIONS_MAX; i < count; i++) {
-        builder->promotions[lineage->n_promotions++] = from->promotions[i];
-    }
-    builder->promotions[lineage->n_promotions++] = &builder->promotion;
-}
-
-static int describe_position(const struct sr_failover_storage *storage,
-                             Strongroom__Promotion *promotion, struct sr_err *err)
-{
-    struct sr_store_point point;
-    sr_store_point(storage->store, &point);
-    sr_buf_close(&point.configuration);
-    promotion->term = storage->log_state->term + TERM_BUMP;
-    promotion->last_index = storage->log_state->last_index;
-    promotion->committed_index = point.index;
-    promotion->committed_revision = point.revision;
-    promotion->committed_audit_entry = sr_store_audit_span(storage->store).head.number;
-    return sr_log_last_term(storage->log, storage->log_state, &point, &promotion->last_term, err);
-}
-
-static void pack_batch(struct builder *builder, struct sr_buf *batch)
-{
-    struct sr_promotion_request *request = &builder->request;
+    const Strongroom__Promotion *promotion = sr_lineage_last(lineage);
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     struct sr_buf packed = {0};
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PROMOTION;
-    change.promotion = &builder->lineage;
-    change.forced = request->force;
+    change.promotion = lineage;
+    change.forced = promotion->forced || promotion->approved_by[0] != 0;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
     command.cluster = &change;
-    command.wall_ms = request->time_ms;
-    command.actor = request->actor;
-    command.client = (ProtobufCBinaryData){request->client_size, request->client};
+    command.wall_ms = promotion->time_ms;
+    command.actor = promotion->signature != NULL ? promotion->signature->name : NULL;
+    command.client = client;
     (void)strongroom__command__pack(
         &command, sr_buf_extend(&packed, strongroom__command__get_packed_size(&command)));
-    sr_batch_begin(batch, builder->promotion.term, request->time_ms);
+    sr_batch_begin(batch, promotion->term, promotion->time_ms);
     sr_batch_add(batch, packed.data, packed.size);
     sr_buf_close(&packed);
 }
 
-int sr_source_begin(const struct sr_failover_storage *storage, uint64_t cluster_id,
-                    const Strongroom__Lineage *lineage, const struct sr_promotion_request *request,
-                    struct sr_err *err)
+int sr_source_begin(const struct sr_failover_storage *storage, Strongroom__Lineage *lineage,
+                    ProtobufCBinaryData client, struct sr_err *err)
 {
-    struct builder builder = {.promotion = STRONGROOM__PROMOTION__INIT, .request = *request};
-    Strongroom__Promotion *promotion = &builder.promotion;
+    const Strongroom__Promotion *promotion = sr_lineage_last(lineage);
     struct sr_buf batch = {0};
-    promotion->from_cluster_id = cluster_id;
-    promotion->cluster_id = request->cluster_id;
-    promotion->region = builder.request.region;
-    promotion->time_ms = request->time_ms;
-    promotion->voters = builder.request.voters;
-    promotion->n_voters = request->voter_count;
-    extend_lineage(&builder, lineage);
-    int status = describe_position(storage, promotion, err);
+    int status = sr_log_raise_term(storage->log, storage->log_state, promotion->term, err);
     if (status == SR_OK) {
-        status = sr_log_raise_term(storage->log, storage->log_state, promotion->term, err);
-    }
-    if (status == SR_OK) {
-        pack_batch(&builder, &batch);
+        pack_batch(lineage, client, &batch);
         status = append(storage, promotion->term, SR_ENTRY_COMMAND, &batch, err);
     }
     sr_buf_close(&batch);

@@ -44,17 +44,25 @@ static int restore_file(struct sr_datadir *dir, struct sr_store *store, struct s
     return status;
 }
 
-static int become_source(struct sr_datadir *dir, const struct sr_failover_storage *storage,
-                         const struct sr_promotion_request *request, struct sr_err *err)
+/* A source has been detached since the decision, so its log has grown only by the new entries. */
+static bool is_source(const struct sr_datadir *dir, const struct sr_failover_storage *storage)
 {
+    const Strongroom__Promotion *promotion = sr_lineage_last(dir->lineage->successor);
+    return promotion != NULL && promotion->from_cluster_id == dir->current_cluster_id &&
+           promotion->voters[0] == dir->member_id && dir->lineage->detached &&
+           storage->log_state->last_index >= promotion->last_index;
+}
+
+static int become_source(struct sr_datadir *dir, const struct sr_failover_storage *storage,
+                         struct sr_err *err)
+{
+    const Strongroom__V1__LineageFile *file = dir->lineage;
     Strongroom__Lineage *lineage = NULL;
-    uint64_t cluster_id = dir->current_cluster_id;
-    int status = sr_source_finish(storage, dir->member_id, cluster_id, &lineage, err);
-    if (status == SR_OK && lineage == NULL && request != NULL && dir->lineage->successor == NULL) {
-        status = sr_source_begin(storage, cluster_id, dir->lineage->lineage, request, err);
-        status = status == SR_OK
-                     ? sr_source_finish(storage, dir->member_id, cluster_id, &lineage, err)
-                     : status;
+    int status = storage->log_state->last_index == sr_lineage_last(file->successor)->last_index
+                     ? sr_source_begin(storage, file->successor, file->client, err)
+                     : SR_OK;
+    if (status == SR_OK) {
+        status = sr_source_finish(storage, dir->member_id, dir->current_cluster_id, &lineage, err);
     }
     if (lineage != NULL) {
         status = enter_cluster(dir, lineage, "promoted to the source of a new cluster", err);
@@ -63,8 +71,8 @@ static int become_source(struct sr_datadir *dir, const struct sr_failover_storag
     return status;
 }
 
-int sr_failover_check(const struct sr_datadir *dir, const struct sr_failover_storage *storage,
-                      struct sr_err *err)
+static int check_follower(const struct sr_datadir *dir, const struct sr_failover_storage *storage,
+                          struct sr_err *err)
 {
     const Strongroom__Lineage *successor = dir->lineage->successor;
     if (sr_lineage_successor(successor, dir->current_cluster_id) == NULL) {
@@ -90,14 +98,20 @@ int sr_failover_check(const struct sr_datadir *dir, const struct sr_failover_sto
                       sr_lineage_last(successor)->region);
 }
 
+int sr_failover_check(const struct sr_datadir *dir, const struct sr_failover_storage *storage,
+                      struct sr_err *err)
+{
+    return is_source(dir, storage) ? SR_OK : check_follower(dir, storage, err);
+}
+
 int sr_failover_start(struct sr_datadir *dir, const struct sr_failover_storage *storage,
-                      const struct sr_promotion_request *request, struct sr_err *err)
+                      struct sr_err *err)
 {
     int status = restore_file(dir, storage->store, err);
-    if (status == SR_OK && dir->lineage->detached) {
-        status = become_source(dir, storage, request, err);
+    if (status == SR_OK && is_source(dir, storage)) {
+        status = become_source(dir, storage, err);
     }
-    status = status == SR_OK ? sr_failover_check(dir, storage, err) : status;
+    status = status == SR_OK ? check_follower(dir, storage, err) : status;
     if (status == SR_OK &&
         sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id) != NULL) {
         status = enter_cluster(dir, dir->lineage->successor, "following the promoted cluster", err);

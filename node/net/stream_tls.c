@@ -125,8 +125,7 @@ static void read_spiffe_id(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX 
     }
 }
 
-/* Reads the common name or, without one, the SPIFFE ID (decision 0076). "" if it is ambiguous. */
-static void read_identity(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX + 1])
+void sr_tls_read_identity(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX + 1])
 {
     out[0] = '\0';
     const X509_NAME *subject = X509_get_subject_name(certificate);
@@ -150,7 +149,7 @@ int stream_tls_verify(struct sr_stream *stream, struct sr_err *err)
 {
     int status = sr_tls_check_peer(stream->ssl, stream->tls, stream->server_name, err);
     if (status == SR_OK && !sr_stream_is_anonymous(stream)) {
-        read_identity(SSL_get0_peer_certificate(stream->ssl), stream->peer_name);
+        sr_tls_read_identity(SSL_get0_peer_certificate(stream->ssl), stream->peer_name);
     }
     return status;
 }

@@ -123,7 +123,7 @@ static SSL_TICKET_RETURN check_ticket(SSL *ssl, SSL_SESSION *session, const unsi
         struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
         STACK_OF(X509) *chain = sk_X509_new_null();
         sr_check(chain != NULL && sk_X509_push(chain, SSL_SESSION_get0_peer(session)) > 0);
-        result = sr_tls_verify(bundle, chain, X509_PURPOSE_SSL_CLIENT, NULL);
+        result = sr_tls_verify(bundle, chain, X509_PURPOSE_SSL_CLIENT, 0, NULL);
         sk_X509_free(chain);
         sr_tls_bundle_free(bundle);
     }
@@ -154,13 +154,14 @@ void sr_tls_set_rules(SSL_CTX *ctx)
 }
 
 int sr_tls_verify(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain, int purpose,
-                  STACK_OF(X509) * *ret_path)
+                  unsigned long flags, STACK_OF(X509) * *ret_path)
 {
     X509_STORE_CTX *check = X509_STORE_CTX_new();
     sr_check(check != NULL && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(bundle->ctx),
                                                   sk_X509_value(chain, 0), chain) == 1);
     X509_VERIFY_PARAM *rules = X509_STORE_CTX_get0_param(check);
     sr_check(X509_VERIFY_PARAM_set1(rules, SSL_CTX_get0_param(bundle->ctx)) == 1);
+    sr_check(X509_VERIFY_PARAM_set_flags(rules, flags) == 1);
     X509_VERIFY_PARAM_set_auth_level(rules, SSL_CTX_get_security_level(bundle->ctx));
     sr_check(purpose == 0 || X509_STORE_CTX_set_purpose(check, purpose) == 1);
     int result = X509_V_OK;

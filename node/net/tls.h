@@ -20,6 +20,7 @@ struct sr_tls_files {
     const char *ca;          /* PEM: the trust anchors, roots or intermediates */
     const char *crl;         /* PEM: revocation lists of those CAs; NULL: none */
     bool crl_warns;          /* an expired list does not reject all certificates of its CA */
+    bool key_may_be_exposed; /* skip that check of the key file, as clients do */
     /* Accept clients that present no certificate. One that is presented must still be valid. */
     bool client_certificate_optional;
     /* Names that peers expect in the certificate. Only sr_tls_bundle_faults uses these. */

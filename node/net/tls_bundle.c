@@ -86,6 +86,7 @@ int sr_tls_bundle_load(const struct sr_tls_files *files, struct sr_tls_bundle **
     bundle->files.private_key = bundle->paths[1] = sr_strdup(files->private_key);
     bundle->files.ca = bundle->paths[2] = sr_strdup(files->ca);
     bundle->files.crl = bundle->paths[3] = files->crl == NULL ? NULL : sr_strdup(files->crl);
+    bundle->files.key_may_be_exposed = files->key_may_be_exposed;
     bundle->files.crl_warns = files->crl_warns;
     bundle->files.client_certificate_optional = files->client_certificate_optional;
     copy_names(bundle, files);

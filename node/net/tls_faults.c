@@ -127,9 +127,9 @@ static void check_names(const struct sr_tls_bundle *bundle, struct sr_err *fault
 /* X509_V_OK, or why the CAs of @verifier reject the certificate of @bundle. */
 static int verify(const struct sr_tls_bundle *verifier, const struct sr_tls_bundle *bundle)
 {
-    int result = sr_tls_verify(verifier, bundle->chain, X509_PURPOSE_SSL_SERVER, NULL);
+    int result = sr_tls_verify(verifier, bundle->chain, X509_PURPOSE_SSL_SERVER, 0, NULL);
     return result == X509_V_OK && is_peer_port(bundle)
-               ? sr_tls_verify(verifier, bundle->chain, X509_PURPOSE_SSL_CLIENT, NULL)
+               ? sr_tls_verify(verifier, bundle->chain, X509_PURPOSE_SSL_CLIENT, 0, NULL)
                : result;
 }
 

@@ -160,14 +160,15 @@ static int load_key_of(SSL_CTX *ctx, int fd, const char *path, struct sr_err *er
     return status;
 }
 
-static int load_key(SSL_CTX *ctx, const char *path, struct sr_err *err)
+static int load_key(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_err *err)
 {
+    const char *path = files->private_key;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return sr_err_errno(err, errno == ENOENT ? SR_NOT_FOUND : SR_INVALID, errno,
                             "private key %s", path);
     }
-    int status = check_mode(fd, path, err);
+    int status = files->key_may_be_exposed ? SR_OK : check_mode(fd, path, err);
     if (status == SR_OK) {
         status = load_key_of(ctx, fd, path, err);
     }
@@ -183,7 +184,7 @@ int sr_tls_load_files(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_
         return status;
     }
     sr_tls_heap_wipe(true);
-    status = load_key(ctx, files->private_key, err);
+    status = load_key(ctx, files, err);
     sr_tls_heap_wipe(false);
     if (status != SR_OK) {
         return status;

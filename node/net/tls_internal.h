@@ -11,6 +11,7 @@
 #include <stdatomic.h>
 
 #include "node/net/tls_bundle.h"
+#include "proto/limits.h"
 
 #define TLS_FILE_COUNT 4
 
@@ -69,10 +70,11 @@ SSL *sr_tls_session(struct sr_tls *tls);
 void sr_tls_set_rules(SSL_CTX *ctx);
 
 /* Verifies @chain, leaf first, as a handshake would with the CAs of @bundle, for an X509_PURPOSE_*
- * or 0. Returns X509_V_OK or the reason. Ignores revocation lists. If the chain is valid and
+ * or 0, and with further X509_V_FLAG_* @flags. Returns X509_V_OK or the reason. Ignores revocation
+ * lists. If the chain is valid and
  * @ret_path is not NULL, it gets the path to the anchor: free it with sk_X509_pop_free. */
 int sr_tls_verify(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain, int purpose,
-                  STACK_OF(X509) * *ret_path);
+                  unsigned long flags, STACK_OF(X509) * *ret_path);
 
 /* tls_revocation.c */
 /* Reads the lists of @bundle, whose certificates must already be loaded. */
@@ -109,6 +111,10 @@ bool sr_tls_has_alpn(const SSL *ssl, const char *protocol);
 /* As sr_stream_peer_has_dns_name and sr_stream_peer_key. */
 bool sr_tls_peer_has_dns_name(const SSL *ssl, const char *name);
 bool sr_tls_peer_key(const SSL *ssl, uint8_t ret_key[32]);
+
+/* stream_tls.c */
+/* Reads the common name or, without one, the SPIFFE ID (decision 0076). "" if it is ambiguous. */
+void sr_tls_read_identity(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX + 1]);
 
 /* Returns the text of the oldest error in OpenSSL's queue, never NULL, and clears the queue. */
 const char *sr_tls_pop_error(void);

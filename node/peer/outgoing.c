@@ -365,7 +365,8 @@ void outgoing_tick(struct outgoing *outgoing, uint64_t now_ns)
         return;
     }
     if (migration_is_overdue(outgoing->stream, &outgoing->dropped_ca_ticks)) {
-        drop_link(outgoing, &(struct sr_err){SR_NETWORK, "its certificate is no longer trusted"});
+        drop_link(outgoing, &(struct sr_err){.status = SR_NETWORK,
+                                             .text = "its certificate is no longer trusted"});
         return;
     }
     migration_tick(outgoing);

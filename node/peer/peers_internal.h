@@ -49,7 +49,7 @@
 #define BACKOFF_STABLE_MS 2
 #define STABLE_LINK_NS    ((uint64_t)250 * 1000 * 1000)
 /* The largest frame before the hello is accepted. */
-#define HELLO_FRAME_BYTES_MAX 4096
+#define HELLO_FRAME_BYTES_MAX 65536 /* a lineage has certificates */
 /* Limits on incoming connections that have not completed their hello. Members' hosts have separate
  * slots, which unknown hosts cannot exhaust. */
 #define UNKNOWN_HOST_HANDSHAKES_MAX 128

@@ -138,9 +138,11 @@ void rpc_call_free(struct rpc_call *call)
     }
     rpc_budget_set_response(call, 0);
     rpc_budget_close_call(call);
-    sr_check(connection->response_bytes >= call->reply_left);
-    connection->response_bytes -= call->reply_left;
-    connection->responses_queued -= call->reply_left > 0;
+    if (!call->streams) {
+        sr_check(connection->response_bytes >= call->reply_left);
+        connection->response_bytes -= call->reply_left;
+        connection->responses_queued -= call->reply_left > 0;
+    }
     if (connection->receiving == call) {
         connection->receiving = NULL;
     }

@@ -45,6 +45,9 @@ struct sr_call {
     bool has_api_3_6;     /* metadata client-api-version: 3.6 or later */
     bool has_request_id;  /* metadata strongroom-request-id: 32 hex digits, or a UUID */
     bool has_request_tag; /* metadata strongroom-request-tag, of the same form */
+    bool cancels_request; /* metadata strongroom-request-cancel; implies has_request_id */
+    uint64_t cluster_id;  /* metadata strongroom-cluster-id; 0: any */
+    uint64_t page_bytes;  /* metadata strongroom-page-bytes; 0: no limit */
     uint8_t request_id[16];
     uint8_t request_tag[16];
     struct sr_bytes client;      /* serial number length (u8), certificate serial number, address */

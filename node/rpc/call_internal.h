@@ -48,6 +48,7 @@ struct rpc_call {
     bool malformed; /* a repeated pseudo-header, or an invalid path */
     bool timeout_malformed;
     bool request_id_malformed;
+    bool number_malformed;
     bool attribution_malformed;
     bool has_origin; /* browsers add it to every POST (Fetch Standard, "Origin header") */
     struct sr_buf attribution;

@@ -6,7 +6,7 @@
  * - If it does not read its socket, no more frames are fetched from nghttp2, and eventually its
  *   input is no longer read.
  * - If it keeps its HTTP/2 windows closed, reading must continue, because window updates arrive
- *   that way. Its new calls wait in READY instead (request.c).
+ *   that way. Its new calls wait in READY instead (request.c), and each stream pauses.
  */
 #include <stdio.h>
 #include <string.h>

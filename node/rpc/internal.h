@@ -184,7 +184,7 @@ struct rpc_connection {
     size_t large_bytes;      /* sum over the calls; at most SR_BUDGET_CONNECTION_BODIES, or one */
     size_t unadmitted_count; /* calls waiting for their window */
     uint64_t received_bytes; /* of all bodies so far */
-    size_t response_bytes;   /* not yet fetched by nghttp2 */
+    size_t response_bytes;   /* of unary responses, not yet fetched by nghttp2 */
     size_t responses_queued; /* responses with such bytes */
     char actor[SR_ACTOR_BYTES_MAX + 1];
     uint8_t client[SR_CLIENT_BYTES_MAX]; /* as in struct sr_call */
@@ -330,7 +330,7 @@ struct sr_rpc {
     bool is_admin;      /* opened by sr_rpc_open_admin */
     const char *page_policy;
     atomic_size_t connections_max;
-    uint32_t message_bytes_max;                      /* of a unary call */
+    _Atomic uint32_t message_bytes_max;              /* of a unary call */
     struct sr_gauge admitted;                        /* authenticated connections */
     struct sr_gauge admitted_by_host[SR_HOST_SLOTS]; /* the same for each host */
     struct rpc_acceptor acceptor;

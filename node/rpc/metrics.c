@@ -62,7 +62,9 @@ void rpc_metrics_record(struct sr_rpc_metrics *metrics, const struct sr_call *ca
     sr_check((unsigned)code < SR_RPC_CODES);
     struct sr_rpc_method_metrics *method = method_of(metrics, call->path, known);
     sr_count(&method->by_code[code], 1);
-    sr_histogram_observe(&method->duration, sr_clock_monotonic_ns() - call->started_ns);
+    uint64_t duration_ns = sr_clock_monotonic_ns() - call->started_ns;
+    sr_histogram_observe(&method->duration, duration_ns);
+    sr_histogram_observe(&method->duration_by_success[code == SR_GRPC_OK], duration_ns);
 }
 
 void rpc_metrics_close(struct sr_rpc_metrics *metrics)

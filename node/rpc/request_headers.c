@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/base64.h"
 #include "node/rpc/web.h"
 #include "proto/attribution.h"
 
@@ -131,6 +132,33 @@ static void parse_request_tag(struct rpc_call *call, struct sr_bytes value)
     call->request_id_malformed |= !call->call.has_request_tag;
 }
 
+static void parse_request_cancel(struct rpc_call *call, struct sr_bytes value)
+{
+    call->call.cancels_request = true;
+    call->request_id_malformed |= !is(value, "true");
+}
+
+static uint64_t parse_number(struct rpc_call *call, struct sr_bytes value)
+{
+    uint64_t number = 0;
+    for (size_t i = 0; i < value.size; i++) {
+        unsigned digit = value.data[i] - (unsigned)'0';
+        call->number_malformed |= digit > 9 || __builtin_mul_overflow(number, 10, &number) ||
+                                  __builtin_add_overflow(number, digit, &number);
+    }
+    return number;
+}
+
+static void parse_cluster_id(struct rpc_call *call, struct sr_bytes value)
+{
+    call->call.cluster_id = parse_number(call, value);
+}
+
+static void parse_page_bytes(struct rpc_call *call, struct sr_bytes value)
+{
+    call->call.page_bytes = parse_number(call, value);
+}
+
 static bool attribute(struct rpc_call *call, enum sr_attribution_field field, struct sr_bytes value)
 {
     bool is_valid = sr_attribution_add(&call->attribution, field, value);
@@ -151,6 +179,31 @@ static void parse_purpose(struct rpc_call *call, struct sr_bytes value)
 static void parse_correlation_id(struct rpc_call *call, struct sr_bytes value)
 {
     call->attribution_malformed |= !attribute(call, SR_CORRELATION_ID, value);
+}
+
+/* gRPC libraries send text that is not ASCII only in base64, under a name that ends with -bin. */
+static void attribute_base64(struct rpc_call *call, enum sr_attribution_field field,
+                             struct sr_bytes value)
+{
+    struct sr_buf text = {0};
+    call->attribution_malformed |= !sr_base64_decode(value, &text) ||
+                                   !attribute(call, field, (struct sr_bytes){text.data, text.size});
+    sr_buf_close(&text);
+}
+
+static void parse_on_behalf_of_bin(struct rpc_call *call, struct sr_bytes value)
+{
+    attribute_base64(call, SR_ON_BEHALF_OF, value);
+}
+
+static void parse_purpose_bin(struct rpc_call *call, struct sr_bytes value)
+{
+    attribute_base64(call, SR_PURPOSE, value);
+}
+
+static void parse_correlation_id_bin(struct rpc_call *call, struct sr_bytes value)
+{
+    attribute_base64(call, SR_CORRELATION_ID, value);
 }
 
 /* An invalid one is ignored, because tracing libraries add it (W3C Trace Context, 3.2.2). */
@@ -181,6 +234,12 @@ static const struct known_header {
     {"purpose", parse_purpose, true},
     {"correlation-id", parse_correlation_id, true},
     {"traceparent", parse_traceparent, true},
+    {"on-behalf-of-bin", parse_on_behalf_of_bin, true},
+    {"purpose-bin", parse_purpose_bin, true},
+    {"correlation-id-bin", parse_correlation_id_bin, true},
+    {"strongroom-request-cancel", parse_request_cancel, true},
+    {"strongroom-cluster-id", parse_cluster_id, true},
+    {"strongroom-page-bytes", parse_page_bytes, true},
 };
 
 /* Accepts the prefix that etcd's gateway uses for metadata. */
@@ -240,16 +299,23 @@ bool rpc_request_reject_headers(struct rpc_call *call)
                            false);
     } else if (call->timeout_malformed) {
         rpc_respond_status(call, "400", SR_GRPC_INTERNAL, "malformed grpc-timeout", false);
-    } else if (call->request_id_malformed) {
+    } else if (call->request_id_malformed ||
+               (call->call.cancels_request && !call->call.has_request_id)) {
         rpc_respond_status(
             call, "200", SR_GRPC_INVALID_ARGUMENT,
-            "strongroom: strongroom-request-id and -tag must be 32 hexadecimal digits, or a UUID",
+            "strongroom: strongroom-request-id and -tag must be 32 hexadecimal digits, or a UUID; "
+            "-cancel must be true, and needs an ID",
+            false);
+    } else if (call->number_malformed) {
+        rpc_respond_status(
+            call, "200", SR_GRPC_INVALID_ARGUMENT,
+            "strongroom: strongroom-cluster-id and strongroom-page-bytes must be decimal numbers",
             false);
     } else if (call->attribution_malformed) {
         rpc_respond_status(
             call, "200", SR_GRPC_INVALID_ARGUMENT,
             "strongroom: on-behalf-of, purpose, and correlation-id must each have one "
-            "value of at most 255 printable ASCII characters",
+            "value of " SR_ATTRIBUTION_RULE,
             false);
     } else {
         return false;

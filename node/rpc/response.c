@@ -63,10 +63,10 @@ void rpc_response_queued(struct rpc_call *call, size_t size)
 
 void rpc_response_consumed(struct rpc_call *call, size_t size)
 {
-    if (size > 0) {
-        sr_check(size <= call->reply_left);
-        call->reply_offset += size;
-        call->reply_left -= size;
+    sr_check(size <= call->reply_left);
+    call->reply_offset += size;
+    call->reply_left -= size;
+    if (size > 0 && !call->streams) {
         call->connection->response_bytes -= size;
         call->connection->responses_queued -= call->reply_left == 0;
     }
@@ -222,7 +222,8 @@ void rpc_response_sent(struct rpc_connection *connection, const nghttp2_frame *f
 /* ---- Streaming responses ----
  *
  * A stream is HEADERS, DATA for each message, and trailers. Unsent messages wait in one bounded
- * buffer. When it is empty, nghttp2 defers the stream until it is resumed. */
+ * buffer. When it is empty, nghttp2 defers the stream until it is resumed. These messages do not
+ * delay the connection's other calls, which the client may have to make before it reads on. */
 
 /* Below this many queued bytes, a stream accepts another message of any size. */
 #define LOW_WATER_BYTES (SR_STREAM_BYTES_WAITING_MAX / 2)
@@ -299,10 +300,7 @@ static size_t begin_adding(struct rpc_call *call)
 
 static void end_adding(struct rpc_call *call, size_t before)
 {
-    size_t added = call->reply.size - before;
-    call->connection->responses_queued += call->reply_left == 0 && added > 0;
-    call->reply_left += added;
-    call->connection->response_bytes += added;
+    call->reply_left += call->reply.size - before;
     rpc_budget_set_response(call, call->reply.size);
 }
 

@@ -123,6 +123,8 @@ void sr_rpc_drain(struct sr_rpc *rpc, unsigned timeout_ms);
 void sr_rpc_stop(struct sr_rpc *rpc);
 /* Changes the limit without closing any connection. Any thread. */
 void sr_rpc_set_connections_max(struct sr_rpc *rpc, size_t connections_max);
+/* Changes sr_rpc_options.request_bytes_max. Any thread. */
+void sr_rpc_set_request_bytes_max(struct sr_rpc *rpc, size_t bytes);
 /* Frees a stopped server; accepts NULL. Delivers the remaining messages on this thread. */
 void sr_rpc_free(struct sr_rpc *rpc);
 
@@ -135,6 +137,7 @@ struct sr_rpc_method_metrics {
     struct sr_counter by_code[SR_RPC_CODES];
     struct sr_counter streams_started;
     struct sr_histogram duration;
+    struct sr_histogram duration_by_success[2]; /* the same calls: failed, and OK */
 };
 struct sr_rpc_metrics {
     struct sr_gauge connections;

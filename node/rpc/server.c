@@ -23,11 +23,8 @@ static struct sr_rpc *rpc_new(const struct sr_rpc_options *options)
     atomic_store(&rpc->metrics.methods[0].path, "other");
     sr_rpc_set_connections_max(rpc, options->connections_max == 0 ? SR_CONNECTIONS_MAX
                                                                   : options->connections_max);
-    rpc->message_bytes_max = SR_MESSAGE_BYTES_MAX;
-    if (options->request_bytes_max > 0) {
-        rpc->message_bytes_max =
-            (uint32_t)options->request_bytes_max + (SR_MESSAGE_BYTES_MAX - SR_REQUEST_BYTES_MAX);
-    }
+    sr_rpc_set_request_bytes_max(rpc, options->request_bytes_max == 0 ? SR_REQUEST_BYTES_MAX
+                                                                      : options->request_bytes_max);
     rpc->acceptor.fd = -1;
     rpc->acceptor.reserve_fd = -1;
     return rpc;
@@ -157,6 +154,11 @@ void sr_rpc_stop(struct sr_rpc *rpc)
 void sr_rpc_set_connections_max(struct sr_rpc *rpc, size_t connections_max)
 {
     atomic_store(&rpc->connections_max, sr_budget_cap(SR_BUDGET_CONNECTIONS, connections_max));
+}
+
+void sr_rpc_set_request_bytes_max(struct sr_rpc *rpc, size_t bytes)
+{
+    rpc->message_bytes_max = (uint32_t)bytes + (SR_MESSAGE_BYTES_MAX - SR_REQUEST_BYTES_MAX);
 }
 
 void sr_rpc_free(struct sr_rpc *rpc)

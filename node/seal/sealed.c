@@ -188,6 +188,7 @@ int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_boo
         while (waitpid(-1, NULL, WNOHANG) > 0) {
         }
         if (has_request && accept_request(path, config)) {
+            set_up(path, &missing); /* the configuration may have become valid only now */
             sr_seal_discard_signals();
             sealed.is_unsealing = true;
             close(sealed.listener);

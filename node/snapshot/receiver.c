@@ -19,6 +19,7 @@
 #include "node/peer/bulk.h"
 #include "storage/mvcc/store.h"
 #include "storage/snapshot/snapshot.h"
+#include "storage/state/history/time_search.h"
 
 #define LOG_INTERVAL_NS ((uint64_t)10 * 1000 * 1000 * 1000)
 /* How long a snapshot request stays valid. The leader repeats it every second. */
@@ -120,7 +121,10 @@ static int request_snapshot(struct attempt *attempt, const struct sr_snapshot_po
 {
     uint8_t packed[SR_SNAPSHOT_POSITION_BYTES];
     Strongroom__SnapshotRequest request = STRONGROOM__SNAPSHOT_REQUEST__INIT;
-    request.after_index = sr_store_applied_index(attempt->receiver->options.store);
+    struct sr_store *store = attempt->receiver->options.store;
+    request.revision = sr_store_revision(store);
+    request.commit_ms = sr_commit_time_of(store, request.revision);
+    request.after_index = sr_store_applied_index(store);
     if (position->chunk > 0) {
         sr_snapshot_position_pack(position, packed);
         request.position = (ProtobufCBinaryData){sizeof(packed), packed};

@@ -16,6 +16,7 @@
 #include "base/thread.h"
 #include "node/net/loop_heartbeat.h"
 #include "node/snapshot/sender_slots.h"
+#include "storage/state/history/time_search.h"
 
 #define KEEP_MS         60000
 #define POLL_MS         100
@@ -59,6 +60,13 @@ static int reject_transfer(struct transfer *transfer, int status, struct sr_err 
     return status;
 }
 
+/* A snapshot must not replace writes that only the receiver still has (decision 0141). */
+static bool has_other_history(struct sr_store *store, const Strongroom__SnapshotRequest *request)
+{
+    return request->commit_ms != 0 && sr_store_applied_index(store) >= request->after_index &&
+           sr_history_lacks(store, request->revision, request->commit_ms);
+}
+
 static int receive_request(struct transfer *transfer, struct sr_snapshot_position *ret_position,
                            uint64_t *ret_after, struct sr_err *err)
 {
@@ -71,6 +79,13 @@ static int receive_request(struct transfer *transfer, struct sr_snapshot_positio
     if (frame.envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REQUEST ||
         (request->position.len != 0 && request->position.len != SR_SNAPSHOT_POSITION_BYTES)) {
         return sr_err_set(err, SR_INVALID, "invalid snapshot request");
+    }
+    if (has_other_history(transfer->sender->options.store, request)) {
+        (void)sr_err_set(err, SR_REJECTED,
+                         "the voters were rolled back (docs/operations/diverged.md): revision "
+                         "%" PRId64 " of the receiver is of another history",
+                         request->revision);
+        return reject_transfer(transfer, SR_REJECTED, err);
     }
     memset(ret_position, 0, sizeof(*ret_position));
     if (request->position.len != 0) {

@@ -6,7 +6,7 @@ strongroom_library(sr_archive
     LINK sr_snapshot PkgConfig::libzstd)
 # Downloads, verifies, and restores the backups at a target.
 strongroom_library(sr_restore
-    SOURCES restore/fetch.c restore/fetch_all.c parallel.c restore/plan.c restore/plan_base.c restore/plan_check.c restore/plan_clock.c restore/plan_list.c
-        restore/plan_manifests.c restore/plan_signer.c restore/restore_test.c restore/stage.c
-        audit_segment.c successor.c restore/subject_keys.c restore/subject_keys_fetch.c verify/verify.c
+    SOURCES restore/fetch.c restore/fetch_all.c parallel.c restore/plan.c restore/plan_base.c restore/plan_check.c restore/plan_list.c
+        restore/plan_manifests.c restore/plan_signer.c restore/newest_users.c restore/restore_test.c restore/stage.c
+        audit_segment.c owner.c owner_object.c restore/subject_keys.c restore/subject_keys_fetch.c verify/verify.c
     LINK sr_target sr_archive)

@@ -75,21 +75,15 @@ struct sr_archive_info {
     uint64_t requests;
     uint64_t plain_bytes;    /* of the chunks */
     uint64_t bytes;          /* of the archive */
-    uint64_t newest_time_ms; /* incremental: the time of the last marker */
+    uint64_t newest_time_ms; /* the latest commit time; 0: it has no revision */
 };
 
 /* ---- Writing ---- */
 
 struct sr_archive_options {
     const struct sr_archive_keys *keys;
-    int level; /* of zstd; 0: 1 */
-    /* Incremental only. Both fields of the markers ascend; those up to since are skipped. The end
-     * of the archive gets the time of the first marker at or after it, or @time_ms if that is
-     * earlier. */
-    const struct sr_time_marker *markers;
-    size_t marker_count;
+    int level;            /* of zstd; 0: 1 */
     uint64_t audit_since; /* the last entry of the audit log that is backed up already */
-    uint64_t time_ms;     /* now */
     uint64_t cluster_id;  /* the id in the header; 0: that of the store */
 };
 

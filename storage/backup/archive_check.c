@@ -50,6 +50,7 @@ static int check_full_header(struct sr_archive_check *check, struct sr_bytes dat
     }
     check->request_count = header.request_count;
     check->lease_count = header.lease_count;
+    check->info.newest_time_ms = state->timeline.commit_ms;
     check->info.audit = state->audit;
     check->audit = state->audit.base;
     check->position.request = header.request_first;
@@ -78,7 +79,6 @@ static int check_incremental_header(struct sr_archive_check *check, struct sr_by
     check->has_leases = header.has_leases;
     check->info.audit = info->audit;
     check->audit = info->audit.base;
-    check->marker.revision = info->since;
     check->info.compact_revision = info->compact_revision;
     memcpy(check->info.state_hash, info->state_hash, sizeof(check->info.state_hash));
     return SR_OK;
@@ -106,10 +106,10 @@ static int check_version(struct sr_archive_check *check, const struct sr_version
     if (is_incremental) {
         bool next = revision == position->revision + (is_first ? 0 : 1);
         bool same = !is_first && revision == position->revision;
-        if ((!next && !same) || version->sub != (same ? position->sub : 0) ||
-            revision > check->marker.revision) {
+        if ((!next && !same) || version->sub != (same ? position->sub : 0)) {
             return out_of_order("revision", revision, err);
         }
+        check->info.newest_time_ms = version->time_ms;
     } else if (revision < position->revision ||
                (revision == position->revision && version->sub < position->sub)) {
         return out_of_order("revision", revision, err);
@@ -193,8 +193,7 @@ static int check_leases(struct sr_archive_check *check, struct sr_reader *reader
 
     if (sr_reader_left(reader) == 0 || (!full && !check->has_leases) ||
         (full && check->info.chunks > sr_snapshot_lease_chunks(check->lease_count)) ||
-        check->position.versions + check->position.requests > 0 ||
-        check->marker.revision != (full ? 0 : check->info.header.since)) {
+        check->position.versions + check->position.requests > 0) {
         return sr_err_set(err, SR_CORRUPT, "unexpected chunk of leases");
     }
     for (; status == SR_OK && sr_reader_left(reader) > 0; check->leases++) {
@@ -216,26 +215,6 @@ static int check_audit(struct sr_archive_check *check, struct sr_reader *reader,
                                         "a block is truncated or out of order");
     } while (status == SR_OK && sr_reader_left(reader) > 0);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "audit log");
-}
-
-static int check_marker(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)
-{
-    struct sr_time_marker marker = {0};
-    int status = sr_time_marker_unpack(data, &marker, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
-    /* All versions that the previous marker announced must be present. */
-    if (marker.revision <= check->marker.revision || marker.time_ms < check->marker.time_ms ||
-        marker.revision > check->info.header.revision ||
-        (check->position.versions > 0 && check->position.revision != check->marker.revision) ||
-        (check->position.versions == 0 && check->marker.revision != check->info.header.since)) {
-        return out_of_order("time marker", marker.revision, err);
-    }
-    check->marker = marker;
-    check->info.newest_time_ms = marker.time_ms;
-    return SR_OK;
 }
 
 static int check_trailer(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)
@@ -296,9 +275,6 @@ static int check_content(struct sr_archive_check *check, struct sr_bytes data, s
     }
     if (kind == SR_SNAPSHOT_REQUESTS) {
         return check_requests(check, &reader, err);
-    }
-    if (kind == SR_INCREMENTAL_MARKER && !full) {
-        return check_marker(check, data, err);
     }
     if (kind == SR_SNAPSHOT_TRAILER) {
         return check_trailer(check, data, err);

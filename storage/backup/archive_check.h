@@ -13,14 +13,13 @@
 struct sr_archive_check {
     struct sr_archive_info info; /* of the chunks so far */
     struct sr_snapshot_position
-        position;             /* of the next chunk; revision and sub: the lowest for a version */
-    uint64_t request_count;   /* full: how many requests the archive has */
-    uint64_t lease_count;     /* full: how many leases it has; incremental: 0, any number */
-    uint64_t leases;          /* so far */
-    bool has_leases;          /* incremental */
-    int64_t request_revision; /* incremental: the revision of the last request */
-    struct sr_time_marker marker; /* incremental: the last time marker */
-    struct sr_audit_link audit;   /* so far */
+        position;               /* of the next chunk; revision and sub: the lowest for a version */
+    uint64_t request_count;     /* full: how many requests the archive has */
+    uint64_t lease_count;       /* full: how many leases it has; incremental: 0, any number */
+    uint64_t leases;            /* so far */
+    bool has_leases;            /* incremental */
+    int64_t request_revision;   /* incremental: the revision of the last request */
+    struct sr_audit_link audit; /* so far */
     bool ended;
 };
 

@@ -278,8 +278,8 @@ int sr_archive_write_incremental(struct sr_store *store, int64_t since, int64_t 
     struct sr_archive_header header = {.kind = SR_ARCHIVE_INCREMENTAL};
     struct sr_incremental_info info;
     int status = sr_incremental_reader_open(
-        store, (struct sr_incremental_bounds){since, until_max, options->audit_since},
-        options->markers, options->marker_count, options->time_ms, &reader, err);
+        store, (struct sr_incremental_bounds){since, until_max, options->audit_since}, &reader,
+        err);
 
     if (status != SR_OK) {
         return sr_err_prefix(err, "write an archive");

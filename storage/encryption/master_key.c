@@ -22,7 +22,8 @@
 #define TEXT_BYTES    1024
 #define EXPECTED      "expected 32 bytes or 64 hexadecimal digits, or up to 4 lines of such digits"
 
-/* Only root can read this file. deploy/strongroom.service passes it as a credential. */
+/* deploy/strongroom.service passes this file as a credential, in case only root can read it. The
+ * file itself is preferred, because the credential is a copy from the start of the service. */
 #define PACKAGED_FILE       "/etc/strongroom/master.key"
 #define PACKAGED_CREDENTIAL "master.key"
 
@@ -140,7 +141,7 @@ static int from_source(const struct sr_master_key_source *source, const atomic_b
     if (source->credential != NULL) {
         return from_credential(source->credential, text, master_keys, err);
     }
-    int status = strcmp(source->file, PACKAGED_FILE) == 0
+    int status = strcmp(source->file, PACKAGED_FILE) == 0 && access(PACKAGED_FILE, R_OK) != 0
                      ? from_credential(PACKAGED_CREDENTIAL, text, master_keys, err)
                      : SR_NOT_FOUND;
     return status == SR_NOT_FOUND ? from_file(source->file, text, master_keys, err) : status;

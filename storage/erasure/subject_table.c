@@ -246,6 +246,19 @@ uint32_t sr_subjects_erased_in(struct sr_subjects *table, const struct sr_subjec
     return epoch;
 }
 
+uint32_t sr_subjects_last_erased_in(struct sr_subjects *table,
+                                    const uint8_t id[SR_SUBJECT_ID_BYTES])
+{
+    pthread_rwlock_rdlock(&table->lock);
+    const struct sr_subject_row *row = row_of(table, id);
+    uint32_t epoch = row == NULL ? 0 : row->erased;
+    if (row != NULL && row->erased == 0 && row->has_predecessor) {
+        epoch = row->subject.epoch;
+    }
+    pthread_rwlock_unlock(&table->lock);
+    return epoch;
+}
+
 enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct sr_subject *subject,
                                        uint8_t *ret_key)
 {

@@ -74,6 +74,10 @@ enum sr_subject_state sr_subjects_find(struct sr_subjects *table, const struct s
  * again. 0: it is not erased, or a cipher as of the epoch @as_of can still use it. */
 uint32_t sr_subjects_erased_in(struct sr_subjects *table, const struct sr_subject *subject,
                                uint32_t as_of);
+/* Returns the first epoch without the last erased key of the subject @id, or a later one if the
+ * subject was written again. 0: it was never erased. */
+uint32_t sr_subjects_last_erased_in(struct sr_subjects *table,
+                                    const uint8_t id[SR_SUBJECT_ID_BYTES]);
 /* Appends a chunk of the table as of @point to @out, which the caller wipes: the epoch key if
  * @first is 0, and up to SR_SUBJECT_CHUNK_ROWS rows from @first. SR_REJECTED: keys of that point
  * have been destroyed. */

@@ -441,6 +441,7 @@ static int import_file(struct importer *importer, struct sr_staged_result *ret, 
     options->subject_keys =
         (struct sr_bytes){importer->subjects.keys.data, importer->subjects.keys.size};
     importer->time_ms = options->origin.time_ms;
+    options->limits_leases = true;
     options->from_cluster_id = CLUSTER_ID;
     options->compact_revision = importer->compact_revision;
     status = sr_staged_open(options, &importer->staged, err);

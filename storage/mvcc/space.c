@@ -96,7 +96,8 @@ static uint64_t size_limit(const struct sr_store *store)
     sr_check(mdb_env_info(store->lmdb.env, &info) == MDB_SUCCESS);
     limit = limit > options->disk_reserve_bytes ? limit - options->disk_reserve_bytes : 0;
     limit = limit < info.me_mapsize ? limit : info.me_mapsize;
-    return options->quota_bytes > 0 && options->quota_bytes < limit ? options->quota_bytes : limit;
+    uint64_t quota = atomic_load(&store->quota_bytes);
+    return quota > 0 && quota < limit ? quota : limit;
 }
 
 void sr_store_refresh(struct sr_store *store)
@@ -124,4 +125,9 @@ void sr_store_refresh(struct sr_store *store)
 void sr_store_set_audit_budget(struct sr_store *store, uint64_t bytes)
 {
     atomic_store(&store->audit_budget_bytes, bytes);
+}
+
+void sr_store_set_quota(struct sr_store *store, uint64_t bytes)
+{
+    atomic_store(&store->quota_bytes, bytes);
 }

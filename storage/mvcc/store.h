@@ -48,7 +48,6 @@ struct sr_store_options {
     size_t timed_requests_max;       /* 0: SR_DEDUP_TIMED_ENTRIES_MAX; the same on all nodes */
     unsigned feature_level;          /* apply fails above this level; 0: SR_FEATURE_LEVEL */
     uint64_t disk_reserve_bytes;     /* with less free space, sr_store_has_space is false */
-    uint64_t quota_bytes;            /* likewise with more bytes in use; 0: no quota */
     /* For a larger file, opening checks only what it needs, and the caller must scrub (scrub.h). 0:
      * always check every page. */
     uint64_t check_bytes_max;
@@ -149,6 +148,10 @@ uint32_t sr_store_oldest_key(const struct sr_store *store);
 uint64_t sr_store_encrypted_count(const struct sr_store *store);
 /* Set the size budget of the audit log, from the next flush on. 0: half of the size limit. */
 void sr_store_set_audit_budget(struct sr_store *store, uint64_t bytes);
+/* Reject puts while more than @bytes are in use, from the next refresh on. 0: no quota. */
+void sr_store_set_quota(struct sr_store *store, uint64_t bytes);
+/* Measures the database and the disk, as every flush does. Flush thread, or before that starts. */
+void sr_store_refresh(struct sr_store *store);
 /* SR_OK, or the error that the store has failed with. Its text goes to @err. */
 int sr_store_failure(const struct sr_store *store, struct sr_err *err);
 /* Any thread: fails @store with @err if @status is SR_CORRUPT or SR_IO. Returns @status. */
@@ -221,7 +224,6 @@ struct sr_store_metrics {
     struct sr_gauge audit_bytes;       /* of the audit log in LMDB */
     struct sr_gauge audit_entries;     /* this and the next two: sr_audit_update_metrics */
     struct sr_gauge audit_enabled;
-    struct sr_gauge audit_policy_incomplete;
     struct sr_gauge subjects, subjects_bytes; /* subjects with a key; their memory */
     struct sr_counter erasure_requests;
     struct sr_gauge hidden_subjects;

@@ -110,6 +110,7 @@ struct sr_store {
      * reopened. */
     _Atomic int64_t compacting_to;
     _Atomic int64_t compacted_to; /* LMDB has no version that a compaction up to here removes */
+    _Atomic uint64_t quota_bytes; /* see sr_store_set_quota */
     _Atomic uint64_t audit_budget_bytes; /* see sr_store_set_audit_budget */
     _Atomic int64_t request_count;       /* sr_requests_count after the last command */
     struct sr_store_metrics metrics;
@@ -247,8 +248,6 @@ int64_t sr_pin_limit(struct sr_store *store, int64_t target);
 int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err);
 /* Refresh the gauges of the disk. False: the file system did not report them. */
 bool sr_store_measure_disk(struct sr_store *store);
-/* Refresh has_space and the gauges of the database. */
-void sr_store_refresh(struct sr_store *store);
 
 /* compaction.c */
 bool sr_compaction_is_pending(const struct sr_compaction *compaction);

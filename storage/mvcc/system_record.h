@@ -38,6 +38,7 @@ enum sr_system_record_id {
     SR_SYSTEM_SESSIONS,   /* storage/state/auth/sessions_command.c */
     SR_SYSTEM_AUDIT,      /* storage/state/audit/audit_state.c */
     SR_SYSTEM_ERASURE,    /* storage/state/erasure/erasure_state.c */
+    SR_SYSTEM_POLICY,     /* storage/state/policy/policy_state.c */
     SR_SYSTEM_RECORDS
 };
 

@@ -8,6 +8,20 @@
 
 #include "base/buf.h"
 
+#define REVISIONS_PER_MS 1000
+/* In the year 2223. It leaves 10^15 revisions below 2^53. */
+#define CREATED_MS_MAX UINT64_C(8000000000000)
+/* No cluster is this far ahead of its backups or standbys. */
+#define LOST_REVISIONS_MAX 1000000000
+
+int64_t sr_first_revision(const struct sr_timeline *timeline, int64_t revision, uint64_t time_ms)
+{
+    uint64_t ms = time_ms > timeline->commit_ms ? time_ms : timeline->commit_ms;
+    int64_t by_time = ms <= CREATED_MS_MAX ? (int64_t)ms * REVISIONS_PER_MS : 0;
+
+    return by_time > revision ? by_time : revision + LOST_REVISIONS_MAX;
+}
+
 void sr_timeline_add_gap(struct sr_timeline *timeline, struct sr_gap gap, int64_t *compact_revision)
 {
     int64_t displaced = timeline->gaps[SR_GAPS_MAX - 1].until;

@@ -34,6 +34,9 @@ static inline uint64_t sr_timeline_commit(struct sr_timeline *timeline, uint64_t
     return timeline->commit_ms;
 }
 
+/* Returns the revision at which a cluster that is created at @time_ms continues the state of
+ * @revision, which must be below INT64_MAX / 2 (decision 0147). It is greater than @revision. */
+int64_t sr_first_revision(const struct sr_timeline *timeline, int64_t revision, uint64_t time_ms);
 /* Adds the newest gap. If that displaces the oldest one, raises @compact_revision past it. */
 void sr_timeline_add_gap(struct sr_timeline *timeline, struct sr_gap gap,
                          int64_t *compact_revision);

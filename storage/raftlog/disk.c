@@ -2,8 +2,8 @@
  *
  * Writes, syncs, and deletes the log's files, and handles failures. After a failed write or sync,
  * the content on disk is unknown, and a retry proves nothing, because the kernel discards the pages
- * that it could not write. The log therefore fails permanently. The only exception is a write that
- * runs out of space.
+ * that it could not write. The log therefore fails until it is opened again. The only exception is
+ * a write that runs out of space.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -86,7 +86,8 @@ void sr_raftlog_unlock(pthread_mutex_t *mutex)
 int sr_raftlog_fail(struct sr_raftlog *log, struct sr_err *err)
 {
     if (!atomic_exchange(&log->failing, true)) {
-        (void)snprintf(log->reason, sizeof(log->reason), "%.150s", err == NULL ? "" : err->text);
+        log->failure = err != NULL ? *err : (struct sr_err){0};
+        log->failure.status = SR_IO;
         atomic_store(&log->failed, true);
     }
     while (!atomic_load(&log->failed)) {
@@ -100,11 +101,14 @@ int sr_raftlog_fail(struct sr_raftlog *log, struct sr_err *err)
 
 int sr_raftlog_usable(const struct sr_raftlog *log, struct sr_err *err)
 {
-    if (atomic_load(&log->failed)) {
-        return sr_err_set(err, SR_IO, "the Raft log is closed after an earlier failure: %s",
-                          log->reason);
+    if (!atomic_load(&log->failed)) {
+        return SR_OK;
     }
-    return SR_OK;
+    if (err != NULL) {
+        *err = log->failure;
+        (void)sr_err_prefix(err, "the Raft log is closed after an earlier failure");
+    }
+    return SR_IO;
 }
 
 int sr_raftlog_write_file(struct sr_raftlog *log, int fd, const void *data, size_t size,
@@ -127,7 +131,7 @@ int sr_raftlog_sync_file(struct sr_raftlog *log, int fd, const char *what, struc
     if (result == 0) {
         return SR_OK;
     }
-    /* Here a full disk is fatal too: data that was already written may be lost. */
+    /* Here a full disk fails the log too: data that was already written may be lost. */
     sr_err_errno(err, SR_IO, -result, "sync %s", what);
     return sr_raftlog_fail(log, err);
 }

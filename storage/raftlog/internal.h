@@ -217,9 +217,6 @@ struct sr_raftlog_reader {
     size_t at_offset;
 };
 
-/* Size of the first failure's message, which later calls on the failed log repeat. */
-#define SR_RAFTLOG_REASON_BYTES 160
-
 struct sr_raftlog {
     struct sr_raftlog_identity identity;
     struct sr_raftlog_disk disk;
@@ -228,9 +225,9 @@ struct sr_raftlog {
     uint64_t segment_bytes;
     bool is_direct;
     uint64_t check_bytes_max;
-    atomic_bool failing; /* a thread is writing the reason */
-    atomic_bool failed;  /* the reason is written */
-    char reason[SR_RAFTLOG_REASON_BYTES];
+    atomic_bool failing;               /* a thread is writing the failure */
+    atomic_bool failed;                /* the failure is written */
+    struct sr_err failure;             /* the first, which later calls repeat */
     atomic_uint_fast64_t durable_term; /* as vote.term, for the thread that appends */
     atomic_uint_fast64_t disk_bytes;
     _Atomic uint64_t sync_since_ns; /* this and the next: start of the current write; 0: none */

@@ -17,7 +17,8 @@
  * sectors must still be all zeros, and only zeros may follow it. Such a frame was never synced or
  * acknowledged, and is dropped. Anything else is SR_CORRUPT, and the node must be rebuilt.
  *
- * Use from one thread at a time, unless noted otherwise. After any SR_IO, all calls fail.
+ * Use from one thread at a time, unless noted otherwise. After any SR_IO, all calls fail. If its
+ * cause was a shortage (struct sr_err), the disk is intact, and the log can be opened again.
  */
 #ifndef SR_STORAGE_RAFTLOG_RAFTLOG_H
 #define SR_STORAGE_RAFTLOG_RAFTLOG_H

@@ -96,8 +96,7 @@ static int write_header(struct sr_raftlog *log, struct sr_raftlog_segment_header
     }
     if (status == SR_OK) {
         status = sr_raftlog_write_file(log, fd, sector, sizeof(sector), 0, "segment header", err);
-        /* Unexpected, since the space was preallocated. The header may be partly written, so fail
-         * the log. */
+        /* The file system copies on write. The header may be partly written, so fail the log. */
         status = status == SR_NO_SPACE ? sr_raftlog_fail(log, err) : status;
     }
     if (status == SR_OK) {

@@ -22,8 +22,9 @@
 #define SYSTEM_RECORDS_BYTES_MAX                                                                   \
     (SR_USERS_BYTES_MAX +                                                                          \
      (size_t)(SR_SESSIONS_MAX + SR_FAILED_LOGINS_MAX) * (SR_USER_NAME_BYTES_MAX + 80) +            \
-     (size_t)SR_AUDIT_POLICY_READS_MAX * (SR_AUDIT_PREFIX_BYTES_MAX + 3) +                         \
-     SR_HIDDEN_LIST_BYTES_MAX + (size_t)SR_ERASURES_LISTED_MAX * 4 * SR_ERASURE_TEXT_BYTES_MAX +   \
+     (size_t)SR_AUDIT_READS_MAX * (SR_AUDIT_PREFIX_BYTES_MAX + 3) + 2 * SR_POLICY_BYTES_MAX +      \
+     (size_t)SR_PENDING_ACTIONS_MAX * 1024 + SR_HIDDEN_LIST_BYTES_MAX +                            \
+     (size_t)SR_ERASURES_LISTED_MAX * 4 * SR_ERASURE_TEXT_BYTES_MAX +                              \
      (size_t)SR_KEY_COPIES_MAX * (SR_ERASURE_TEXT_BYTES_MAX + 128) +                               \
      (size_t)SR_BACKUP_ENTRIES_MAX * (512 + SR_BACKUP_REASON_BYTES_MAX) + (size_t)256 * 1024)
 

@@ -5,7 +5,7 @@
  * deduplication entries of that span. Applying it to a state at or after the first revision yields
  * the state at the last (storage/backup/restore/staging.h).
  *
- *    header ──► leases ──► audit ──► (time marker ──► versions up to it)* ──► requests ──► trailer
+ *    header ──► leases ──► audit ──► versions ──► requests ──► trailer
  *
  * Unlike a snapshot (storage/snapshot/snapshot.h), the stream must not omit what compaction would
  * remove: a missing deletion would resurrect its key. The reader therefore rejects a start revision
@@ -16,13 +16,6 @@
 
 #include "storage/audit/block.h"
 #include "storage/snapshot/snapshot.h"
-
-/* Records that the store was at exactly @revision at @time_ms. Point-in-time restore relies on
- * these markers. */
-struct sr_time_marker {
-    int64_t revision;
-    uint64_t time_ms;
-};
 
 struct sr_incremental_reader;
 
@@ -43,14 +36,11 @@ struct sr_incremental_bounds {
     uint64_t audit_since; /* and the entries of the audit log after this one */
 };
 
-/* Starts reading what @store has flushed within @bounds. @markers and @time_ms are as in struct
- * sr_archive_options; @markers is copied. SR_NOT_FOUND, with a text: nothing has changed.
- * SR_REJECTED: compaction has removed some of it. SR_INVALID: @since is in the future. SR_LIMIT:
- * too many readers or views. Any other error means that the store failed. */
+/* Starts reading what @store has flushed within @bounds. SR_NOT_FOUND, with a text: nothing has
+ * changed. SR_REJECTED: compaction has removed some of it. SR_INVALID: @since is in the future.
+ * SR_LIMIT: too many readers or views. Any other error means that the store failed. */
 int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,
-                               const struct sr_time_marker *markers, size_t marker_count,
-                               uint64_t time_ms, struct sr_incremental_reader **ret,
-                               struct sr_err *err);
+                               struct sr_incremental_reader **ret, struct sr_err *err);
 void sr_incremental_reader_info(const struct sr_incremental_reader *reader,
                                 struct sr_incremental_info *ret);
 /* Name @cluster_id in the header instead of the store's own cluster. Call it before the first

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Packs and unpacks the header and time markers of an incremental stream. Versions, requests, and
+ * Packs and unpacks the header of an incremental stream. Versions, requests, and
  * the trailer are shared with snapshots, in format.c.
  */
 #include "storage/snapshot/incremental_format.h"
@@ -8,7 +8,8 @@
 #define MAGIC       "SRCHANGE"
 #define MAGIC_BYTES 8
 #define FLAGS_KNOWN                                                                                \
-    (SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_USERS | SR_INCREMENTAL_FLAG_AUDIT)
+    (SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_USERS | SR_INCREMENTAL_FLAG_AUDIT |          \
+     SR_INCREMENTAL_FLAG_POLICY)
 
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out)
 {
@@ -20,6 +21,7 @@ void sr_incremental_header_pack(const struct sr_incremental_header *header, stru
     sr_buf_append_u32(out, 0);
     sr_buf_append_u32(out, (header->has_leases ? SR_INCREMENTAL_FLAG_LEASES : 0) |
                                (header->has_users ? SR_INCREMENTAL_FLAG_USERS : 0) |
+                               (header->has_policy ? SR_INCREMENTAL_FLAG_POLICY : 0) |
                                (header->has_audit ? SR_INCREMENTAL_FLAG_AUDIT : 0));
     sr_buf_append_u64(out, header->cluster_id);
     sr_buf_append_u64(out, (uint64_t)info->since);
@@ -38,6 +40,10 @@ void sr_incremental_header_pack(const struct sr_incremental_header *header, stru
     if (header->has_users) {
         sr_buf_append_u32(out, (uint32_t)header->users_record.size);
         sr_buf_append(out, header->users_record.data, header->users_record.size);
+    }
+    if (header->has_policy) {
+        sr_buf_append_u32(out, (uint32_t)header->policy_record.size);
+        sr_buf_append(out, header->policy_record.data, header->policy_record.size);
     }
 }
 
@@ -62,6 +68,7 @@ static int check_start(struct sr_reader *reader, struct sr_incremental_header *r
     }
     ret->has_audit = (incompatible & SR_INCREMENTAL_FLAG_AUDIT) != 0;
     ret->has_users = (incompatible & SR_INCREMENTAL_FLAG_USERS) != 0;
+    ret->has_policy = (incompatible & SR_INCREMENTAL_FLAG_POLICY) != 0;
     ret->has_leases = (incompatible & SR_INCREMENTAL_FLAG_LEASES) != 0;
     return SR_OK;
 }
@@ -95,6 +102,9 @@ int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_he
     if (header.has_users) {
         header.users_record = sr_read_bytes(&reader, sr_read_u32(&reader));
     }
+    if (header.has_policy) {
+        header.policy_record = sr_read_bytes(&reader, sr_read_u32(&reader));
+    }
     if (reader.failed || sr_reader_left(&reader) > 0 || at_point > 1 || info->since < 0 ||
         info->since > info->until || (info->since == info->until && !header.has_audit) ||
         info->until == INT64_MAX || info->index == 0 || info->compact_revision < -1 ||
@@ -102,25 +112,5 @@ int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_he
         return sr_err_set(err, SR_CORRUPT, "invalid incremental backup header");
     }
     *ret = header;
-    return SR_OK;
-}
-
-void sr_time_marker_pack(const struct sr_time_marker *marker, struct sr_buf *out)
-{
-    sr_buf_append_u8(out, SR_INCREMENTAL_MARKER);
-    sr_buf_append_u64(out, (uint64_t)marker->revision);
-    sr_buf_append_u64(out, marker->time_ms);
-}
-
-int sr_time_marker_unpack(struct sr_bytes chunk, struct sr_time_marker *ret, struct sr_err *err)
-{
-    struct sr_reader reader = sr_reader_of(chunk.data, chunk.size);
-
-    (void)sr_read_u8(&reader); /* its kind */
-    ret->revision = (int64_t)sr_read_u64(&reader);
-    ret->time_ms = sr_read_u64(&reader);
-    if (reader.failed || sr_reader_left(&reader) > 0 || ret->revision < 1) {
-        return sr_err_set(err, SR_CORRUPT, "invalid time marker");
-    }
     return SR_OK;
 }

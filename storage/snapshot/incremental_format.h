@@ -9,12 +9,11 @@
  *                at point u8, state hash 32;
  *                with incompatible flag 64: the span of the audit entries here, the span of the
  *                entire log, size u32 and audit state. Then until may equal since;
- *                with incompatible flag 8: size u32 and the users and roles
+ *                with incompatible flag 8: size u32 and the users and roles;
+ *                with incompatible flag 512: size u32 and the policy state
  *   'L' leases   those granted at since or later that still exist (leases.h); only with
  *                incompatible flag 2
  *   'A' audit    the blocks of those entries
- *   'M' marker   revision u64, time u64: the store had the versions that follow, up to this
- *                revision, at this time
  *   'V' versions all of them, of every revision after since and up to until
  *   'R' requests those that completed at a revision from since to until
  *   'T' trailer  requests u64, versions u64, bytes of the chunks before u64
@@ -33,25 +32,25 @@
 #define SR_INCREMENTAL_FLAG_LEASES 2u
 #define SR_INCREMENTAL_FLAG_USERS  8u
 #define SR_INCREMENTAL_FLAG_AUDIT  64u
+#define SR_INCREMENTAL_FLAG_POLICY 512u
 
-enum sr_incremental_kind { SR_INCREMENTAL_HEADER = 'C', SR_INCREMENTAL_MARKER = 'M' };
+enum sr_incremental_kind { SR_INCREMENTAL_HEADER = 'C' };
 
 struct sr_incremental_header {
     uint64_t cluster_id;
     bool has_leases;
     bool has_audit;
     bool has_users;
+    bool has_policy;
     struct sr_audit_span audit_log; /* the entire log */
     struct sr_bytes audit_record;   /* not owned */
     struct sr_bytes users_record;   /* as of info.index; not owned */
+    struct sr_bytes policy_record;  /* likewise */
     struct sr_incremental_info info;
 };
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out);
 /* Parses the header of an incremental backup. @chunk is the entire chunk. SR_CORRUPT, SR_FORMAT. */
 int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_header *ret,
                                  struct sr_err *err);
-
-void sr_time_marker_pack(const struct sr_time_marker *marker, struct sr_buf *out);
-int sr_time_marker_unpack(struct sr_bytes chunk, struct sr_time_marker *ret, struct sr_err *err);
 
 #endif

@@ -2,9 +2,6 @@
  *
  * Reads an incremental stream in the same way as reader.c reads a snapshot. The stream stops at the
  * last flush, each chunk is read from a new view, and a pin holds off compaction.
- *
- *    header ──► marker ──► versions up to it ──┐──► requests ──► trailer ──► end
- *                  ▲─────── more markers ◄─────┘
  */
 #include <string.h>
 
@@ -23,7 +20,6 @@ enum step {
     STEP_HEADER,
     STEP_LEASES,
     STEP_AUDIT,
-    STEP_MARKER,
     STEP_VERSIONS,
     STEP_REQUESTS,
     STEP_TRAILER,
@@ -36,18 +32,16 @@ struct sr_incremental_reader {
     struct sr_pin pin;
     bool pinned;
     struct sr_incremental_info info;
-    struct sr_time_marker *markers; /* the last one is at info.until */
-    size_t marker_count;
-    size_t marker; /* index of the current one */
     uint64_t request_end;
     struct sr_audit_span audit_log;
     struct sr_buf audit_record;
     struct sr_buf users_record;
+    struct sr_buf policy_record;
     uint64_t audit_after; /* the last entry that was read */
     enum step step;
     struct sr_buf leases; /* array of struct sr_lease, read at open */
     size_t lease;         /* the next one */
-    bool exhausted;       /* no more versions up to the marker */
+    bool exhausted;       /* no more versions */
     struct sr_snapshot_position position;
     struct sr_buf chunk;
 };
@@ -98,6 +92,10 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
         status = sr_system_record_read(&sr_system_record_types[SR_SYSTEM_USERS], &view->decryptor,
                                        view->txn, &reader->users_record, NULL, err);
     }
+    if (status == SR_OK) {
+        status = sr_system_record_read(&sr_system_record_types[SR_SYSTEM_POLICY], &view->decryptor,
+                                       view->txn, &reader->policy_record, NULL, err);
+    }
     if (status != SR_OK) {
         return status;
     }
@@ -127,34 +125,8 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
     return SR_OK;
 }
 
-/* Keeps the markers within the range and adds one for its end, dated now or at the first marker at
- * or after the end, whichever is earlier. */
-static void select_markers(struct sr_incremental_reader *reader,
-                           const struct sr_time_marker *markers, size_t count, uint64_t time_ms)
-{
-    struct sr_time_marker last = {.revision = reader->info.since};
-
-    reader->markers = sr_calloc(count + 1, sizeof(*markers));
-    for (size_t i = 0; i < count; i++) {
-        if (markers[i].revision <= last.revision || markers[i].time_ms < last.time_ms) {
-            continue;
-        }
-        if (markers[i].revision >= reader->info.until) {
-            time_ms = markers[i].time_ms < time_ms ? markers[i].time_ms : time_ms;
-            break;
-        }
-        last = markers[i];
-        reader->markers[reader->marker_count++] = last;
-    }
-    last.revision = reader->info.until;
-    last.time_ms = time_ms > last.time_ms ? time_ms : last.time_ms;
-    reader->markers[reader->marker_count++] = last;
-}
-
 int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bounds bounds,
-                               const struct sr_time_marker *markers, size_t marker_count,
-                               uint64_t time_ms, struct sr_incremental_reader **ret,
-                               struct sr_err *err)
+                               struct sr_incremental_reader **ret, struct sr_err *err)
 {
     struct sr_incremental_reader *reader = sr_zalloc(sizeof(*reader));
     struct sr_incremental_info *info = &reader->info;
@@ -187,7 +159,6 @@ int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bou
                                (long long)bounds.since);
         return sr_store_fail_if_corrupt(store, status, err);
     }
-    select_markers(reader, markers, marker_count, time_ms);
     reader->position.revision = info->since + 1;
     *ret = reader;
     return SR_OK;
@@ -205,7 +176,7 @@ void sr_incremental_reader_close(struct sr_incremental_reader *reader)
     sr_buf_close(&reader->leases);
     sr_buf_wipe(&reader->audit_record);
     sr_buf_wipe(&reader->users_record);
-    sr_free(reader->markers);
+    sr_buf_wipe(&reader->policy_record);
     sr_free(reader);
 }
 
@@ -267,7 +238,7 @@ static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *v
                          struct sr_snapshot_position *after, struct sr_err *err)
 {
     struct sr_event_reader events = {.decryptor = &view->decryptor, .cursor = view->log};
-    int64_t last = reader->markers[reader->marker].revision;
+    int64_t last = reader->info.until;
     struct sr_event event;
     int status = SR_OK;
 
@@ -334,7 +305,9 @@ static void fill_header(struct sr_incremental_reader *reader)
         .audit_log = reader->audit_log,
         .audit_record = {reader->audit_record.data, reader->audit_record.size},
         .has_users = reader->users_record.size > 0,
+        .has_policy = reader->policy_record.size > 0,
         .users_record = {reader->users_record.data, reader->users_record.size},
+        .policy_record = {reader->policy_record.data, reader->policy_record.size},
         .info = reader->info};
 
     sr_incremental_header_pack(&header, &reader->chunk);
@@ -354,9 +327,6 @@ static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_po
         sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_LEASES);
         sr_snapshot_leases_pack(&reader->leases, reader->lease, &reader->chunk);
         reader->lease += SR_SNAPSHOT_LEASES_PER_CHUNK;
-        return SR_OK;
-    case STEP_MARKER:
-        sr_time_marker_pack(&reader->markers[reader->marker], &reader->chunk);
         return SR_OK;
     case STEP_AUDIT:
     case STEP_VERSIONS:
@@ -381,16 +351,8 @@ static void advance_step(struct sr_incremental_reader *reader,
         reader->step = reader->lease * sizeof(struct sr_lease) < reader->leases.size ? STEP_LEASES
                                                                                      : STEP_AUDIT;
         break;
-    case STEP_MARKER:
-        reader->step = STEP_VERSIONS;
-        break;
     case STEP_VERSIONS:
-        if (!reader->exhausted) {
-            break;
-        }
-        reader->exhausted = false;
-        reader->marker++;
-        reader->step = reader->marker < reader->marker_count ? STEP_MARKER : STEP_REQUESTS;
+        reader->step = reader->exhausted ? STEP_REQUESTS : STEP_VERSIONS;
         break;
     case STEP_TRAILER:
         reader->step = STEP_END;
@@ -399,7 +361,7 @@ static void advance_step(struct sr_incremental_reader *reader,
         break;
     }
     if (reader->step == STEP_AUDIT && reader->audit_after == reader->info.audit.head.number) {
-        reader->step = reader->info.until > reader->info.since ? STEP_MARKER : STEP_REQUESTS;
+        reader->step = reader->info.until > reader->info.since ? STEP_VERSIONS : STEP_REQUESTS;
     }
     if (reader->step == STEP_REQUESTS && position->request == reader->request_end) {
         reader->step = STEP_TRAILER;

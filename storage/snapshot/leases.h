@@ -4,7 +4,8 @@
  * header, SR_SNAPSHOT_LEASES_PER_CHUNK per chunk, so a chunk's number determines its leases. For
  * use inside storage/ only.
  *
- *    'L' leases  number u64, id u64, TTL u64, revision of the grant u64; ascending by number
+ *    'L' leases  number u64, id u64, TTL u64, revision of the grant u64, grantor u64;
+ *                ascending by number
  */
 #ifndef SR_STORAGE_SNAPSHOT_LEASES_H
 #define SR_STORAGE_SNAPSHOT_LEASES_H

@@ -11,6 +11,7 @@
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/erasure/erasure_state.h"
 #include "storage/state/kv/cost.h"
+#include "storage/state/policy/policy_state.h"
 
 /* What the apply thread keeps between entries. */
 struct sr_apply_context {
@@ -18,6 +19,7 @@ struct sr_apply_context {
     struct sr_statehash *hash;
     struct sr_audit_context audit;
     struct sr_subject_patterns patterns;
+    struct sr_policy_cache policy;
     struct sr_access *access;    /* permissions at this point of the log */
     struct sr_outcome *outcomes; /* the entry's wanted outcomes, held until it is visible */
     size_t outcome_count;

@@ -23,6 +23,7 @@
 #include "storage/state/lease/lease.h"
 #include "storage/state/lease/lease_access.h"
 #include "storage/state/lease/renewal.h"
+#include "storage/state/policy/policy_command.h"
 
 static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *request,
                      struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
@@ -101,9 +102,36 @@ static int apply_cluster(struct sr_store *store, const Strongroom__Command *comm
     int status = is_promotion(command)
                      ? sr_promotion_apply(store, hash, command->cluster->promotion, ret_error, err)
                      : sr_cluster_apply(store, hash, command->cluster, reply, ret_error, err);
-    return status == SR_OK && membership_epoch(store) != before
-               ? sr_erasure_apply_membership(store, hash, is_promotion(command), err)
-               : status;
+    if (status != SR_OK || membership_epoch(store) == before) {
+        return status;
+    }
+    status = sr_erasure_apply_membership(store, hash, is_promotion(command), err);
+    return status == SR_OK && is_promotion(command) ? sr_policy_apply_promotion(store, err)
+                                                    : status;
+}
+
+static size_t txn_ops_max(struct sr_store *store)
+{
+    const struct sr_policy *policy = sr_policy_current(store);
+    return policy != NULL ? policy->client.max_txn_ops : SR_TXN_OPS_MAX;
+}
+
+static bool is_retirement(const Strongroom__BackupChange *change)
+{
+    return change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT && change->adopt->retire;
+}
+
+static bool is_auth_enabled(const struct sr_store *store)
+{
+    const struct sr_system_record *users = store->system_records[SR_SYSTEM_USERS];
+    return users != NULL && users->cached[SR_USERS_ENABLED] != 0;
+}
+
+static uint64_t grantor_of(struct sr_store *store, const Strongroom__Command *command)
+{
+    return is_auth_enabled(store) && command->user != NULL
+               ? sr_lease_grantor(store->apply_context->access, command->user)
+               : 0;
 }
 
 /* Execute @command. Sets error and revision of @outcome and writes @reply. Fails only if the store
@@ -129,7 +157,7 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
         status = apply_delete(&change, command->delete_range, reply, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_TXN:
-        outcome->error = sr_validate_txn(command->txn);
+        outcome->error = sr_validate_txn(command->txn, txn_ops_max(store));
         if (outcome->error == SR_API_NONE) {
             status = sr_txn_execute(&change, command->txn, reply, &outcome->error, err);
         }
@@ -143,12 +171,14 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
         status = apply_cluster(store, command, reply, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
-        status = sr_backup_apply(store, store->apply_context->hash, command->backup,
-                                 &outcome->error, err);
+        status = is_retirement(command->backup)
+                     ? sr_policy_apply(&change, command, reply, &outcome->error, err)
+                     : sr_backup_apply(store, store->apply_context->hash, command->backup,
+                                       &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_LEASE:
-        status =
-            sr_lease_apply(&change, command->lease, outcome->term, reply, &outcome->error, err);
+        status = sr_lease_apply(&change, command->lease, outcome->term, grantor_of(store, command),
+                                reply, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_AUDIT:
         status = sr_audit_execute(store, command->audit, &outcome->error, err);
@@ -160,6 +190,9 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
         status = sr_erasure_apply(&change, command->erasure, command->wall_ms, reply,
                                   &outcome->error, err);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_POLICY:
+        status = sr_policy_apply(&change, command, reply, &outcome->error, err);
         break;
     default:
         return sr_err_set(err, SR_FORMAT, "this version does not support the operation");
@@ -177,7 +210,8 @@ static int execute(struct sr_store *store, const Strongroom__Command *command,
     struct sr_plain_sizes plain_sizes = {0};
     int status = SR_OK;
     outcome->revision = store->apply.revision;
-    outcome->error = sr_plain_sizes_open(&plain_sizes, command);
+    outcome->error =
+        command->is_canceled ? SR_API_REQUEST_CANCELED : sr_plain_sizes_open(&plain_sizes, command);
     if (outcome->error == SR_API_NONE) {
         status = execute_operation(store, command, &plain_sizes, outcome, reply, err);
     }
@@ -203,9 +237,9 @@ static size_t body_limit(const struct sr_apply_context *context, bool wanted)
 static int check_caller(struct sr_store *store, const Strongroom__Command *command,
                         enum sr_api_error *ret_error, struct sr_err *err)
 {
-    const struct sr_system_record *users = store->system_records[SR_SYSTEM_USERS];
     struct sr_access *access = store->apply_context->access;
-    if (users == NULL || users->cached[SR_USERS_ENABLED] == 0) {
+    *ret_error = sr_policy_admit(store, command);
+    if (*ret_error != SR_API_NONE || !is_auth_enabled(store)) {
         return SR_OK;
     }
     (void)sr_access_update(access, store->system_records[SR_SYSTEM_USERS], NULL);

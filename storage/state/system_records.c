@@ -10,6 +10,7 @@
 #include "storage/state/backup/catalog.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/erasure/erasure_state.h"
+#include "storage/state/policy/policy_state.h"
 
 const struct sr_system_record_type sr_system_record_types[SR_SYSTEM_RECORDS] = {
     [SR_SYSTEM_MEMBERSHIP] = {.name = "cluster",
@@ -42,4 +43,8 @@ const struct sr_system_record_type sr_system_record_types[SR_SYSTEM_RECORDS] = {
                            .event = 11,
                            .check = sr_erasure_state_check,
                            .published = sr_erasure_state_published},
+    [SR_SYSTEM_POLICY] = {.name = "policy",
+                          .snapshot_flag = 512,
+                          .event = 12,
+                          .check = sr_policy_state_check},
 };

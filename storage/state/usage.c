@@ -10,9 +10,6 @@
 #include "storage/mvcc/lease/leases.h"
 #include "storage/state/apply_internal.h"
 
-/* Replicating, logging, and flushing a byte takes other threads about this long. */
-#define BYTE_NS 12
-
 static const Strongroom__V1__AuditEvent *event_of(const Strongroom__Command *command)
 {
     return command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT &&
@@ -102,7 +99,8 @@ void sr_usage_end(struct sr_store *store, const Strongroom__Command *command,
     int64_t bytes = size_of(command);
     bytes = bytes > added[SR_RESOURCE_DATABASE] ? bytes : added[SR_RESOURCE_DATABASE];
     sr_share_charge(usage->payer, SR_RESOURCE_APPLY_TIME,
-                    (int64_t)(sr_clock_monotonic_ns() - usage->started_ns) + bytes * BYTE_NS);
+                    (int64_t)(sr_clock_monotonic_ns() - usage->started_ns) +
+                        bytes * sr_share_byte_ns(usage->payer));
     if (command->user == NULL && event_of(command) == NULL) {
         return;
     }

@@ -148,6 +148,43 @@ unsigned long long sr_target_moved_bytes(const struct sr_target *target)
     return atomic_load_explicit(&target->moved_bytes, memory_order_relaxed);
 }
 
+/* ---- The guard ---- */
+
+void sr_target_set_guard(struct sr_target *target, struct sr_target_guard guard)
+{
+    target->guard = guard;
+}
+
+static int run_guard(const struct sr_target *target, const char *name, struct sr_err *err)
+{
+    const struct sr_target_guard *guard = &target->guard;
+    bool is_exempt = strncmp(name, SR_TARGET_OWNER_PREFIX, strlen(SR_TARGET_OWNER_PREFIX)) == 0;
+    return guard->check == NULL || is_exempt ? SR_OK
+                                             : guard->check(guard->source, guard->writer, err);
+}
+
+/* The caller must not mistake the guard's status for one about its own object. */
+static int check_guard(const struct sr_target *target, const char *name, struct sr_err *err)
+{
+    struct sr_err cause = {0};
+    int status = run_guard(target, name, &cause);
+    if (status == SR_EXISTS || (status == SR_NOT_FOUND && target->guard.source != target)) {
+        status = SR_REJECTED;
+    }
+    return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", cause.text);
+}
+
+/* Removes @name if the target got another writer during its upload. */
+static int withdraw(struct sr_target *target, const char *name, struct sr_err *err)
+{
+    struct sr_err cause = {0};
+    if (run_guard(target, name, &cause) != SR_EXISTS) {
+        return SR_OK;
+    }
+    (void)target->kind->remove(target, name, err);
+    return sr_err_set(err, SR_REJECTED, "%s", cause.text);
+}
+
 /* ---- Put ---- */
 
 int sr_target_put_begin(struct sr_target *target, const char *name,
@@ -162,6 +199,7 @@ int sr_target_put_begin(struct sr_target *target, const char *name,
         status = sr_err_set(err, SR_INVALID,
                             "object lock was requested, but no lock mode is configured");
     }
+    status = status == SR_OK ? check_guard(target, name, err) : status;
     if (status == SR_OK && !options->replace) {
         struct sr_target_object existing;
         status = target->kind->head(target, name, &existing, err);
@@ -207,7 +245,11 @@ int sr_target_put_finish(struct sr_target_put *put, struct sr_target_object *ret
     sr_check(!put->failed && target->putting);
     memcpy(name, put->name, sizeof(name));
     target->putting = false;
+    bool may_withdraw = put->options.withdraw;
     int status = target->kind->put_finish(put, &object, err);
+    if (may_withdraw && withdraw(target, name, err) != SR_OK) { /* a failed put may have arrived */
+        status = SR_REJECTED;
+    }
     if (status != SR_OK) {
         sr_err_prefix(err, "%s: put %s", target->title, name);
         return status;
@@ -317,6 +359,7 @@ int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_
 int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *err)
 {
     int status = check_name(name, err);
+    status = status == SR_OK ? check_guard(target, name, err) : status;
     if (status == SR_OK) {
         status = target->kind->remove(target, name, err);
     }
@@ -343,8 +386,11 @@ int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_m
     uint64_t now_ms = sr_clock_wall_ms();
     uint64_t count = 0;
     uint64_t before_ms = now_ms > age_ms ? now_ms - age_ms : 0;
-    int status =
-        target->kind->clean(target, prefix, age_ms == 0 ? UINT64_MAX : before_ms, &count, err);
+    int status = check_guard(target, prefix, err);
+    if (status == SR_OK) {
+        status =
+            target->kind->clean(target, prefix, age_ms == 0 ? UINT64_MAX : before_ms, &count, err);
+    }
     if (status != SR_OK) {
         sr_err_prefix(err, "%s: clean", target->title);
         return status;
@@ -391,6 +437,7 @@ static int probe_by_writing(struct sr_target *target, struct sr_err *err)
 int sr_target_probe(struct sr_target *target, bool writing, struct sr_err *err)
 {
     int status = target->kind->probe(target, err);
+    status = status == SR_OK && writing ? check_guard(target, "", err) : status;
     if (status != SR_OK) {
         sr_err_prefix(err, "%s", target->title);
         return status;

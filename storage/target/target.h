@@ -49,6 +49,8 @@
 /* In a directory target, sr_target_clean distinguishes unfinished files of objects under this
  * prefix from all others. */
 #define SR_TARGET_KEYS_PREFIX "subjects/"
+/* Objects under this prefix determine who may write the others, so no guard applies to them. */
+#define SR_TARGET_OWNER_PREFIX "owner/"
 
 /* ---- Configuration ---- */
 
@@ -129,6 +131,16 @@ const char *sr_target_region(const struct sr_target *target);
 /* Cancel the target. Running and later calls soon fail with SR_CLOSED. Any thread. */
 void sr_target_cancel(struct sr_target *target);
 
+/* A condition for modifying a target. */
+struct sr_target_guard {
+    int (*check)(struct sr_target *source, uint64_t writer, struct sr_err *err);
+    struct sr_target *source; /* borrowed; may be the guarded target */
+    uint64_t writer;
+};
+/* From now on, each put, removal, and cleanup first runs the check, and fails with its error.
+ * SR_EXISTS means that the target has another writer, and becomes SR_REJECTED. */
+void sr_target_set_guard(struct sr_target *target, struct sr_target_guard guard);
+
 struct sr_target_stats {
     uint64_t requests;
     uint64_t retries;
@@ -167,6 +179,8 @@ struct sr_target_put_options {
     /* Send an object of up to this size in one request, even if it exceeds part_bytes. A failure
      * then leaves no parts, which some servers cannot list. 0: part_bytes. */
     size_t single_request_bytes;
+    /* Check the guard again afterward, and remove the object if the result is SR_EXISTS. */
+    bool withdraw;
 };
 
 struct sr_target_put;

@@ -50,6 +50,7 @@ struct sr_target {
     char region[64];
     bool can_lock;
     bool putting;
+    struct sr_target_guard guard;
     atomic_bool canceled;
     struct sr_target_stats stats;
     atomic_ullong moved_bytes;

@@ -223,7 +223,7 @@ def run(plan, directory):
             if plan["history"] == "compacted":
                 cluster.etcdctl("compact", str(attacker.revision))
             attacker.watch()
-            calls = attacker.calls
+            calls, sent, blocks = attacker.calls, attacker.sent_bytes, database.stat().st_blocks
             for kind in plan["calls"] + plan["deletes"]:
                 attacker.attack(kind, past)
             time.sleep(3 if plan["watchers"] else 0.5)  # the watchers' events and the flush follow the response
@@ -233,8 +233,8 @@ def run(plan, directory):
             node.start()
             with Meter(node, cost):
                 cluster.wait_ready()
-            unpaid = database.stat().st_blocks * 512 - DISK_BYTES_PER_BYTE_SENT * attacker.sent_bytes
-            cost["disk_mib_per_call"] = max(0, unpaid // MIB // (attacker.calls - calls))
+            unpaid = (database.stat().st_blocks - blocks) * 512 - DISK_BYTES_PER_BYTE_SENT * (attacker.sent_bytes - sent)
+            cost["disk_mib_per_call"] = max(0, round(unpaid / MIB / (attacker.calls - calls), 2))
     shutil.rmtree(directory)
     return cost
 

@@ -92,9 +92,10 @@ def fields_of(packed):
 
 class Impostor:
     """Context manager that accepts peer connections in place of a stopped member. It responds to each hello with a
-    valid one, plus the fields that response(hello) returns."""
+    valid one, plus the fields that response(hello) returns, and then passes the stream to reader."""
 
-    def __init__(self, cluster, node, response):
+    def __init__(self, cluster, node, response, reader=listen):
+        self.reader = reader
         self.response = response
         self.greeted = 0
         self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -114,7 +115,7 @@ class Impostor:
         stream.sendall(frame(HELLO, {1: hello[1], 2: hello[3], 3: hello[2], 4: FORMAT, 5: 1,
                                      7: hello[7], **self.response(hello)}))
         self.greeted += 1
-        listen(stream)
+        self.reader(stream)
 
     def _run(self):
         while True:

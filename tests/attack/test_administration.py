@@ -88,7 +88,7 @@ def test_an_application_cannot_stop_or_change_the_cluster(restricted):
         if command != ("alarm", "disarm"):  # etcdctl lists the alarms first and finds none to disarm
             assert result.returncode != 0 and "administrators" in result.stderr, (command, result)
     # Read-only calls are allowed.
-    cluster.strongroom("status")
+    cluster.status()
     cluster.etcdctl("alarm", "list")
     cluster.etcdctl("member", "list")
     cluster.still_serves()

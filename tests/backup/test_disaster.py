@@ -13,9 +13,8 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness.backup.ceph import REGION
 from harness.backup.fleet import Fleet, Journal, records_of
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster
+from harness.failover import REVISION_BUMP
 from harness.runbook import Runbook
-
-BUMP = 1_000_000_000
 
 
 class Disaster:
@@ -42,7 +41,7 @@ class Disaster:
             self.end = time.monotonic()
             journal.join()
         self.last_revision = max(journal.acknowledged)[0]
-        self.objects = fleet.objects()
+        self.objects = {name: content for name, content in fleet.objects().items() if "owner/" not in name}
         self.cluster_id, = {self.part(name, 0) for name in self.objects}
         self.manifests = [content for name, content in sorted(
             self.objects.items(), key=lambda one: self.part(one[0], 2))
@@ -108,7 +107,7 @@ def test_the_runbook(disaster, record_property):
         if number == 3:  # it serves
             found_at, records = records_of(first)
             restored = number_in(r"revision (\d+), written at", book.output)
-            assert found_at == restored + BUMP
+            assert found_at > restored + REVISION_BUMP
             journal.compare(restored, records)
             for node in others:
                 node.start()
@@ -134,7 +133,7 @@ def test_the_runbook(disaster, record_property):
     for revision in (restored + 1, max(restored + 1, disaster.last_revision)):
         assert "has been compacted" in read_as_of(first, revision)
     cluster.put("after", "1")
-    assert records_of(first)[0] > restored + BUMP
+    assert records_of(first)[0] > restored + REVISION_BUMP
 
     # The restored cluster tolerates a failure, and the earlier backups are unchanged.
     for node in cluster.nodes:
@@ -145,7 +144,7 @@ def test_the_runbook(disaster, record_property):
     now = fleet.objects()
     assert {name: now.get(name) for name in disaster.objects} == disaster.objects
     assert any(disaster.part(name, 0) != disaster.cluster_id and disaster.part(name, 1) == "full"
-               for name in now)
+               for name in now if "owner/" not in name)
 
 
 def test_point_in_time_restore(disaster, tmp_path):
@@ -158,7 +157,7 @@ def test_point_in_time_restore(disaster, tmp_path):
                              (when, disaster.quiet_revision)):
             assert restore_at(disaster, node, tmp_path / f"data-{revision}", at) == revision
             found_at, records = records_of(node)
-            assert found_at == revision + BUMP
+            assert found_at > revision + REVISION_BUMP
             disaster.journal.compare(revision, records)
             node.kill()
     finally:

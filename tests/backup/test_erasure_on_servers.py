@@ -96,7 +96,7 @@ def restore(fleet, revision):
     [node] = fleet.cluster.nodes
     fleet.destroy()
     fleet.cluster.strongroom("backup", "restore", "--target", "far", "--recovery-key", fleet.recovery_key,
-                             "--config", node.config_path, "--at", str(revision))
+                             "--config", node.config_path, "--at", str(revision), "--new-policy")
     node.backup = None
     start_with_subjects(fleet.cluster)
     return records(node)

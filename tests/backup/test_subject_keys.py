@@ -30,6 +30,12 @@ def investigate(fleet):
     return found
 
 
+def heartbeats(fleet):
+    """The names of all versions and delete markers of the owner object."""
+    listed = fleet.s3.ceph.client().call("GET", f"/{fleet.s3.bucket}", {"versions": ""})
+    return [key for key in listed.values("Key") if "owner/" in key]
+
+
 def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     cluster, [node] = fleet.cluster, fleet.nodes
     target = node.backup["targets"][0]
@@ -42,13 +48,17 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     assert erase(cluster, "person/1/")["complete"]
     after = investigate(fleet)
     assert after.decrypts(b"person/1/") == {} and list(after.decrypts(b"person/2/")) == [b"2"]
+    wait_for(lambda: int(max(heartbeats(fleet))[-16:], 16) > 4, "some heartbeats")
+    assert len(heartbeats(fleet)) <= 2
 
     # The bucket will lock all objects, so the keys move to a separate location.
-    assert node.stop() == 0
-    lock_by_default(fleet)
     (tmp_path / "keys").mkdir()
     target["subject_keys_url"] = f"file://{tmp_path}/keys"
-    start_with_subjects(cluster)
+    node.write_config()
+    cluster.apply_policy()
+    assert node.stop() == 0
+    lock_by_default(fleet)
+    cluster.start()
     assert erase(cluster, "person/2/")["complete"]
     assert investigate(fleet).keys == set()
     fleet.destroy()
@@ -63,3 +73,5 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     fleet.wait_backed_up(erase(cluster, "person/3/", "--wait", "0")["revision"])
     holder = status(node).holders[-1]
     assert holder.destroyed == 2 and "subject_keys_url" in holder.error
+    wait_for(lambda: "heartbeats are paused" in node.log(), "the heartbeats to pause")
+    assert len(heartbeats(fleet)) <= 3

@@ -297,6 +297,15 @@ class Strongroom(Cluster):
     def database(self, i):
         return self.data(i) / "state" / "data.mdb"
 
+    def write_policy(self, etc, has_backups):
+        text = (self.operator / "policy.yaml").read_text()
+        if not has_backups:
+            text = re.sub(r"(?m)^backup:\n( .*\n)*", "", text)
+        elif self.backups == "on request":
+            text += "  incremental_interval: 24h\n  full_interval: 7d\n  restore_test: {enabled: false}\n"
+        (etc / "policy.yaml").unlink()  # it is a link to the operator's
+        (etc / "policy.yaml").write_text(text)
+
     def configure(self, i):
         etc = self.dir / f"n{i}"
         text = (etc / "strongroom.yaml").read_text()
@@ -307,11 +316,7 @@ class Strongroom(Cluster):
         text = re.sub(r"127\.0\.0\.(\d):(23\d\d)\b", lambda m: self.address(int(m[1]), int(m[2]) - 2379), text)
         text = text.replace("/etc/strongroom", str(etc)).replace("/var/lib/strongroom", str(self.data(i)))
         settings = dict(self.settings)
-        if self.backups is None or i == RESTORED:
-            text = re.sub(r"(?m)^backup:\n( .*\n)*", "", text)
-        elif self.backups == "on request":
-            settings.update({"backup.incremental_interval": "24h", "backup.full_interval": "7d",
-                             "backup.restore_test": "{enabled: false}"})
+        self.write_policy(etc, has_backups=self.backups is not None and i != RESTORED)
         if i == NEW:
             settings["cluster.join"] = f"{{peers: ['{self.address(1, PEER)}'], token_file: '{etc}/token'}}"
         for key, value in settings.items():
@@ -347,7 +352,7 @@ class Strongroom(Cluster):
 
     def restorer(self):
         return [self.tool, "backup", "restore", "--from", f"file://{self.dir}/backups", "--recovery-key",
-                self.operator / "recovery.key", "--config", self.configure(RESTORED)]
+                self.operator / "recovery.key", "--config", self.configure(RESTORED), "--new-policy"]
 
     def add_member(self):
         self.call("member", "add", f"n{NEW}", "--zone", f"z{NEW}", "--peer-address", self.address(NEW, PEER),

@@ -4,6 +4,13 @@ import contextlib
 import pytest
 
 from harness.cluster import Cluster
+from harness.library import python
+
+
+@pytest.fixture(scope="session")
+def strongroom():
+    """The Python package."""
+    return python.load()
 
 
 @pytest.fixture(scope="module")

@@ -25,7 +25,7 @@ def test_leases_and_users_work_once_it_is_ready(tmp_path, record_property):
         for command in ("lease grant 60", "user add root --no-password", "user grant-role root root",
                         "auth enable", "put a b"):
             run("etcdctl", *command.split(), env=info["environment"])
-        run(STRONGROOM, "status", env=info["environment"])
+        run(STRONGROOM, "status", "--wait-timeout", "30", env=info["environment"])
         urllib.request.urlopen(info["admin_url"] + "/readyz").close()
     record_property("figures", f"ready after {info['ready_ms']} ms")
 

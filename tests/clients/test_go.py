@@ -1,12 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the tests of client/go on a node, and exchanges blobs and indexes with libstrongroom through Python."""
 
+import re
+import subprocess
 import sys
+import zipfile
+import zlib
 
 from harness.cluster import ROOT, STRONGROOM
 from harness.dev_node import run
 from harness.external import go
 from harness.library import python
+from harness.runner.environment import USER
 
 PROGRAM = """
 import subprocess, sys, strongroom
@@ -31,3 +36,25 @@ def test_go_module():
                  go.program("go-tests"), cwd=ROOT / "client" / "go",
                  env={"PYTHONPATH": python.package(), "STRONGROOM_ACROSS_LANGUAGES": "yes"}).stdout
     assert "--- SKIP" not in output
+
+
+def test_go_get_needs_only_the_path_in_go_mod(tmp_path):
+    """Publishes the module to a proxy in a directory. The version is a digest, because Go caches it forever."""
+    go.program("go-tests")
+    path, files = "example.org/strongroom/client/go", {file.name: file.read_text() for file in (ROOT / "client/go").glob("*.*")}
+    files["go.mod"] = re.sub(r"(?m)^module .*", f"module {path}", files["go.mod"])
+    version = f"v0.0.{zlib.crc32(repr(sorted(files.items())).encode())}"
+    (versions := tmp_path / "proxy" / path / "@v").mkdir(parents=True)
+    (versions / f"{version}.info").write_text(f'{{"Version": "{version}"}}')
+    (versions / f"{version}.mod").write_text(files["go.mod"])
+    (versions / "list").write_text(version)
+    with zipfile.ZipFile(versions / f"{version}.zip", "w") as archive:
+        for name, text in files.items():
+            archive.writestr(f"{path}@{version}/{name}", text)
+    (app := tmp_path / "app").mkdir()
+    (app / "app.go").write_text(f'package app\nimport "{path}"\nvar New = strongroom.New\n')
+    cache, root = subprocess.check_output(["go", "env", "GOMODCACHE", "GOROOT"], cwd=ROOT / "client/go", env=USER,
+                                          text=True).splitlines()
+    env = {**USER, "GOPROXY": f"file://{tmp_path}/proxy,file://{cache}/cache/download", "GOSUMDB": "off"}
+    for words in (["mod", "init", "app"], ["get", path], ["build", *go.QUICKLY]):
+        subprocess.run([f"{root}/bin/go", *words], cwd=app, env=env, check=True)

@@ -41,7 +41,7 @@ def test_up_runs_the_whole_product(location):
 def test_plain_is_only_the_store(location):
     directory, _, options = location
     assert "recovery key" not in run(QUICKSTART, "--plain", "--nodes", "1", *options).stdout
-    assert not re.search("auth:|audit|backup|erasure", (directory / "n1/strongroom.yaml").read_text().replace(str(directory), ""))
+    assert not re.search("auth:|audit|backup|erasure", (directory / "policy.yaml").read_text().replace(str(directory), ""))
 
 
 def test_the_tour_passes_its_checks_and_leaves_nothing(location):

@@ -47,7 +47,7 @@ class Store(Initialized):
 
     def kill_leader(self):
         def leader():
-            status = json.loads(self.root("status", "--json").stdout or "{}")
+            status = json.loads(self.root("member", "list", "--json").stdout or "{}")
             members = status.get("members", [])
             ready = len(members) == 3 and all(member["caught_up"] for member in members)
             return ready and next((member["name"] for member in members if member["id"] == status["leader"]), None)
@@ -137,7 +137,7 @@ def test_kube_apiserver_survives_a_promotion(stack):  # noqa: F811
     for name in "n1", "n2", "n3":
         store.processes[name].kill()
     store.start(4)
-    wait_for(lambda: store.root("status", *standby).stdout, "the standby")
+    wait_for(lambda: store.root("member", "list", *standby).stdout, "the standby")
     promoted = store.call("r/operator/failover", "cluster", "promote", *standby)
     assert promoted.returncode == 0, promoted.stderr
 

@@ -2,7 +2,6 @@
 # Values for the chart: a target that all nodes of the test's Kubernetes share.
 extraVolumes: [{name: backups, hostPath: {path: /var/lib/backups}}]
 extraVolumeMounts: [{name: backups, mountPath: /backups}]
-config:
+policy:
   backup:
-    recovery_keys: [/etc/strongroom/recovery.pub]
     targets: [{name: shared, url: "file:///backups"}]

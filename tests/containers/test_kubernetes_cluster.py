@@ -10,7 +10,7 @@ from containers.sandbox import HERE
 from harness.runbook import blocks
 from harness.runner.environment import USER, user_program
 
-KEYS, CERTIFICATES, INSTALL, ROLL, ADD, REMOVE, ISSUER = blocks("kubernetes")
+KEYS, CERTIFICATES, INSTALL, ROLL, POLICY, ADD, REMOVE, ISSUER = blocks("kubernetes")
 STATE, *RUNBOOKS = blocks("kubernetes-recovery")
 REBUILD, RECOVER, RESTORE = (f"{STATE}\n{block}" for block in RUNBOOKS)
 COMMAND = "kubectl exec deploy/records-console -- strongroom"
@@ -139,9 +139,15 @@ def test_one_volume_of_three_is_enough(kube):
 def test_a_backup_is_enough(kube):
     kube.run(f"""install -d -o 65532 /var/lib/backups
                  kubectl label --overwrite namespace strongroom pod-security.kubernetes.io/enforce=privileged
-                 {UPGRADE} -f {HERE}/backups.yaml
+                 {UPGRADE} -f {HERE}/backups.yaml \
+                     --set "policy.backup.recovery_keys[0]=$(grep ^strongroom-recovery records/operator/recovery.pub)"
                  kubectl delete pods {MEMBERS}""")
     assert_serve(kube, "n1", "n2", "n4")
+    assert "pending confirm 1" in kube.run(POLICY)
+    kube.run(f"""for file in officer.crt officer.key; do
+                     kubectl exec -i deploy/records-console -- sh -c "umask 077; cat >/tmp/$file" <records/operator/$file
+                 done
+                 {COMMAND} pending confirm 1 --cert /tmp/officer.crt --key /tmp/officer.key""")
     kube.run(f"{COMMAND} backup create")
     kube.run(f"{STATE}\nstate maintenance n1 n2 n4; rm -r /var/lib/?-?/data")
     kube.run(RESTORE, NAME="n2", OTHERS="n1 n4", FROM="file:///backups")

@@ -122,18 +122,21 @@ def test_every_command_has_its_help(site):
 
 
 def test_every_configuration_key_has_an_entry(site):
-    tables = dict(re.findall(r"struct sr_config_key (\w+)_keys\[\] = \{(.*?)\{0\}\};", source("node/config/schema.c"), re.S))
-
-    def keys(table, prefix):
+    def keys(tables, table, prefix):
         for macro, name, rest in re.findall(r'^ +([A-Z]+)\(\s*"([\w.]+)"(.*)', tables[table], re.M):
             yield prefix + name
             for inner in ["tls"] if macro == "TLS" else re.findall(r"OF_STRUCT\(\w+, (\w+)_keys", rest):
-                yield from keys(inner, f"{prefix}{name}.")
+                yield from keys(tables, inner, f"{prefix}{name}.")
 
-    entries = reference(site, "configuration").entries
-    assert_complete(list(keys("config", "")), entries, 130)
-    assert entries["storage.history_retention"].startswith("duration, 0 to 366d; default 30d; reloadable How much history")
+    def entries_of(page, file, table, at_least):
+        tables = dict(re.findall(r"struct sr_config_key (\w+)_keys\[\] = \{(.*?)\{0\}\};", source(file), re.S))
+        assert_complete(list(keys(tables, table, "")), reference(site, page).entries, at_least)
+        return reference(site, page).entries
+
+    entries = entries_of("configuration", "node/config/schema.c", "config", 80)
     assert entries["backup.targets.name"].startswith("text that must be 1 to 63") and "required; reloadable" in entries["backup.targets.name"]
+    entries = entries_of("policy", "storage/policy/keys.c", "policy", 55)
+    assert entries["storage.history_retention"].startswith("duration, 0 to 366d; default 30d; less weakens How much history")
 
 
 def test_every_metric_has_an_entry(site, one_node):

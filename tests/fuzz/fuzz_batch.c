@@ -19,6 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct sr_buf again = {0};
     sr_batch_begin(&again, batch.term, batch.time_ms);
     again.data[2] = data[2]; /* compatible feature bits are ignored */
+    sr_batch_set_run(&again, sr_batch_run(data, size));
     while (sr_batch_next(&batch, &command)) {
         sr_batch_add(&again, command.data, command.size);
     }

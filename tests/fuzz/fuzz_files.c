@@ -23,6 +23,7 @@
 #include "node/datadir/joined.h"
 #include "node/net/tls.h"
 #include "scratch.h"
+#include "storage/policy/diff.h"
 #include "test_pki.h"
 
 #define FORMAT_BYTES_MAX 500
@@ -74,6 +75,18 @@ static void load_config(const uint8_t *data, size_t size)
         sr_check(strcmp(sr_config_self(config)->name, config->name) == 0);
         sr_config_free(config);
     }
+    struct sr_policy policy;
+    if (sr_config_load_policy(path, &policy, &err) == SR_OK) { /* its settings must load again */
+        struct sr_policy_settings settings;
+        struct sr_policy again;
+        sr_policy_settings_open(&settings, &policy);
+        sr_check(sr_policy_unpack(settings.request.settings, settings.request.n_settings, &again,
+                                  &err) == SR_OK);
+        sr_check(sr_policy_compare(&policy, &again, NULL, NULL) == SR_POLICY_SAME);
+        sr_policy_close(&again);
+        sr_policy_settings_close(&settings);
+    }
+    sr_policy_close(&policy);
 }
 
 /* The next byte selects the certificate, key, CA, or revocation list. The other files are valid. */

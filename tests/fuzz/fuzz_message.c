@@ -31,7 +31,7 @@ static void validate(const ProtobufCMessage *message)
     } else if (message->descriptor == types[2]) {
         (void)sr_validate_delete_range((const void *)message);
     } else if (message->descriptor == types[3]) {
-        (void)sr_validate_txn((const void *)message);
+        (void)sr_validate_txn((const void *)message, SR_TXN_OPS_MAX);
         sr_check(!sr_txn_is_read_only((const void *)message) ||
                  !sr_txn_has_put((const void *)message));
     }

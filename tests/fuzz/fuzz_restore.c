@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Fuzzes restore staging with archives that decrypt and verify, as an attacker with the keys could
- * make them. The first three bytes select the bounds, the revision bump, and the batch size. Each
+ * make them. The first three bytes select the bounds, the first revision, and the batch size. Each
  * following u16 size and its bytes form a chunk; a header chunk starts an archive.
  *
  * Chunk numbers, content hashes, and trailer counts are filled in, because a fuzzer could not find
@@ -21,7 +21,6 @@ static const char configuration[] = "one alone";
 static struct sr_staged *open_staged(const uint8_t *choice)
 {
     static const size_t staged_entries[] = {0, 1, 2, 5};
-    static const int64_t bumps[] = {0, 1, 1000, INT64_MAX / 2};
     char dir[PATH_MAX];
     struct sr_staged *staged = NULL;
     struct sr_err err;
@@ -36,8 +35,9 @@ static struct sr_staged *open_staged(const uint8_t *choice)
         .from_cluster_id = SCRATCH_CLUSTER,
         .configuration = sr_bytes_of(configuration),
         .until_revision = choice[1],
-        .until_ms = choice[2],
-        .revision_bump = bumps[choice[0] >> 2 & 3],
+        .until_ms = choice[2] * UINT64_C(100),
+        .skips_revisions = (choice[0] & 8) != 0,
+        .origin.time_ms = (choice[0] & 4) != 0 ? UINT64_MAX : 0,
         .mark_compacted = (choice[0] & 16) != 0,
     };
     sr_check(sr_staged_open(&options, &staged, &err) == SR_OK);

@@ -16,7 +16,7 @@ import time
 import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness import readiness
+from harness import messages, policy, readiness
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("STRONGROOM_BUILD", ROOT / "build" / "release")).resolve()
@@ -133,7 +133,7 @@ def to_yaml(value, indent=0):
 
 
 class Node:
-    """One strongroomd. Its directory has config.yaml, master.key, data/ and log."""
+    """One strongroomd. Its directory has config.yaml, policy.yaml (its initial policy), master.key, data/ and log."""
 
     def __init__(self, cluster, name, zone, region=None, standby=False):
         self.cluster = cluster
@@ -153,6 +153,8 @@ class Node:
         self.data_dir = self.dir / "data"
         self.log_path = self.dir / "log"
         self.config_path = self.dir / "config.yaml"
+        self.policy_path = self.dir / "policy.yaml"
+        self.policy = None  # the content of that file, by dotted names
         self.master_key_path = self.dir / "master.key"
         self.master_key = None  # the source of the master key, such as {"command": ...}; None: the file
         self.encryption = None  # keys of that section, such as {"data_key.max_uses": 5}
@@ -173,6 +175,7 @@ class Node:
         return f"https://{self.address}:{self.client_port}"
 
     def config(self):
+        """Returns the settings of the node and those of the policy, in one dict."""
         pki = self.cluster.pki
         tls = {"certificate": pki.path(f"{self.name}.crt"),
                "private_key": pki.path(f"{self.name}.key"),
@@ -195,9 +198,8 @@ class Node:
                      **{key: value for key, value in storage.items() if key.startswith("log_")}, **self.cluster.raft},
             "admin": {"listen": f"127.0.0.1:{self.admin_port}"},
             "storage": {key: value for key, value in storage.items() if not key.startswith("log_")},
-            **({"erasure": {"subjects": self.subjects,
-                            **({} if self.grace_period_ms is None else
-                               {"grace_period": f"{self.grace_period_ms}ms"})}} if self.subjects else {}),
+            "erasure": {**({"subjects": self.subjects} if self.subjects else {}),
+                        "grace_period": "7d" if self.grace_period_ms is None else f"{self.grace_period_ms}ms"},
             **({"backup": self.backup} if self.backup else {}),
             **({"audit": self.audit} if self.audit else {}),
             **({"auth": self.cluster.auth} if self.cluster.auth else {}),
@@ -220,15 +222,27 @@ class Node:
         if self.administrators:
             config["administrators"] = self.administrators
         if self.region:
-            config["failover_operators"] = ["failover"]
+            config["failover_operators"] = ["failover", "approver"]
         return {**config, "join": self.join} if self.join else config
 
-    def write_config(self):
-        self.config_path.write_text(to_yaml(self.config()) + "\n")
+    def write_config(self, config=None):
+        """Writes config, or else self.config(), to the node's file and its initial policy. Once the cluster has
+        started, changes of the policy are also noted for Cluster.apply_policy."""
+        own, new = policy.split(config or self.config())
+        if isinstance(own.get("cluster"), dict):
+            own["cluster"]["initial_policy"] = self.policy_path
+        if self.policy is not None and self.cluster.has_started:
+            for name in {*self.policy, *new}:
+                if self.policy.get(name) != new.get(name):  # values are written as YAML, and may have its quotes
+                    self.cluster.policy_changes[name] = policy.parse(to_yaml({name: new[name]}))[name] if name in new else None
+        self.policy = new
+        self.policy_path.write_text(to_yaml(nested(new)) + "\n")
+        self.config_path.write_text(to_yaml(own) + "\n")
 
     def start(self, stderr=None):
         """stderr: a file that receives the log instead of the node's log file."""
         assert self.process is None
+        self.cluster.has_started = True
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 [*self.prefix, STRONGROOMD, "--config", self.config_path],
@@ -281,6 +295,15 @@ class Node:
             except grpc.RpcError:
                 return None
 
+    def policy_version(self, client=None):
+        """The version of the policy that this node follows; 0 if it does not respond."""
+        with self.channel(client=client) as channel:
+            try:
+                return messages.PolicyGetResponse.FromString(channel.unary_unary("/strongroom.v1.Policy/Get")(
+                    messages.PolicyGetRequest(local=True).SerializeToString(), timeout=ATTEMPT_TIMEOUT_S)).active_version
+            except grpc.RpcError:
+                return 0
+
 
 class Cluster:
     """Has size nodes in distinct zones, or one node for each element of zones, which may repeat. With a network
@@ -294,6 +317,8 @@ class Cluster:
         assert STRONGROOM.exists(), f"{STRONGROOM} is missing: build first, or set STRONGROOM_BUILD"
         self.top_level = {}  # settings outside the sections
         self.raft = {}
+        self.has_started = False
+        self.policy_changes = {}  # not applied yet, by dotted names; None: the default
         self.client = client or {}
         self.storage = storage or {}  # keys of the storage section, and the log_* keys of the raft section
         self.auth = auth or {}
@@ -309,10 +334,11 @@ class Cluster:
         for i, zone in enumerate(zones or "abcdefghi"[:size]):
             self.nodes.append(Node(self, f"n{i + 1}", zone, "primary" if standbys else None))
         self.primary = list(self.nodes)
-        self.secondary = [Node(self, f"s{i + 1}", STANDBY_ZONES[i], "secondary", True) for i in range(standbys)]
+        self.secondary = [Node(self, f"s{i + 1}", STANDBY_ZONES[i % 3], "secondary", True) for i in range(standbys)]
         self.nodes += self.secondary
         if standbys:
             self.pki.client("failover")
+            self.pki.client("approver")
         for node in self.nodes:
             node.write_config()
 
@@ -402,18 +428,56 @@ class Cluster:
         """Whether the node is a standby, according to its own membership. False while it does not respond."""
         if not node.region:
             return False
-        members = json.loads(self.strongroom("status", "--json", nodes=[node], check=False).stdout or "{}").get("members", [])
+        members = json.loads(self.strongroom("member", "list", "--json", nodes=[node], check=False).stdout or "{}").get("members", [])
         return any(member["name"] == node.name and member.get("role") == "standby" for member in members)
 
     def wait_ready(self):
         """Waits until every running node knows the leader, has the membership and all else that its configuration
-        enables, and, unless it is a standby, serves linearizable reads. Returns the leader."""
+        enables, and, unless it is a standby, serves linearizable reads. Applies changes of the policy first. Returns the leader."""
         leader = self.wait_leader()
+        self.apply_policy()
         for node in self.nodes:
             if node.is_running():
                 wait_for(lambda node=node: readiness.missing(node, ATTEMPT_TIMEOUT_S) is None,
                          lambda node=node: f"{node.name} to have {readiness.missing(node, ATTEMPT_TIMEOUT_S)}")
         return leader
+
+    def administrators(self):
+        """The clients that the cluster accepts as administrators, starting with the caller."""
+        nodes = [node for node in self.nodes if node.is_running()]
+        listed = [name for node in self.nodes for name in node.policy.get("cluster.administrators", [])]
+        for name in dict.fromkeys([self.caller, *listed, *(path.stem for path in sorted(self.pki.dir.glob("*.key")))]):
+            if self.strongroom("policy", "show", "--local", nodes=nodes, client=name, check=False).returncode == 0:
+                yield name
+
+    def apply_policy(self, settings=None):
+        """Applies settings, such as {"audit.retention": "1d"}, and the changes that Node.write_config has noted. If
+        that weakens the policy, a second administrator confirms it. Returns when all running nodes follow it."""
+        changes, self.policy_changes = {**self.policy_changes, **(settings or {})}, {}
+        if not changes:
+            return
+        nodes = [node for node in self.nodes if node.is_running()]
+        client = wait_for(lambda: next(self.administrators(), None), "an administrator")
+        wanted = policy.parse(self.strongroom("policy", "show", nodes=nodes, client=client).stdout)
+        if "storage.history_retention_revisions" in changes:
+            policy.pop(wanted, "storage.history_retention")
+        if "erasure.subjects" in changes.keys() - (settings or {}):  # the cluster keeps its patterns
+            added = changes["erasure.subjects"] or []
+            changes["erasure.subjects"] = list(dict.fromkeys([*wanted["erasure"].get("subjects", []), *added]))
+        for name, value in changes.items():
+            policy.pop(wanted, name)
+            nested({} if value is None else {name: value}, wanted)
+        path = self.dir / "applied.yaml"
+        path.write_text(json.dumps(wanted, default=str))
+        result = json.loads(self.strongroom("policy", "apply", path, "--json", nodes=nodes, client=client).stdout)
+        if "pending" in result:
+            second = next(name for name in self.administrators() if name != client)
+            result = json.loads(self.strongroom("pending", "confirm", str(result["pending"]), "--json", nodes=nodes,
+                                                client=second).stdout)
+        if "cluster.administrators" in changes:
+            client = next(self.administrators(), None)
+        for node in nodes if client else []:
+            wait_for(lambda node=node: node.policy_version(client) >= result["version"], f"{node.name} to follow the policy")
 
     def followers(self):
         leader = self.wait_leader()
@@ -433,6 +497,9 @@ class Cluster:
     def etcdctl(self, *arguments, nodes=None, check=True, stdin="", timeout=WAIT_TIMEOUT_S):
         result = subprocess.run(self.etcdctl_command(*arguments, nodes=nodes, timeout=timeout), input=stdin,
                                 capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S, check=False)
+        if nodes is None and "call a voter" in result.stderr:  # etcdctl has picked a standby
+            voters = [node for node in self.nodes if node.is_running() and not self.is_standby(node)]
+            return self.etcdctl(*arguments, nodes=voters, check=check, stdin=stdin, timeout=timeout)
         if check:
             assert result.returncode == 0, f"etcdctl {arguments}: {result.stderr}"
         return result
@@ -463,18 +530,31 @@ class Cluster:
                 "STRONGROOM_KEY": self.pki.path(f"{client}.key")}
 
     def strongroom(self, *arguments, nodes=None, check=True, client="app", env=None):
+        """A successful `cluster reload` also applies the changes of the policy."""
         result = subprocess.run([STRONGROOM, *arguments], capture_output=True, text=True,
                                 timeout=WAIT_TIMEOUT_S, check=False,
                                 env={**self.environment(nodes, client), **(env or {})})
         if check:
             assert result.returncode == 0, f"strongroom {arguments}: {result.stderr}"
+        if arguments[:2] == ("cluster", "reload") and result.returncode == 0:
+            self.apply_policy()
         return result
 
     def members(self, nodes=None):
-        """Returns the output of `strongroom status`, with the members keyed by name."""
-        status = json.loads(self.strongroom("status", "--json", nodes=nodes, client=self.caller).stdout)
+        """Returns the output of `strongroom member list`, with the members keyed by name."""
+        status = json.loads(self.strongroom("member", "list", "--json", nodes=nodes, client=self.caller).stdout)
         status["members"] = {member["name"]: member for member in status["members"]}
         return status
+
+    def status(self, *options, nodes=None):
+        """Returns the text of `strongroom status`, whether or not the cluster is healthy."""
+        result = self.strongroom("status", *options, nodes=nodes, check=False)
+        assert result.returncode in (0, 8), result.stderr
+        return result.stdout
+
+    def findings(self, nodes=None):
+        """Returns the findings of `strongroom status` by (name, subject)."""
+        return {(one["name"], one["subject"]): one for one in json.loads(self.status("--json", nodes=nodes))["findings"]}
 
     def wait_caught_up(self):
         """Waits until the leader reports that every member is up and has caught up."""
@@ -485,7 +565,7 @@ class Cluster:
         wait_for(caught_up, "all members to be caught up")
 
     def wait_member(self, name, **fields):
-        """Waits until the member has these values in `strongroom status`, and returns all its fields."""
+        """Waits until the member has these values in `strongroom member list`, and returns all its fields."""
         def matching():
             member = self.members()["members"][name]
             return fields.items() <= member.items() and member

@@ -13,6 +13,13 @@ import pytest
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster
 
 
+def becomes_readable(file):
+    """Uses poll, because select fails for descriptors above 1,023."""
+    poll = select.poll()
+    poll.register(file, select.POLLIN)
+    return bool(poll.poll(WAIT_TIMEOUT_S * 1000))
+
+
 class Terminal:
     """Runs a program with a pseudo-terminal as its controlling terminal."""
 
@@ -34,7 +41,7 @@ class Terminal:
         os.close(self.fd)
 
     def read(self):
-        assert select.select([self.fd], [], [], WAIT_TIMEOUT_S)[0], self.shown
+        assert becomes_readable(self.fd), self.shown
         try:
             self.shown += os.read(self.fd, 65536)
         except OSError:
@@ -113,7 +120,7 @@ def cli_json(cluster, *words, **options):
 
 
 def next_line(process):
-    assert select.select([process.stdout], [], [], WAIT_TIMEOUT_S)[0]
+    assert becomes_readable(process.stdout)
     return process.stdout.readline().decode().rstrip("\n")
 
 

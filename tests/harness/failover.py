@@ -1,19 +1,31 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fails a cluster with standbys over to another region."""
 
+import hashlib
 import json
+import ssl
+import struct
+import subprocess
 
 from harness import messages
-from harness.cluster import WAIT_TIMEOUT_S
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
+STATUS, PROPOSAL, DECISION, APPROVAL = range(4)  # enum sr_statement_kind
 EXIT_SUPERSEDED = 3
-REVISION_BUMP = 1_000_000_000
+REVISION_BUMP = 1_000_000_000  # the first restore or promotion skips more revisions than this
 
 
-def promote(cluster, *options, nodes=None):
-    """Runs `strongroom cluster promote` at the standbys, or at nodes, and returns its result."""
+def second_certificate(cluster, name="approver"):
+    return "--second-cert", cluster.pki.path(f"{name}.crt"), "--second-key", cluster.pki.path(f"{name}.key")
+
+
+def promote(cluster, *options, nodes=None, client="failover"):
+    """Runs `strongroom cluster promote` at the standbys, or at nodes, and returns its result. Adds a second certificate
+    if an option needs one."""
+    if {"--force", "--i-know-they-are-gone"} & set(options) and "--second-cert" not in options:
+        options += second_certificate(cluster)
     done = cluster.strongroom("cluster", "promote", "--json", "--wait-timeout", str(WAIT_TIMEOUT_S - 5), *options,
-                              nodes=nodes or cluster.secondary, client="failover")
+                              nodes=nodes or cluster.secondary, client=client)
     return json.loads(done.stdout)
 
 
@@ -27,7 +39,7 @@ def rejected_promotion(cluster, *options, nodes=None, client="failover"):
 
 def step(node, method, timeout=WAIT_TIMEOUT_S, **fields):
     """Calls one method of strongroom.v1.Failover, and returns the node's status."""
-    request = getattr(messages, "FailoverStatusRequest" if method == "Status" else f"{method}Request")(**fields)
+    request = getattr(messages, "FailoverStatusRequest" if method == "Status" else "FailoverRequest")(**fields)
     with node.channel(client="failover") as channel:
         call = channel.unary_unary(f"/strongroom.v1.Failover/{method}", type(request).SerializeToString,
                                    messages.FailoverStatusResponse.FromString)
@@ -37,3 +49,73 @@ def step(node, method, timeout=WAIT_TIMEOUT_S, **fields):
 def lose(nodes):
     for node in nodes:
         node.kill()
+
+
+def wait_leaderless(nodes):
+    def is_leaderless(node):
+        status = node.status() and step(node, "Status")
+        return status and not status.leader and not status.starting
+
+    wait_for(lambda: all(map(is_leaderless, nodes)), "the loss of the leader")
+
+
+def sign(pki, name, kind, cluster_id, message, member_id=0):
+    """Returns a Signature by the client certificate name, as node/failover/statement.c defines it."""
+    text = b"strongroom failover\0" + struct.pack(">BQQ", kind, cluster_id, member_id) + message.SerializeToString()
+    value = subprocess.run(["openssl", "dgst", "-sha256", "-sign", pki.path(f"{name}.key")],
+                           input=hashlib.sha256(text).digest(), capture_output=True, check=True).stdout
+    return messages.Signature(name=name, value=value,
+                              certificates=ssl.PEM_cert_to_DER_cert(pki.read(f"{name}.crt").decode()))
+
+
+def signed(pki, decision, kind, name="failover"):
+    copy = messages.Promotion(signature=sign(pki, name, kind, decision.from_cluster_id, decision))
+    copy.MergeFrom(decision)
+    return copy
+
+
+def sign_status(pki, status, name):
+    """Replaces the signature of a status."""
+    covered = type(status).FromString(status.SerializeToString())
+    for field in ("header", "membership", "lineage", "signature"):
+        covered.ClearField(field)
+    status.signature.CopyFrom(sign(pki, name, STATUS, status.header.cluster_id, covered, status.header.member_id))
+
+
+def new_decision(voters, cluster_id=0x5eed):
+    """Returns an unsigned decision with the first of voters as its source."""
+    source = step(voters[0], "Status")
+    return messages.Promotion(
+        from_cluster_id=source.header.cluster_id, cluster_id=cluster_id, region=voters[0].region, decided_by="failover",
+        term=source.term + 1_000_000, last_index=source.last_index, last_term=source.last_term,
+        committed_index=source.applied_index, committed_revision=source.revision,
+        committed_audit_entry=source.audit_entry, voters=[node.status().header.member_id for node in voters])
+
+
+def call(node, method, decision, statuses=None, approver=None, timeout=WAIT_TIMEOUT_S, **fields):
+    """Makes one call of the command. By default, it is in round 1, with the statuses of all running standbys."""
+    pki = node.cluster.pki
+    fields = {"cluster_id": decision.from_cluster_id, "round": 1, **fields,
+              "decision": signed(pki, decision, DECISION if method == "Promote" else PROPOSAL)}
+    if approver:
+        fields["approval"] = sign(pki, approver, APPROVAL, decision.from_cluster_id, messages.FailoverRequest(**fields))
+    statuses = statuses or [step(one, "Status") for one in node.cluster.secondary if one.is_running()]
+    return step(node, method, timeout, statuses=statuses, **fields)
+
+
+def replicate(cluster, nodes=None):
+    """Waits until the standbys have applied everything, and returns the revision."""
+    revision = cluster.wait_leader().status().header.revision
+    for node in nodes or cluster.secondary:
+        wait_for(lambda node=node: node.status().header.revision >= revision, f"{node.name} to catch up")
+    return revision
+
+
+def export_lost(cluster, node, *options):
+    done = cluster.strongroom("node", "export-lost", "--config", node.config_path, *options, client="failover",
+                              nodes=cluster.secondary)
+    return [json.loads(line) for line in done.stdout.splitlines()]
+
+
+def writes(lines):
+    return [(line["type"], line["key"], line.get("value")) for line in lines if line["type"] != "audit"]

@@ -14,11 +14,11 @@ def set_level(node, level):
 
 def feature_level(cluster, node):
     """Returns the cluster's feature level as the node reports it."""
-    return json.loads(cluster.strongroom("status", "--json", nodes=[node]).stdout)["feature_level"]
+    return json.loads(cluster.strongroom("member", "list", "--json", nodes=[node]).stdout)["feature_level"]
 
 
 def epoch(cluster):
-    return json.loads(cluster.strongroom("status", "--json").stdout)["epoch"]
+    return json.loads(cluster.strongroom("member", "list", "--json").stdout)["epoch"]
 
 
 def add_learner(cluster):
@@ -39,6 +39,16 @@ def add(cluster, node, *options):
                               node.peer_address, "--client-url", node.endpoint,
                               *(["--region", node.region] if node.region else []),
                               *(["--standby"] if node.standby else []), *options)
+
+
+def join_standby(cluster, name, zone):
+    """Adds a standby in the region "secondary", and returns its node when it has caught up."""
+    token = cluster.dir / f"{name}.token"
+    node = cluster.new_node(name, zone, token, "secondary", standby=True)
+    add(cluster, node, "--token-file", token)
+    node.start()
+    cluster.strongroom("member", "wait", name)
+    return node
 
 
 def restart(cluster, node):

@@ -17,7 +17,7 @@ def call(channel, path, name, timeout):
 def administrator(node, config):
     """The client certificate that may read each status."""
     caller, pki = node.cluster.caller, node.cluster.pki
-    listed = config["cluster"].get("administrators") or [caller]
+    listed = config.get("cluster", {}).get("administrators") or [caller]
     return next((name for name in (caller, *listed) if name in listed and (pki.dir / f"{name}.key").exists()), caller)
 
 
@@ -44,9 +44,9 @@ def find_missing(channel, config, timeout):
 
 
 def missing(node, timeout):
-    """Returns None if the node has all that its configuration file enables and, unless it is a standby, serves
+    """Returns None if the node has all that its initial policy enables and, unless it is a standby, serves
     linearizable reads. Otherwise returns what is missing. timeout limits each call, in seconds."""
-    config = yaml.safe_load(node.config_path.read_text())
+    config = yaml.safe_load(node.policy_path.read_text())
     with node.channel(client=administrator(node, config)) as channel:
         try:
             return find_missing(channel, config, timeout)

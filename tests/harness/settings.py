@@ -3,18 +3,19 @@
 
 import json
 
-from harness.cluster import nested, to_yaml
+from harness.cluster import nested
 from harness.command import cli_json
 
 
 def configure(node, settings):
     """Writes the node's usual configuration with overrides such as {"client.tls.crl": value}."""
     config = json.loads(json.dumps(node.config(), default=str))  # a deep copy, because the ports share one tls dict
-    node.config_path.write_text(to_yaml(nested(settings, config)) + "\n")
+    node.write_config(nested(settings, config))
 
 
 def reload(node, settings, **options):
-    """Reloads the node with these settings, and returns its result from `strongroom cluster reload`."""
+    """Reloads the node with these settings, and applies those of the policy. Returns the node's result from
+    `strongroom cluster reload`."""
     configure(node, settings)
     [result] = cli_json(node.cluster, "cluster", "reload", "--endpoints-only", nodes=[node], **options)
     return result

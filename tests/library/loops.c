@@ -78,12 +78,52 @@ static void read_back(void *arg, const struct strongroom_result *put)
     strongroom_result_free(get);
 }
 
-TEST(a_completion_may_wait)
+TEST(a_completion_must_not_wait)
 {
     struct outcome read = {0};
     EXPECT(OK, put, db, T("a"), T("v"), WITH(.done = read_back, .arg = &read));
     WAIT_UNTIL(read.count == 1);
-    assert_string_equal(read.value, "v");
+    assert_int_equal(read.code, STRONGROOM_INVALID);
+}
+
+static void keep(void *arg, const struct strongroom_result *result)
+{
+    strongroom_result_keep(result);
+    *(const struct strongroom_result *_Atomic *)arg = result;
+}
+
+TEST(a_canceled_write_is_not_sent)
+{
+    struct strongroom *client = open_with((struct strongroom_config){.own_loop = true});
+    const struct strongroom_result *_Atomic put = NULL;
+    EXPECT(OK, put, client, T("a"), T("v"), WITH(.done = keep, .arg = &put, .cancel_id = 7));
+    assert_int_equal(strongroom_cancel(client, 8), 0);
+    assert_int_equal(strongroom_cancel(client, 7), 1);
+    strongroom_dispatch(client);
+    EXPECT(OK, put, client, T("b"), T("v"), WITH(.cancel_id = 7));
+    assert_int_equal(strongroom_cancel(client, 7), 0);
+    EXPECT(NOT_FOUND, get, client, T("a"), NULL);
+    strongroom_close(client);
+    assert_int_equal(put->code, STRONGROOM_CANCELLED);
+    strongroom_result_free(put);
+}
+
+static void *wait_for_lock(void *name)
+{
+    return (void *)(uintptr_t)strongroom_acquire(db, T(name), 600, WITH(.cancel_id = 7), NULL);
+}
+
+TEST(a_canceled_lock_leaves_its_queue)
+{
+    pthread_t thread;
+    void *code = NULL;
+    EXPECT(OK, acquire, db, T("lock"), 600, NULL);
+    pthread_create(&thread, NULL, wait_for_lock, "lock");
+    WAIT_UNTIL(count_below("lock/") == 2);
+    assert_int_equal(strongroom_cancel(db, 7), 1);
+    pthread_join(thread, &code);
+    assert_int_equal((uintptr_t)code, STRONGROOM_CANCELLED);
+    WAIT_UNTIL(count_below("lock/") == 1);
 }
 
 static void *wait_for_ever(void *watch)
@@ -123,7 +163,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RUN(a_wrong_config_names_its_field),      RUN(an_unsent_write_has_a_known_outcome),
-        RUN(completions_run_on_the_callers_loop), RUN(a_completion_may_wait),
+        RUN(completions_run_on_the_callers_loop), RUN(a_completion_must_not_wait),
+        RUN(a_canceled_write_is_not_sent),        RUN(a_canceled_lock_leaves_its_queue),
         RUN(a_shutdown_wakes_blocked_calls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

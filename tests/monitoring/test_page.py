@@ -56,17 +56,17 @@ def test_a_healthy_cluster_for_eyes_and_screen_readers(there, page):
 def test_names_never_become_markup(page):
     shown = page.execute_async_script("""
         const status = JSON.parse(await (await fetch("status")).text(), (_, v) => typeof v === "string" ? "<img src=x>" : v);
-        status.alarms.push({member: "<img src=x>", alarm: "NOSPACE"});
-        render(status, [], "");
+        status.findings.push({severity: "critical", text: "<img src=x> is out of space", remedy: "<img src=y>"});
+        render(status, []);
         arguments[0]([document.images.length, document.body.innerText]);""")
-    assert shown[0] == 0 and "Alarm NOSPACE on <img src=x>" in shown[1]
+    assert shown[0] == 0 and "<img src=x> is out of space" in shown[1] and "Remedy: <img src=y>" in shown[1]
     with pytest.raises(Exception, match="TrustedHTML"):
         page.value("document.body.innerHTML = '<b>'")
 
 
 def test_a_cluster_without_backups_is_not_called_healthy(there, page):
     status = {**json.loads(there.page(there.nodes[0], "status")), "backup": None}
-    shown = page.execute_script("render(arguments[0], [], ''); return document.title + document.body.innerText", status)
+    shown = page.execute_script("render(arguments[0], []); return document.title + document.body.innerText", status)
     assert shown.startswith("Running without backups") and "Healthy" not in shown
 
 
@@ -74,18 +74,18 @@ def test_a_standby_shows_the_writes_at_risk(there, page):
     status = json.loads(there.page(there.nodes[0], "status"))
     status["members"].append({**status["members"][0], "name": "s1", "region": "west", "leader": False, "role": "standby",
                               "desired_role": "standby", "lag_ms": 45000})
-    shown = page.execute_script("render(arguments[0], [], ''); return document.body.innerText", status)
-    assert "Region west, zone" in shown and "s1 lacks the writes of the last 45 seconds" in shown
+    shown = page.execute_script("render(arguments[0], []); return document.body.innerText", status)
+    assert "Region west, zone" in shown and re.search(r"Writes at risk\s+the last 45 seconds", shown)
 
 
 def test_a_leader_without_quorum_is_not_healthy(there, page):
     status = {**json.loads(there.page(there.nodes[0], "status")), "leader": "1", "zones_survivable": None}
-    assert "Needs attention" in page.execute_script("render(arguments[0], [], ''); return document.title", status)
+    assert "Needs attention" in page.execute_script("render(arguments[0], []); return document.title", status)
 
 
 def test_a_failing_cluster_on_a_phone_in_dark_mode(there, page):
     there.nodes[2].kill()
-    page.wait("Needs attention.*Cannot tolerate a zone failure.*n3 is down")
+    page.wait("Needs attention.*Cannot tolerate a zone failure.*n3 is down.*Remedy: start or unseal it")
     page.device(320, "dark")
     assert max(map(int, re.findall(r"\d+", page.value("getComputedStyle(document.body).backgroundColor")))) < 50
     page.picture("page-phone")

@@ -8,19 +8,24 @@ add_library(simulation STATIC
     checks/model.c checks/permissions.c checks/storage.c member/disk.c member/files.c member/keys.c
     member/member.c member/member_api.c member/member_core.c member/member_hooks.c
     member/member_log.c member/member_rollback.c member/member_snapshot.c member/member_state.c
-    failover/failover.c failover/forks.c failover/operator.c
+    failover/acceptor.c failover/failover.c failover/forks.c failover/operator.c
+    member/member_backups.c member/threads.c failover/cutover.c failover/disaster.c failover/rehearsal.c
+    backup/backup.c backup/erasures.c backup/restores.c backup/target.c
     workload/clients.c workload/clients_read.c workload/leases.c workload/locks.c workload/request.c
     workload/users.c workload/users_admin.c workload/users_command.c workload/watchers.c)
-target_link_libraries(simulation PUBLIC sr_api sr_controller sr_config sr_consensus_core sr_archive
+target_link_libraries(simulation PUBLIC sr_api sr_backups sr_controller sr_config sr_consensus_core sr_archive
     sr_raftlog sr_proto strongroom_options)
-# member/member_hooks.c replaces these functions.
-foreach(function sr_clock_monotonic_ns sr_clock_wall_ms sr_random_bytes sr_view_open
-        sr_store_revision sr_lease_find sr_leases_find_expired sr_lineage_file_write)
+# The simulator replaces these functions (member/wrap.h).
+foreach(function sr_clock_monotonic_ns sr_clock_wall_ms getrandom sr_view_open
+        sr_store_revision sr_lease_find sr_leases_find_expired sr_lineage_file_write sr_origins_add
+        pthread_create pthread_join pthread_mutex_lock setpriority sr_background_thread sr_clock_wait
+        sr_clock_boot_ms sr_clock_sleep sr_mailbox_wait sr_target_open_s3 sr_target_set_guard
+        sr_position_is_ahead)
     target_link_options(simulation INTERFACE -Wl,--wrap=${function})
 endforeach()
 add_executable(simulate simulate.c)
-target_link_libraries(simulate PRIVATE simulation)
+target_link_libraries(simulate PRIVATE simulation simulation_fakes)
 
 if(cmocka_FOUND)
-    strongroom_test(simulation test_simulation.c simulation LABELS single-threaded)
+    strongroom_test(simulation test_simulation.c simulation simulation_fakes REAL_CLOCK LABELS single-threaded)
 endif()

@@ -216,7 +216,7 @@ static void propose_region_change(struct world *world, struct member *member)
 static void propose_random_changes(struct world *world, struct member *member)
 {
     if (world->options.regions != WORLD_ONE_REGION) {
-        if (!world->failover.command.is_running) {
+        if (!world->failover.operators[0].is_running) {
             propose_region_change(world, member);
         }
         return;
@@ -236,6 +236,7 @@ static struct membership_view record_of(struct member *member)
     struct membership_view record = {0};
     sr_check(sr_store_membership(member->store, &from, &err) == SR_OK);
     record.lineage_term = sr_lineage_term(from->lineage);
+    record.index = sr_store_applied_index(member->store);
     record.epoch = from->epoch;
     for (size_t i = 0; i < from->n_members; i++) {
         record.members |= bit((size_t)from->members[i]->id - 1);
@@ -291,7 +292,9 @@ void membership_applied(struct member *member)
     for (size_t i = 0; i < member->world->count; i++) {
         if ((member->record.members & bit(i)) != 0) {
             members[count++] = (struct sr_core_member){
-                .id = i + 1, .voter = (member->record.voters & bit(i)) != 0};
+                .id = i + 1,
+                .voter = (member->record.voters & bit(i)) != 0,
+                .standby = member->world->options.regions && (member->record.voters & bit(i)) == 0};
         }
     }
     world_trace(member->world, "member %zu has membership %llu: %x, voters %x", member->at + 1,
@@ -326,6 +329,9 @@ bool membership_may_link(const struct world *world, size_t from, size_t to)
 {
     const struct member *a = &world->members[from];
     const struct member *b = &world->members[to];
+    if (disaster_separates(a, b)) {
+        return false;
+    }
     return !world->membership.changes || !a->alive || !b->alive ||
            (a->place.current_cluster_id == b->place.current_cluster_id &&
             membership_accepts(a, to) && membership_accepts(b, from));
@@ -392,8 +398,8 @@ static bool is_stranded(const struct world *world, size_t at)
     return stranded;
 }
 
-/* The operator has to remove a stranded node (and would add it again as a new member, with
- * `strongroom node rebuild`). */
+/* The operator has to remove a node that is stranded or cannot follow a promotion (and would add it
+ * again as a new member, with `strongroom node rebuild`). */
 static void remove_stranded(struct world *world)
 {
     struct membership *membership = &world->membership;
@@ -403,7 +409,7 @@ static void remove_stranded(struct world *world)
     }
     membership->at_ns = world->now_ns + 2000 * WORLD_MS;
     for (size_t i = 0; i < world->count; i++) {
-        if (is_stranded(world, i)) {
+        if (is_stranded(world, i) || (membership_has(world, i) && !world_has_member(world, i))) {
             propose_member_change(world, &world->members[leader], i, false);
             return;
         }
@@ -423,13 +429,15 @@ void membership_step(struct world *world)
         return;
     }
     walk_members(world);
-    if (membership->leaving && !world_forks(world)) {
+    if (membership->leaving) {
         remove_stranded(world);
-    } else if (!membership->leaving && membership->at_ns <= world->now_ns) {
+    } else if (membership->at_ns <= world->now_ns) {
         struct member *member = &world->members[world_random(world, world->count)];
         membership->at_ns = world->now_ns + world_random(world, 2 * membership->every_ns);
         if (member->alive && !member->paused && !member->failed) {
             propose_random_changes(world, member);
+        } else if (world_forks(world)) {
+            membership->at_ns = world->now_ns + 50 * WORLD_MS;
         }
     }
 }

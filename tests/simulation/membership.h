@@ -21,6 +21,7 @@ struct member;
 struct membership_view {
     uint64_t lineage_term; /* orders the memberships of a cluster and its successors */
     uint64_t epoch;
+    uint64_t index; /* an entry at or after the one that set it */
     uint32_t members;
     uint32_t voters;
     uint32_t removed;

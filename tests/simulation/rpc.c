@@ -47,7 +47,7 @@ void rpc_start(struct world *world, struct rpc **handle, const struct rpc_reques
     sr_list_append(&world->rpcs.list, &rpc->link);
     world_trace(world, "rpc %llu: %s at member %zu", (unsigned long long)rpc->number,
                 strrchr(request->path, '/') + 1, request->member + 1);
-    if (!member->alive) {
+    if (!member->alive || !member_has_clients(member)) {
         rpc_respond_error(rpc, sr_api_error_text(SR_API_STOPPED));
         return;
     }
@@ -76,6 +76,16 @@ static void fail(struct rpc *rpc, const char *text)
     world_trace(rpc->world, "rpc %llu: error %d", (unsigned long long)rpc->number, (int)error);
     rpc_cancel(rpc->handle);
     rpc->request.on_error(rpc->world, rpc->request.arg, error, text);
+}
+
+void rpcs_fail_all(struct world *world)
+{
+    sr_list_each (at, &world->rpcs.list) {
+        struct rpc *rpc = sr_container(at, struct rpc, link);
+        if (rpc->handle != NULL) {
+            fail(rpc, sr_api_error_text(SR_API_TIMED_OUT_CONNECTION));
+        }
+    }
 }
 
 static void receive(struct rpc *rpc, const struct message *message)

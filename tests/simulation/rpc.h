@@ -50,6 +50,8 @@ void rpcs_close(struct world *world);
 uint64_t rpcs_next(const struct world *world);
 /* Deliver what is due. All callbacks of clients run here. */
 void rpcs_step(struct world *world);
+/* Breaks the connections of all clients. */
+void rpcs_fail_all(struct world *world);
 
 /* ---- Clients ---- */
 

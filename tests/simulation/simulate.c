@@ -190,6 +190,13 @@ static void add(struct totals *totals, const struct world_summary *summary)
     totals->sum.failover.interrupted += summary->failover.interrupted;
     totals->sum.failover.followed += summary->failover.followed;
     totals->sum.failover.fenced += summary->failover.fenced;
+    totals->sum.failover.lost += summary->failover.lost;
+    totals->sum.failover.rehearsals += summary->failover.rehearsals;
+    totals->sum.backup.uploads += summary->backup.uploads;
+    totals->sum.backup.takeovers += summary->backup.takeovers;
+    totals->sum.backup.late_writes += summary->backup.late_writes;
+    totals->sum.backup.erasures += summary->backup.erasures;
+    totals->sum.backup.restores += summary->backup.restores;
     totals->sum.renewals += summary->renewals;
     totals->sum.leases += summary->leases;
     totals->sum.watched.events += summary->watched.events;
@@ -211,6 +218,8 @@ static bool run_seed(const struct run *run, uint64_t seed, struct totals *totals
     options.seed = seed;
     options.users = seed % 2 == 0;
     options.dir = directory;
+    options.skips_trace =
+        !options.trace && !run->check_twice && (run->seeds > 1 || run->seconds > 0);
     if (options.members == 0 && options.regions == WORLD_ONE_REGION && seed % 5 == 0) {
         options.regions = seed % 20 < 10 ? WORLD_SWITCHOVER : WORLD_FAILOVER;
     }
@@ -261,6 +270,12 @@ static void report(const struct totals *totals, double seconds)
            (unsigned long long)sum->switchovers, (unsigned long long)sum->failover.promotions,
            (unsigned long long)sum->failover.interrupted,
            (unsigned long long)sum->failover.followed, (unsigned long long)sum->failover.fenced);
+    printf("%llu writes lost with a region, %llu rehearsals, %llu uploads, %llu takeovers (%llu "
+           "writes in flight), %llu erasures, %llu restores, ",
+           (unsigned long long)sum->failover.lost, (unsigned long long)sum->failover.rehearsals,
+           (unsigned long long)sum->backup.uploads, (unsigned long long)sum->backup.takeovers,
+           (unsigned long long)sum->backup.late_writes, (unsigned long long)sum->backup.erasures,
+           (unsigned long long)sum->backup.restores);
     printf("%llu renewals, %llu leases ended, ", (unsigned long long)sum->renewals,
            (unsigned long long)sum->leases);
     printf("%llu renewals during an expiry, %llu locks acquired, %llu lock calls retried, %llu "

@@ -166,6 +166,8 @@ static void regions_are_promoted_and_switched(void **state)
 {
     (void)state;
     struct failover_counts sum = {0};
+    struct backup_counts backup = {0};
+    uint64_t acknowledged = 0;
     for (uint64_t seed = 1; seed <= 12; seed++) {
         struct world_summary one = run_regions(WORLD_FAILOVER, seed, 0);
         assert_string_equal(one.violation, "");
@@ -174,12 +176,38 @@ static void regions_are_promoted_and_switched(void **state)
         sum.interrupted += one.failover.interrupted;
         sum.followed += one.failover.followed;
         sum.fenced += one.failover.fenced;
+        sum.lost += one.failover.lost;
+        backup.takeovers += one.backup.takeovers;
+        backup.erasures += one.backup.erasures;
+        backup.restores += one.backup.restores;
+        acknowledged += one.acknowledged;
     }
+    assert_true(acknowledged > 1000 && sum.lost > 0);
+    assert_true(backup.takeovers >= 6 && backup.erasures >= 12 && backup.restores > 12);
     assert_true(sum.promotions >= 6 && sum.interrupted >= 6 && sum.followed >= 6 &&
                 sum.fenced >= 6);
     struct world_summary switched = run_regions(WORLD_SWITCHOVER, 1, 0);
     assert_string_equal(switched.violation, "");
     assert_true(switched.switchovers > 0);
+}
+
+static void keys_that_arrive_after_an_erasure_are_deleted(void **state)
+{
+    (void)state;
+    uint64_t late_keys = 0;
+    for (uint64_t seed = 46; late_keys == 0; seed++) {
+        struct world_options options = {.seed = seed,
+                                        .members = 4,
+                                        .regions = WORLD_FAILOVER,
+                                        .ms = WORLD_RUN_MS,
+                                        .users = true,
+                                        .dir = directory};
+        struct world_summary one;
+        world_run(&options, &one);
+        assert_string_equal(one.violation, "");
+        assert_true(seed < 400);
+        late_keys = one.backup.late_keys;
+    }
 }
 
 static void is_found_in_a_failover(uint32_t bug, uint64_t hint, const char *what)
@@ -197,13 +225,37 @@ static void is_found_in_a_failover(uint32_t bug, uint64_t hint, const char *what
 static void a_lagging_source_is_found(void **state)
 {
     (void)state;
-    is_found_in_a_failover(WORLD_BUG_ANY_SOURCE, 1, "the source lacks");
+    is_found_in_a_failover(WORLD_BUG_ANY_SOURCE, 21, "the source lacks");
 }
 
 static void a_second_successor_is_found(void **state)
 {
     (void)state;
-    is_found_in_a_failover(WORLD_BUG_ANY_MINORITY, 15, "two promoted clusters");
+    is_found_in_a_failover(WORLD_BUG_ANY_MINORITY, 23, "two promoted clusters");
+}
+
+static void a_rehearsal_that_takes_the_target_is_found(void **state)
+{
+    (void)state;
+    is_found_in_a_failover(WORLD_BUG_REAL_REHEARSAL, 3, "a rehearsal writes");
+}
+
+static void a_second_writer_is_found(void **state)
+{
+    (void)state;
+    is_found_in_a_failover(WORLD_BUG_UNGUARDED_TARGET, 6, "two clusters write");
+}
+
+static void an_erased_key_at_the_target_is_found(void **state)
+{
+    (void)state;
+    is_found_in_a_failover(WORLD_BUG_KEPT_KEYS, 1, "the erased key");
+}
+
+static void an_inexact_restore_is_found(void **state)
+{
+    (void)state;
+    is_found_in_a_failover(WORLD_BUG_EARLY_RESTORE, 2, "it has other records");
 }
 
 static void an_early_response_is_found(void **state)
@@ -227,19 +279,19 @@ static void a_disk_that_ignores_sync_is_found(void **state)
 static void a_read_without_a_quorum_round_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_READ_ROUND, 0, 14, 200, "P2");
+    is_found(SR_GUARD_READ_ROUND, 0, 34, 200, "P2");
 }
 
 static void a_read_below_the_floor_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_READ_FLOOR, 0, 31, 100, "P2");
+    is_found(SR_GUARD_READ_FLOOR, 0, 44, 100, "P2");
 }
 
 static void an_early_lease_expiry_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_LEASES, 0, 2, 400, "too early");
+    is_found(SR_GUARD_LEASES, 0, 19, 400, "too early");
 }
 
 static void a_state_ahead_of_its_log_is_found(void **state)
@@ -257,7 +309,7 @@ static void a_log_released_too_early_is_found(void **state)
 static void a_vote_after_a_rollback_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_ROLLBACK, 0, 6, 400, ""); /* the invariant that fails first varies */
+    is_found(SR_GUARD_ROLLBACK, 0, 42, 400, ""); /* the invariant that fails first varies */
 }
 
 static void a_lost_event_is_found(void **state)
@@ -281,25 +333,25 @@ static void an_unreported_compaction_is_found(void **state)
 static void a_write_that_outlives_its_permission_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_NO_APPLY_CHECK, 14, 100, "without permission");
+    is_found(0, WORLD_BUG_NO_APPLY_CHECK, 16, 100, "without permission");
 }
 
 static void a_write_that_outlives_its_password_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_OLD_PASSWORD, 21, 100, "without permission");
+    is_found(0, WORLD_BUG_OLD_PASSWORD, 24, 100, "without permission");
 }
 
 static void a_read_that_outlives_its_permission_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_STALE_READ_PERMISSION, 1, 100, "P9: read");
+    is_found(0, WORLD_BUG_STALE_READ_PERMISSION, 41, 100, "P9: read");
 }
 
 static void a_denial_by_a_lagging_member_is_found(void **state)
 {
     (void)state;
-    is_found(0, WORLD_BUG_STALE_DENIAL, 2, 100, "wrongly denied");
+    is_found(0, WORLD_BUG_STALE_DENIAL, 6, 100, "wrongly denied");
 }
 
 static void a_second_lock_holder_is_found(void **state)
@@ -341,8 +393,13 @@ int main(void)
         cmocka_unit_test(runs_are_not_idle),
         cmocka_unit_test(runs_include_membership_changes_and_snapshots),
         cmocka_unit_test(regions_are_promoted_and_switched),
+        cmocka_unit_test(keys_that_arrive_after_an_erasure_are_deleted),
         cmocka_unit_test(a_lagging_source_is_found),
         cmocka_unit_test(a_second_successor_is_found),
+        cmocka_unit_test(a_rehearsal_that_takes_the_target_is_found),
+        cmocka_unit_test(a_second_writer_is_found),
+        cmocka_unit_test(an_erased_key_at_the_target_is_found),
+        cmocka_unit_test(an_inexact_restore_is_found),
         cmocka_unit_test(an_early_response_is_found),
         cmocka_unit_test(dropped_request_ids_are_found),
         cmocka_unit_test(a_disk_that_ignores_sync_is_found),

@@ -44,9 +44,14 @@ uint64_t world_skewed(struct world *world, uint64_t least, uint64_t most)
 void world_trace(struct world *world, const char *format, ...)
 {
     char line[256];
-    int head =
-        snprintf(line, sizeof(line), "%llu.%06llu ", (unsigned long long)(world->now_ns / WORLD_MS),
-                 (unsigned long long)(world->now_ns % WORLD_MS));
+    if (world->options.skips_trace) {
+        return;
+    }
+    int head = snprintf(line, sizeof(line), "%llu.%06llu %s",
+                        (unsigned long long)(world->now_ns / WORLD_MS),
+                        (unsigned long long)(world->now_ns % WORLD_MS),
+                        world->production != world ? "rehearsal: " : "");
+    world = world->production;
     va_list args;
     va_start(args, format);
     /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized): it is, one line above */
@@ -61,6 +66,7 @@ void world_trace(struct world *world, const char *format, ...)
 
 void world_violate(struct world *world, const char *format, ...)
 {
+    world = world->production;
     if (world_is_broken(world)) {
         return;
     }
@@ -97,13 +103,34 @@ static void workloads_step(struct world *world)
     watchers_step(world);
 }
 
-static void step(struct world *world, uint64_t end_ns)
+static uint64_t machines_next(struct world *world)
 {
     uint64_t next = network_next(world);
     for (size_t i = 0; i < world->count; i++) {
         world_earlier(&next, member_next(&world->members[i]));
     }
-    world_earlier(&next, world_forks(world) ? failover_next(world) : workloads_next(world));
+    world_earlier(&next, world_forks(world) ? failover_next(world) : WORLD_NEVER);
+    return next;
+}
+
+static void machines_step(struct world *world)
+{
+    network_step(world);
+    for (size_t i = 0; i < world->count; i++) {
+        member_step(&world->members[i]);
+    }
+    if (world_forks(world)) {
+        failover_step(world);
+    }
+}
+
+static void step(struct world *world, uint64_t end_ns)
+{
+    struct world *rehearsal = world->failover.rehearsal;
+    uint64_t rehearsal_ns = rehearsal != NULL ? machines_next(rehearsal) : WORLD_NEVER;
+    uint64_t next = machines_next(world);
+    world_earlier(&next, rehearsal_ns);
+    world_earlier(&next, workloads_next(world));
     world_earlier(&next, faults_next(world));
     world_earlier(&next, membership_next(world));
     if (next > end_ns) {
@@ -111,11 +138,15 @@ static void step(struct world *world, uint64_t end_ns)
         return;
     }
     world->now_ns = next > world->now_ns ? next : world->now_ns;
-    network_step(world);
-    for (size_t i = 0; i < world->count; i++) {
-        member_step(&world->members[i]);
+    if (rehearsal != NULL && rehearsal_ns <= world->now_ns) {
+        rehearsal->now_ns = world->now_ns;
+        machines_step(rehearsal);
     }
-    (world_forks(world) ? failover_step : workloads_step)(world);
+    machines_step(world);
+    workloads_step(world);
+    if (world_forks(world)) {
+        backup_step(world);
+    }
     faults_step(world);
     membership_step(world);
 }
@@ -135,7 +166,7 @@ bool world_run_until(struct world *world, unsigned ms, bool (*done)(struct world
 size_t world_any_member(struct world *world)
 {
     size_t at = world_random(world, world->count);
-    while (!membership_has(world, at)) {
+    while (!world_has_member(world, at)) {
         at = world_random(world, world->count);
     }
     return at;
@@ -147,7 +178,8 @@ size_t world_leader(struct world *world)
     uint64_t term = 0;
     for (size_t i = 0; i < world->count; i++) {
         struct sr_consensus_info info;
-        if (member_info(&world->members[i], &info) && info.is_leader && info.term > term) {
+        if (member_has_clients(&world->members[i]) && member_info(&world->members[i], &info) &&
+            info.is_leader && info.term > term) {
             leader = i;
             term = info.term;
         }
@@ -160,6 +192,7 @@ size_t world_leader(struct world *world)
 static void configure(struct world *world)
 {
     sr_config_set_defaults(&world->config);
+    world->config.policy.erasure.grace_period_ms = 0;
     if (world_chance(world, 2)) { /* by default, no run would see a progress notification */
         world->config.client.watch_progress_interval_ms = (unsigned)world_skewed(world, 100, 3000);
     }
@@ -180,6 +213,8 @@ static void open_world(struct world *world, const struct world_options *options)
         .random = options->seed * 0x2545f4914f6cdd1du + options->members,
         .now_ns = 1000 * WORLD_MS,
         .count = options->members,
+        .cluster_id = WORLD_CLUSTER,
+        .production = world,
         .model = {.revision = 1},
         .users = {.active = options->users},
     };
@@ -194,8 +229,9 @@ static void open_world(struct world *world, const struct world_options *options)
     world->rollback_member = world_random(world, 2 * world->count);
     if (world_forks(world)) {
         world->config.raft.rollback_timeout_ms = SR_ROLLBACK_TIMEOUT_MS;
-        world->clients.leaving = true;
-        failover_init(world);
+        /* These runs have more members and threads. */
+        world->clients.think_ns += world->clients.count * 60 * WORLD_MS;
+        world->config.raft.tick_interval_ms = 200;
     }
     /* P1 does not cover the rollback of a sole voter, and the checks of forks cover none. */
     if (world_forks(world) || (options->regions != WORLD_ONE_REGION && world->count < 6)) {
@@ -207,14 +243,19 @@ static void open_world(struct world *world, const struct world_options *options)
                                             ? world->now_ns + world_random(world, 500 * WORLD_MS)
                                             : WORLD_NEVER;
     }
+    if (world_forks(world)) {
+        backup_init(world);
+    }
 }
 
 static void close_world(struct world *world)
 {
+    rehearsal_stop(world);
     for (size_t i = 0; i < world->count; i++) {
         member_close(&world->members[i]);
     }
     failover_close(world);
+    backup_close(world);
     network_close(world);
     rpcs_close(world);
     leases_close(&world->leases);
@@ -249,7 +290,7 @@ static bool agreed(struct world *world)
 {
     uint64_t last = 0;
     for (size_t i = 0; i < world->count; i++) {
-        if (membership_has(world, i) && !agrees(&world->members[i], &last)) {
+        if (world_has_member(world, i) && !agrees(&world->members[i], &last)) {
             return false;
         }
     }
@@ -286,6 +327,9 @@ static void settle(struct world *world)
         world_violate(world,
                       "clients get no responses from a healed cluster, or leases do not expire");
         world->is_excused = false; /* a timeout excuses a loss, but not an outage */
+    }
+    if (world_forks(world)) {
+        backup_settle(world);
     }
     if (!recovers(world, agreed)) {
         world_violate(world, "the members do not converge");
@@ -338,6 +382,7 @@ static void summarize(const struct world *world, struct world_summary *ret)
         .changes = world->membership.requested,
         .switchovers = world->membership.switchovers,
         .failover = world->failover.counts,
+        .backup = world->backup.counts,
         .renewals = world->leases.renewed,
         .leases = world->leases.ended,
         .watched = world->watchers.counts,
@@ -359,11 +404,15 @@ bool world_run(const struct world_options *options, struct world_summary *ret)
     (void)prctl(PR_SET_THP_DISABLE, 1, 0, 0,
                 0); /* clearing huge pages for tiny memtables is slow */
     open_world(world, options);
-    world_run_until(world, options->ms, NULL);
-    if (!world_is_broken(world)) {
-        (world_forks(world) ? failover_settle : settle)(world);
+    if (world_forks(world)) {
+        disaster_run(world);
+    } else {
+        world_run_until(world, options->ms, NULL);
     }
-    if (!world_is_broken(world) && !world_forks(world)) {
+    if (!world_is_broken(world)) {
+        settle(world);
+    }
+    if (!world_is_broken(world)) {
         check_all(world);
     }
     world_trace(world, "ends: %s", world_is_broken(world) ? "an invariant was violated" : "well");

@@ -15,6 +15,7 @@
  *   faults.c      fault injection
  *   membership.c  membership changes
  *   failover/     the loss of a region, and its promotion
+ *   backup/       the backup target of such a run, erasures, and restores
  *   member/       one node: core, log, disk, store, and their threads
  *   workload/     clients of the KV, lease, lock, watch, and auth services, and their invariants
  *   checks/       the reference models, and the invariants of the log, state, and audit log
@@ -27,6 +28,7 @@
 #include <stdint.h>
 
 #include "node/config/config.h"
+#include "tests/simulation/backup/backup.h"
 #include "tests/simulation/checks/audit.h"
 #include "tests/simulation/checks/check.h"
 #include "tests/simulation/checks/history.h"
@@ -66,8 +68,13 @@ enum world_bug {
     WORLD_BUG_STALE_DENIAL = 1 << 10,         /* a member denies a call before it has caught up */
     WORLD_BUG_EARLY_UNLOCK = 1 << 11,         /* a client uses a lock that it has released */
     WORLD_BUG_AUDIT_GAP = 1 << 12,            /* some audit entries do not name their client */
-    WORLD_BUG_ANY_SOURCE = 1 << 13,   /* the source of a promotion is not the most advanced */
-    WORLD_BUG_ANY_MINORITY = 1 << 14, /* a promotion needs no majority of the region */
+    WORLD_BUG_ANY_SOURCE = 1 << 13,       /* the source of a promotion is not the most advanced */
+    WORLD_BUG_ANY_MINORITY = 1 << 14,     /* a promotion needs no majority of the region */
+    WORLD_BUG_REAL_REHEARSAL = 1 << 15,   /* a rehearsal is an ordinary promotion */
+    WORLD_BUG_UNGUARDED_TARGET = 1 << 16, /* writes to the target do not check its owner */
+    WORLD_BUG_EARLY_RESTORE = 1 << 17,    /* a restore to a time omits the writes just before it */
+    WORLD_BUG_KEPT_KEYS =
+        1 << 18, /* the target keeps deleted subject keys, but does not list them */
 };
 
 /* With regions, three members are voters at first, and the others standbys. */
@@ -80,6 +87,7 @@ struct world_options {
     unsigned ms;         /* of virtual time with faults; then all is healed and checked */
     bool users;          /* authentication is turned on */
     bool trace;          /* print it */
+    bool skips_trace;    /* do not even hash it */
     uint32_t guards_off; /* enum sr_core_guard */
     uint32_t bugs;       /* enum world_bug */
     const char *dir;     /* an empty directory in memory; what is made there is removed */
@@ -105,6 +113,9 @@ struct world {
     struct faults faults;
     struct membership membership;
     struct failover failover;
+    struct backup backup;
+    uint64_t cluster_id;      /* of the cluster that the clients use; 0: there are no clients */
+    struct world *production; /* this world, unless it is the isolated network of a rehearsal */
     struct check check;
     bool snapshots_wanted;  /* this run keeps short logs, to force snapshots */
     uint64_t snapshots;     /* installed */
@@ -140,6 +151,7 @@ struct world_summary {
     uint64_t changes;     /* requested membership changes */
     uint64_t switchovers; /* requested */
     struct failover_counts failover;
+    struct backup_counts backup;
     uint64_t renewals;
     uint64_t late_renewals;
     uint64_t leases;  /* that ended */
@@ -175,10 +187,20 @@ static inline bool world_has_bug(const struct world *world, enum world_bug bug)
 {
     return (world->options.bugs & (uint32_t)bug) != 0;
 }
-/* Whether the history can fork, so that the checks of failover/ replace those of the workloads. */
+/* Whether the history can fork. */
 static inline bool world_forks(const struct world *world)
 {
     return world->options.regions == WORLD_FAILOVER;
+}
+/* Whether @member is in the cluster that the clients use, and that their checkers follow. */
+static inline bool member_has_clients(const struct member *member)
+{
+    return member->place.current_cluster_id == member->world->cluster_id;
+}
+/* Whether the machine @at is a current member of that cluster. */
+static inline bool world_has_member(const struct world *world, size_t at)
+{
+    return membership_has(world, at) && member_has_clients(&world->members[at]);
 }
 static inline void world_earlier(uint64_t *next, uint64_t at_ns)
 {
@@ -188,7 +210,7 @@ static inline void world_earlier(uint64_t *next, uint64_t at_ns)
 bool world_run_until(struct world *world, unsigned ms, bool (*done)(struct world *world));
 /* The position of a random member of the cluster, which may be down. */
 size_t world_any_member(struct world *world);
-/* The member that leads with the highest term, or WORLD_MEMBERS_MAX. */
+/* The member of the clients' cluster that leads with the highest term, or WORLD_MEMBERS_MAX. */
 size_t world_leader(struct world *world);
 
 #endif

@@ -9,10 +9,10 @@ from harness.runbook import blocks
 from systems.machines import sh
 
 CONFIG = "/etc/strongroom/strongroom.yaml"
+POLICY = "/etc/strongroom/policy.yaml"
 KEY = "/etc/strongroom/master.key"
 DATA = "/var/lib/strongroom"
 TARGET = "/var/backups/strongroom"
-TOKEN = "/etc/strongroom/join/token"
 MAKE_DIR = "install -d -m 0700 -o strongroom -g strongroom"
 CLIENT = {"STRONGROOM_ENDPOINTS": "n1.example:2379,n2.example:2379,n3.example:2379",
           "STRONGROOM_CACERT": "/srv/ca.crt", "STRONGROOM_CERT": "/srv/root.crt", "STRONGROOM_KEY": "/srv/root.key"}
@@ -43,12 +43,16 @@ def commands_in(name):
 
 
 def configure(site, section, text):
-    """Add a section to all nodes that lack it, and restart those."""
-    for node in site.nodes:
-        path = node.root / CONFIG[1:]
-        if f"\n{section}:" not in path.read_text():
-            path.write_text(f"{path.read_text()}{section}: {text}\n")
-            follow("rolling-restart", node)
+    """Adds a section to the policy unless it has one, with the confirmation of the second administrator."""
+    path = site.operator.root / site.operator.run("realpath records/operator/policy.yaml").strip()[1:]
+    if f"\n{section}:" in path.read_text():
+        return
+    path.write_text(f"{path.read_text()}{section}: {text}\n")
+    for node in site.nodes:  # for the commands that work without a cluster
+        (node.root / POLICY[1:]).write_text(path.read_text())
+    output = site.operator.run("strongroom policy apply records/operator/policy.yaml", **CLIENT)
+    if pending := re.search(r"strongroom pending confirm \d+", output):
+        site.operator.run(f"{pending[0]} --cert records/operator/officer.crt --key records/operator/officer.key", **CLIENT)
 
 
 def give_login(site, node):
@@ -71,12 +75,11 @@ def new_machine(site, name):
     return node
 
 
-def join(name, node, zone, **variables):
-    node.run(f"systemctl stop strongroom; find {DATA} -mindepth 1 -delete")
-    peer, url = f"{node.name}.example:2380", f"https://{node.name}.example:2379"
-    section = (f"cluster:\n  name: records\n  members:\n    - name: {node.name}\n      zone: {zone}\n"
-               f"      peer_address: {peer}\n      client_urls: ['{url}']\n"
-               f"  join:\n    peers: ['n1.example:2380']\n    token_file: {TOKEN}\n")
-    config = node.root / CONFIG[1:]
-    config.write_text(re.sub(r"cluster:\n( .*\n)+", section, config.read_text()).replace(":2390", ":2380"))
-    follow(name, node, ZONE=zone, PEER_ADDRESS=peer, CLIENT_URL=url, TOKEN_FILE=TOKEN, **variables)
+def join(name, site, node, zone, **variables):
+    """Follows a runbook that adds the machine as a new node, after erasing what it has."""
+    node.run(f"systemctl stop strongroom; find {DATA} -mindepth 1 -delete; mv {KEY} old.key")
+    if variables.get("DEAD") != node.name:
+        site.operator.run(f"rm -rf records/{node.name}")
+    site.operator.run("\n".join(blocks(name)), **CLIENT, NAME=node.name, ZONE=zone, HOST=f"{node.name}.example", DIR="records",
+                      **variables)
+    assert "penicillin" in enter("strongroom get ada", node)

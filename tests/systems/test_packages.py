@@ -16,8 +16,8 @@ from harness.audit import cluster as audited
 from harness.cluster import ROOT, wait_for
 from harness.runbook import blocks, blocks_of
 from systems.machines import Site, sh
-from systems.operating import (CLIENT, CONFIG, DATA, KEY, MAKE_DIR, TARGET, commands_in, configure, enter, follow,
-                               give_login, join, new_machine)
+from systems.operating import (CLIENT, CONFIG, DATA, KEY, MAKE_DIR, POLICY, TARGET, commands_in, configure, enter,
+                               follow, give_login, join, new_machine)
 
 # Runbooks for n2, with the arguments of `follow`.
 ROUTINES = {
@@ -61,7 +61,7 @@ def test_the_program_of_the_tour(site):
 def test_upgrade_under_load(site):
     """Installs the same version again."""
     sh(f"cp tests/systems/load.c {site.operator.root}/root")
-    print(site.operator.run("""cc -o load load.c -lstrongroom; strongroom status
+    print(site.operator.run("""cc -o load load.c -lstrongroom; strongroom status --wait-timeout 1m
                                for i in 1 2 3 4; do ./load load$i >count$i 2>&1 & done""", **CLIENT))
     try:
         for node in site.nodes:
@@ -79,7 +79,7 @@ def test_upgrade_under_load(site):
         print(count, "puts")
         assert re.search(rf'"version": ?"?{count}\b', site.operator.run(f"strongroom get load{i} -o json", **CLIENT))
     site.operator.run("apt-get install -y /opt/strongroom_*.deb")
-    print(site.operator.run("strongroom status", **CLIENT))
+    print(site.operator.run("strongroom status --wait-timeout 1m", **CLIENT))
 
 
 def test_sandbox_credential_and_journal(site):
@@ -154,7 +154,7 @@ def test_keys(site):
     node = site.nodes[1]
     for_token, for_credential = blocks_of(ROOT / "docs/operations/keys.md", "ini")
     restart = "systemctl reset-failed; systemctl restart strongroom; strongroom member wait n2"
-    prepare, rewrap, finish = blocks("keys")
+    rotate, rewrap = "strongroom node rotate-key", "strongroom key rewrap n2"
 
     def run(script, **variables):
         return node.run(script, **CLIENT, NAME="n2", MASTER_KEY=KEY, CONFIG=CONFIG, **variables)
@@ -164,8 +164,11 @@ def test_keys(site):
             mkdir -p /etc/systemd/system/strongroom.service.d; echo "$DROP_IN" >$_/key.conf
             systemctl daemon-reload; {restart}""", SETTING=setting, DROP_IN=drop_in)
 
-    assert "restart the node" in run(f"{prepare}\n! {rewrap}")
-    run("\n".join([restart, rewrap, finish]))
+    pid = node.unit("MainPID")
+    site.operator.run(blocks("keys")[0], HOST="n2.example")
+    assert node.unit("MainPID") == pid
+    assert "restart it" in run(f"chmod 600 {KEY}; {restart}; ! {rotate}")
+    run(f"{restart}; {rotate}; chmod 640 {KEY}")
 
     run(f"systemd-creds encrypt --name master.key {KEY} /etc/strongroom/master.cred")
     use("credential: master.key", for_credential)
@@ -210,9 +213,10 @@ def test_directory_target(site):
     first = site.nodes[0]
     words = first.run("strongroom key generate recovery --out /srv/recovery.pub", "strongroom")
     first.run('umask 077; echo "$LINE" >/srv/paper', "strongroom", LINE=re.search("strongroom-recovery-private.*", words)[0])
-    first.run(f"{MAKE_DIR} {TARGET}; cp /srv/recovery.pub /var/backups")
+    first.run(f"{MAKE_DIR} {TARGET}")
+    public = first.run("grep ^strongroom-recovery /srv/recovery.pub").strip()
     configure(site, "backup",
-              f"{{recovery_keys: [/var/backups/recovery.pub], targets: [{{name: vault, url: 'file://{TARGET}'}}]}}")
+              f"{{recovery_keys: [{public}], targets: [{{name: vault, url: 'file://{TARGET}'}}]}}")
     first.run("timeout 60 strongroom backup create", **CLIENT)
 
 
@@ -278,11 +282,11 @@ def test_disaster(site):
 
 
 def test_add_and_replace_nodes(site):
-    join("add-a-node", site.nodes[1], "b")
-    join("add-a-node", site.nodes[2], "c")
+    join("add-a-node", site, site.nodes[1], "b")
+    join("add-a-node", site, site.nodes[2], "c")
     site.nodes[2].run("systemctl stop strongroom")
-    wait_for(lambda: " down " in enter("strongroom status", site.nodes[0]), "n3 to be missed")
-    join("replace-a-dead-node", site.nodes[2], "c", DEAD="n3")
+    wait_for(lambda: " down " in enter("strongroom member list", site.nodes[0]), "n3 to be missed")
+    join("replace-a-dead-node", site, site.nodes[2], "c", DEAD="n3")
 
 
 @pytest.fixture(scope="module")
@@ -293,7 +297,7 @@ def spares(site):
 def test_from_etcd_and_back(spares, request):
     node = spares[0]
     request.addfinalizer(lambda: node.run("systemctl stop etcd back || true"))
-    node.run(f"sed -i '/^auth:/,/password_min_classes/d' {CONFIG}")  # the etcd has no users
+    node.run(f"sed -i '/^auth:/,/password_min_classes/d' {POLICY}")  # the etcd has no users
     node.run("apt-get install -y --no-install-recommends etcd-server etcd-client; etcdctl put bob aspirin")
     save, from_file, start, live, add_role, grant_role, save_ours, restore = commands_in("from-etcd")
     own = {"STRONGROOM_ENDPOINTS": "n4.example:2379"}
@@ -324,14 +328,14 @@ def test_from_etcd_and_back(spares, request):
 
 
 def test_remove_a_node(site, spares):
-    join("add-a-node", spares[0], "a")
+    join("add-a-node", site, spares[0], "a")
     follow("remove-a-node", spares[0])
     assert "n4" not in enter("strongroom member list", site.nodes[0])
 
 
 def test_shrink_to_three(site, spares):
     for node, zone in zip(spares, "ab"):
-        join("add-a-node", node, zone)
+        join("add-a-node", site, node, zone)
     follow("shrink-to-three", site.nodes[0], FIRST="n4", SECOND="n5")
     for node in spares:
         wait_for(lambda: node.unit("ActiveState") == "failed", "it to end, and not to be restarted")
@@ -350,12 +354,9 @@ def test_a_start_that_waits_has_no_timeout(spares):
 
 
 def test_certificates(site):
-    node = site.nodes[2]
-    sh(f"cp -r {site.operator.root}/root/records/operator {node.root}/root/pki")
-    commands = "\n".join(blocks("certificates")).replace("--ip", "--dns n3.example --ip")
-    node.run(commands, PKI="pki", NAME="n3", ADDRESS=node.address, DAYS=90,
-             CERTIFICATE="/etc/strongroom/tls/node.crt", PRIVATE_KEY="/etc/strongroom/tls/node.key")
-    wait_for(lambda: "reloaded TLS files" in node.run("journalctl -t strongroomd"), "the new certificate")
+    site.operator.run("rm -r records/n4 records/n5\n" + blocks("certificates")[0], **CLIENT, DIR="records")
+    for node in site.nodes:
+        wait_for(lambda: "reloaded TLS files" in node.run("journalctl -t strongroomd"), "the new certificate")
 
 
 def test_change_ca_and_revoke(site):
@@ -378,14 +379,14 @@ def test_change_ca_and_revoke(site):
         node.run(f"{for_client}; rm $NEW/root.*", **common, NAME="root", CERTIFICATE="/srv/root.crt",
                  PRIVATE_KEY="/srv/root.key")
     on_nodes(trust_new)
-    site.operator.run(f"! strongroom status --cacert {pki}/ca.crt", **CLIENT)
+    site.operator.run(f"! strongroom member list --cacert {pki}/ca.crt", **CLIENT)
 
     revoke, copy, reload = blocks("revoke")
-    as_lost = "strongroom status --cert $LOST --key $PKI/lost.key"
+    as_lost = "strongroom member list --cert $LOST --key $PKI/lost.key"
     first.run(f"strongroom user add lost --no-password; strongroom cert create-client lost --dir $PKI; {as_lost}\n{revoke}",
               **common)
     on_nodes(rf"{copy}; sed -i '\|tls/ca.crt|a\    crl: {tls}/ca.crl' {CONFIG}")
-    first.run(f"{reload}; strongroom status; ! {as_lost}", **common)
+    first.run(f"{reload}; strongroom member list; ! {as_lost}", **common)
 
 
 def test_lost_majority(site):

@@ -100,11 +100,11 @@ def test_the_library(tmp_path):
         bin/strongroom dev -- env LD_LIBRARY_PATH=lib ./a.out""")
 
 
-@pytest.mark.parametrize("suite, tag", [("bookworm", "cp311"), ("trixie", "cp313")])
-def test_the_wheel(suite, tag, tmp_path):
+@pytest.mark.parametrize("suite", ["bookworm", "trixie"])
+def test_the_wheel(suite, tmp_path):
     system = debian(suite, tmp_path)
     sh(f"""chroot {tmp_path} sh -c 'apt-get -qq update; apt-get -qq install --no-install-recommends python3-pip'
-           cp dist/*-{tag}-*.whl {tmp_path}/tmp/""")
+           cp dist/*-cp311-abi3-*.whl {tmp_path}/tmp/""")
     assert not list(tmp_path.glob("usr/lib/*/libprotobuf-c.so*"))
     (system.home / "app.py").write_text(
         'import strongroom\nwith strongroom.Client() as client:\n'

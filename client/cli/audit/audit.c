@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom audit`: search, export, verify, status, and apply-policy.
+ * Implements `strongroom audit`: search, export, verify, and status.
  */
 
 #include <errno.h>
@@ -213,24 +213,13 @@ static int audit_show_status(struct audit *audit)
         return audit_fail(audit);
     }
     print_policy("audit", log->policy);
-    if (!json_equal(log->policy, log->configured)) {
-        print_policy("in this node's configuration", log->configured);
-    }
-    output_result(json_pack("{sO sO so?}", "policy", log->policy, "configured", log->configured,
-                            "log", status == SR_OK ? print_copy(log->copies[0]) : NULL),
+    output_result(json_pack("{sO so?}", "policy", log->policy, "log",
+                            status == SR_OK ? print_copy(log->copies[0]) : NULL),
                   "");
+    for (size_t i = 0; i < json_array_size(log->lost); i++) {
+        output_warning("%s", json_string_value(json_array_get(log->lost, i)));
+    }
     return EXIT_DONE;
-}
-
-static int audit_apply_policy(struct audit *audit)
-{
-    Strongroom__V1__AuditApplyPolicyRequest request =
-        STRONGROOM__V1__AUDIT_APPLY_POLICY_REQUEST__INIT;
-    return sr_remote_call(audit->remote, "/strongroom.v1.Audit/ApplyPolicy", REMOTE_CHANGE,
-                          &request.base, &strongroom__v1__audit_apply_policy_response__descriptor,
-                          NULL, &audit->err) == NULL
-               ? sr_remote_fail(audit->remote, &audit->err)
-               : audit_show_status(audit);
 }
 
 static int search_after(struct audit *audit, const struct audit_follow *options)
@@ -485,8 +474,7 @@ static int run_audit(struct command_context *ctx)
     return run_action(ctx, strcmp(name, "search") == 0   ? audit_search
                            : strcmp(name, "export") == 0 ? audit_export
                            : strcmp(name, "verify") == 0 ? audit_verify
-                           : strcmp(name, "status") == 0 ? audit_show_status
-                                                         : audit_apply_policy);
+                                                         : audit_show_status);
 }
 
 static const struct command_option search_options[] = {
@@ -552,10 +540,5 @@ const struct command audit_commands[] = {
         OPTIONS(OPTION("--nodes", "also compare each FILE with the members")), trust_options,
         moved_options, s3_options, REMOTE_OPTIONS),
     COMMAND("audit status", "", run_audit, "print the audit policy and the head of the chain", "",
-            REMOTE_OPTIONS),
-    COMMAND("audit apply-policy", "", run_audit,
-            "replace the audit policy with the node's configuration",
-            "Replaces the cluster's audit policy with the one that the node has configured. "
-            "Without this command, configurations can only extend the policy.",
             REMOTE_OPTIONS),
     {0}};

@@ -11,6 +11,7 @@
 
 #include "base/list.h"
 #include "client/cli/util/input.h"
+#include "client/cli/util/progress.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/backup/manifest.h"
 #include "storage/encryption/signed.h"
@@ -76,6 +77,7 @@ static int next_in_database(struct node_copy *node, uint64_t after, struct sr_au
     if (sr_reader_left(&node->page) == 0) {
         Strongroom__V1__AuditReadRequest request = STRONGROOM__V1__AUDIT_READ_REQUEST__INIT;
         request.after = after;
+        progress_show("reading the audit log after entry %llu", (unsigned long long)after);
         sr_arena_reset(&node->remote.arena);
         const Strongroom__V1__AuditReadResponse *response =
             call_node(&node->remote, "/strongroom.v1.Audit/Read", &request.base,
@@ -196,7 +198,6 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
     }
     if (log->policy == NULL) {
         log->policy = policy_json(response->policy);
-        log->configured = policy_json(response->configured);
         log->lost = json_array();
         log->unchecked = json_array();
         sr_buf_append(&log->checkpoint, response->checkpoint.data, response->checkpoint.len);
@@ -352,7 +353,6 @@ void audit_log_close(struct audit_log *log)
     sr_buf_close(&log->signers);
     sr_buf_close(&log->checkpoint);
     json_decref(log->policy);
-    json_decref(log->configured);
     json_decref(log->unreachable);
     json_decref(log->lost);
     json_decref(log->unchecked);

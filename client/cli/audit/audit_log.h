@@ -27,7 +27,6 @@ struct audit_log {
     bool skips_gaps;          /* in the moved entries; the caller must then check moved.missing */
     struct sr_buf checkpoint; /* of the first node, as it was signed */
     json_t *policy;           /* of the first node: enabled, read_prefixes, retention_ms */
-    json_t *configured;       /* the policy in that node's configuration */
     json_t *unreachable;      /* an error for each member without a copy */
     /* The nodes' checks of the moved entries. */
     json_t *lost;        /* a text for each node and target at which entries are missing */

@@ -10,6 +10,7 @@
 #include "base/rfc3339.h"
 #include "client/cli/audit/audit_log.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
 #include "proto/limits.h"
 #include "proto/reserved_keys.h"
@@ -60,6 +61,9 @@ static int check_query(const struct command_context *ctx, const struct audit_que
             return command_usage(
                 ctx, "specify each filter only once; --operation takes a comma-separated list");
         }
+        if (*option_text(ctx, filters[i], "unset") == 0) {
+            return command_usage(ctx, "the value of a filter is empty");
+        }
     }
     if (query->until_ms != 0 && query->since_ms > query->until_ms) {
         return command_usage(ctx, "--since is later than --until");
@@ -101,6 +105,10 @@ int audit_query_parse(const struct command_context *ctx, struct audit_query *que
         !parse_bound(until, true, &query->until_ms)) {
         return command_usage(ctx, "--since and --until must be a time such as "
                                   "2026-01-31T12:00:00Z, a date, or a duration such as 7d");
+    }
+    if (query->key != NULL && !query->is_prefix && *query->key != 0 &&
+        query->key[strlen(query->key) - 1] == '/') {
+        output_warning("only this exact key is searched; for the keys below it, use --prefix");
     }
     return check_query(ctx, query);
 }
@@ -243,15 +251,19 @@ static void print_field(unsigned field, struct strongroom_bytes text)
         return;
     }
     putchar('"');
-    for (size_t i = 0; i < text.size; i++) {
-        fputs(text.data[i] == '"' ? "\"" : "", stdout);
-        text_print((struct strongroom_bytes){text.data + i, 1}, false);
+    for (size_t start = 0, i = 0; i < text.size; i++) {
+        if (text.data[i] == '"' || i + 1 == text.size) {
+            text_print((struct strongroom_bytes){text.data + start, i + 1 - start}, false);
+            fputs(text.data[i] == '"' ? "\"" : "", stdout);
+            start = i + 1;
+        }
     }
     putchar('"');
 }
 
 void audit_entry_print(void *arg, const struct sr_audit_entry *entry)
 {
+    progress_clear();
     char time[SR_RFC3339_CHARS];
     char hex[2 * SR_SERIAL_BYTES_MAX + 1];
     struct sr_reader reader =

@@ -106,8 +106,9 @@ static void end_policy(struct audit_coverage *coverage, const struct sr_audit_en
                           detail_number(entry, "was_authenticated", 0) == 0;
     if (detail_number(entry, "was_enabled", 0) == 0 && !is_new_cluster) {
         add_gap(coverage, AUDIT_GAP_DISABLED, coverage->policy_ms, entry->time_ms);
-    } else if (!has_reads && has_records(entry)) {
-        add_unaudited_reads(coverage, entry->time_ms);
+    }
+    if (!has_reads && has_records(entry)) { /* a node that is cut off has not seen this entry */
+        add_unaudited_reads(coverage, entry->time_ms + detail_number(entry, "max_staleness_ms", 0));
     }
     coverage->policy_ms = entry->time_ms;
 }
@@ -115,7 +116,7 @@ static void end_policy(struct audit_coverage *coverage, const struct sr_audit_en
 static void add_change(struct audit_coverage *coverage, const struct sr_audit_entry *entry)
 {
     struct sr_bytes operation = entry->fields[SR_AUDIT_OPERATION];
-    if (audit_operations_match("audit.extend,audit.replace", operation)) {
+    if (audit_operations_match("audit.replace", operation)) {
         end_policy(coverage, entry);
     } else if (sr_bytes_equal(operation, sr_bytes_of("restore")) ||
                sr_bytes_equal(operation, sr_bytes_of("cluster.promotion"))) {

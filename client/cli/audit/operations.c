@@ -14,22 +14,25 @@ static const char events[] =
     "audit.left_out,audit.read,backup.create,cluster.drain,lease.lease_time_to_live,"
     "keys.destroy,keys.failed,keys.rewrap,keys.rotate,maintenance.defragment,maintenance.hash,"
     "maintenance.hash_kv,maintenance.move_leader,maintenance.snapshot,node.attach,"
-    "node.certificates,node.detach,node.reload,node.seal,node.unseal,node.unseal_failed";
+    "node.certificates,node.detach,node.promotion_denied,node.reload,node.seal,node.unfence,"
+    "node.unseal,node.unseal_failed,pending.cancel,pending.confirm,pending.expire,pending.request";
 
 /* Methods that have an entry of their own name only if they are rejected. */
 static const char denials[] =
     "audit.status,auth.auth_status,auth.role_get,auth.role_list,auth.role_rules,auth.user_get,"
     "auth.user_list,backup.status,cluster.member_list,cluster.member_status,election.campaign,"
     "election.leader,election.observe,election.proclaim,election.resign,erasure.query,"
-    "erasure.status,failover.attach,failover.detach,failover.promote,failover.status,"
+    "erasure.status,failover.attach,failover.decide,failover.detach,failover.promote,failover."
+    "status,"
     "health.check,health.watch,history.revision_at,keys.list,lease.keep_alive,"
     "lease.lease_leases,lock.lock,lock.unlock,maintenance.alarm,maintenance.downgrade,"
-    "maintenance.status,node.tls_status,erasure.record_wipe";
+    "maintenance.status,node.tls_status,erasure.record_wipe,policy.get";
 
 /* Commands that never have an entry of their name (storage/state/audit/audit_apply.c). */
 static const char unrecorded[] =
     "audit.event,auth.uses,backup.claim,backup.confirm_key,backup.fail,backup.renew,"
-    "backup.set_prefix,backup.set_secret_time,cluster.check,cluster.restarting,erasure.elapse";
+    "backup.set_prefix,backup.set_secret_time,cluster.check,cluster.restarting,erasure.elapse,"
+    "backup.retire,policy.elapse";
 
 /* Removes the first name from the comma-separated @list, which is NULL after the last. */
 static struct sr_bytes take_name(const char **list)

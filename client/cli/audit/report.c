@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/rfc3339.h"
 #include "client/cli/core/command.h"
+#include "client/cli/util/progress.h"
 
 static const struct {
     const char *id;
@@ -35,6 +36,7 @@ static int build_sections(struct report *report, json_t *sections)
     for (size_t i = 0; i < sizeof(questions) / sizeof(questions[0]); i++) {
         json_array_append_new(sections,
                               report_begin_section(report, questions[i].id, questions[i].text));
+        progress_show("checking: %s", questions[i].id);
         questions[i].build(report);
         if (report->result == REPORT_ATTENTION) {
             code = EXIT_CONFLICT;
@@ -46,6 +48,7 @@ static int build_sections(struct report *report, json_t *sections)
         json_decref(report->found[i].rows);
     }
     audit_log_close(&report->log);
+    progress_clear();
     return code;
 }
 

@@ -15,8 +15,9 @@ static const struct {
     struct audit_query query;
 } topics[REPORT_TOPIC_COUNT] = {
     [REPORT_TOPIC_RECORD] = {"Calls", {0}},
-    [REPORT_TOPIC_POLICY_EXTENDED] = {"Additions to the policy", {.operation = "audit.extend"}},
-    [REPORT_TOPIC_POLICY_REPLACED] = {"Replacements of the policy", {.operation = "audit.replace"}},
+    [REPORT_TOPIC_POLICY] = {"Changes of the policy, and pending actions",
+                             {.operation = "policy,pending"}},
+    [REPORT_TOPIC_AUDIT_POLICY] = {"Changes of the audit policy", {.operation = "audit.replace"}},
     [REPORT_TOPIC_LOGINS] = {"Failed logins", {.operation = "auth.login", .only_denied = true}},
     [REPORT_TOPIC_DROPPED] = {"Denials that were only counted", {.operation = "audit.left_out"}},
     [REPORT_TOPIC_NODE_KEYS] = {"Key rotations, including denied requests", {.operation = "keys"}},
@@ -198,8 +199,8 @@ void report_audit_log(struct report *report)
         report_add_table(report, "Policy", "strongroom audit status"), "{sO sI}",
         "reads_recorded_below", json_object_get(log->policy, "read_prefixes"), "kept_for_days",
         json_integer_value(json_object_get(log->policy, "retention_ms")) / REPORT_DAY_MS);
-    report_add_audit_entries(report, REPORT_TOPIC_POLICY_EXTENDED);
-    report_add_audit_entries(report, REPORT_TOPIC_POLICY_REPLACED);
+    report_add_audit_entries(report, REPORT_TOPIC_POLICY);
+    report_add_audit_entries(report, REPORT_TOPIC_AUDIT_POLICY);
 }
 
 void report_record_access(struct report *report)

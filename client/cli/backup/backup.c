@@ -3,7 +3,7 @@
  * Implements `strongroom backup create`, `list`, `status`, `adopt`, and `remove-target`. `create`
  * records how many full backups each target has, and then polls until each has one more.
  */
-#include "client/cli/backup/print.h"
+#include "client/cli/backup/backup.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "client/cli/core/command.h"
 #include "client/cli/rpc/remote.h"
+#include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
 #include "storage/state/backup/related.h"
 
@@ -23,8 +24,7 @@
 #define PAUSE_MS          200
 #define QUIET_POLLS       10 /* before `adopt` prints what it waits for */
 
-/* Fetches the backup catalog into the remote's arena. */
-static const BackupStatus *fetch_status(struct sr_remote *remote, struct sr_err *err)
+const BackupStatus *backup_fetch_status(struct sr_remote *remote, struct sr_err *err)
 {
     Strongroom__V1__BackupStatusRequest request = STRONGROOM__V1__BACKUP_STATUS_REQUEST__INIT;
     const BackupStatus *status = (const BackupStatus *)sr_remote_call(
@@ -105,7 +105,7 @@ static int await_backups(struct command_context *ctx, const struct expected *exp
         ""}; /* the last is for the cluster */
     while (sr_clock_monotonic_ns() < deadline_ns) {
         sr_arena_reset(&ctx->remote.arena);
-        const BackupStatus *status = fetch_status(&ctx->remote, err);
+        const BackupStatus *status = backup_fetch_status(&ctx->remote, err);
         if (status != NULL && is_done(expected, status->catalog, err)) {
             for (size_t i = 0; i < expected->count; i++) {
                 const Strongroom__BackupChain *chain =
@@ -125,6 +125,7 @@ static int await_backups(struct command_context *ctx, const struct expected *exp
                 backup_find_chain(status->catalog, expected->names[i], 'F');
             warn_once(expected->names[i], chain == NULL ? "" : chain->failure, last_warning[i]);
         }
+        progress_show("%s", err->text);
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }
     return sr_remote_fail(&ctx->remote, err);
@@ -173,38 +174,72 @@ static bool is_selected(const struct adoption *adoption, uint64_t cluster_id)
     return found;
 }
 
-/* Members report the related clusters at a target before they make its first backup. */
-static bool has_backups(const BackupStatus *status, const struct adoption *adoption,
-                        struct sr_err *err)
+/* After a failover, the catalog still has the targets that only the old region used. */
+static bool is_configured(const BackupStatus *status, const Strongroom__BackupRelated *related)
+{
+    bool found = false;
+    for (size_t i = 0; i < status->n_targets; i++) {
+        found |= strcmp(status->targets[i]->name, related->target) == 0;
+    }
+    return found;
+}
+
+static bool is_owner(const BackupStatus *status, const Strongroom__BackupRelated *related)
+{
+    bool found = false;
+    for (size_t i = 0; i < status->n_targets; i++) {
+        found |= status->targets[i]->owner_id == related->cluster_id &&
+                 strcmp(status->targets[i]->name, related->target) == 0;
+    }
+    return found;
+}
+
+/* Members report the related clusters at a target before they choose their prefix there, and
+ * another owner when they see it. */
+static bool knows_related(const BackupStatus *status, const struct adoption *adoption,
+                          struct sr_err *err)
 {
     (void)adoption;
-    for (size_t i = 0; i < status->n_targets; i++) {
+    for (size_t i = 0; status->rehearsal == NULL && i < status->n_targets; i++) {
         const Strongroom__BackupChain *chain =
             backup_find_chain(status->catalog, status->targets[i]->name, 'F');
-        if (chain == NULL || chain->last_sequence == 0) {
-            (void)sr_err_set(err, SR_AGAIN, "%s: this cluster has no full backup there yet",
-                             status->targets[i]->name);
+        const Strongroom__V1__BackupTarget *target = status->targets[i];
+        const Strongroom__BackupRelated *owner =
+            sr_backup_related(status->catalog, target->name, target->owner_id);
+        bool is_own = status->header != NULL && target->owner_id == status->header->cluster_id;
+        if (chain == NULL ||
+            (is_own ? chain->last_sequence == 0
+                    : chain->prefix_id == 0 || owner == NULL || owner->owner_epoch == 0)) {
+            (void)sr_err_set(err, SR_AGAIN, "%s: %s", target->name,
+                             is_own ? "this cluster has no full backup there yet"
+                                    : "its owner is not known yet");
             return false;
         }
     }
     return true;
 }
 
+/* Nothing can be adopted at a target whose owner was rejected, so that ends the wait too. */
 static bool is_handled(const BackupStatus *status, const struct adoption *adoption,
                        struct sr_err *err)
 {
+    bool is_applied = count_requests(status->catalog) > adoption->requests;
+    bool is_pending = false;
     for (size_t i = 0; i < status->catalog->n_related; i++) {
         const Strongroom__BackupRelated *related = status->catalog->related[i];
-        if (is_selected(adoption, related->cluster_id) &&
-            (related->handled < related->requests ||
-             count_requests(status->catalog) <= adoption->requests)) {
+        if (!is_selected(adoption, related->cluster_id) || !is_configured(status, related)) {
+            continue;
+        }
+        if (!is_applied || related->handled < related->requests) {
+            is_pending = true;
             (void)sr_err_set(err, SR_AGAIN, "%s: cluster %016" PRIx64 ": %s", related->target,
                              related->cluster_id,
                              related->error[0] != 0 ? related->error : "deleting its objects");
-            return false;
+        } else if (!related->adopted && is_owner(status, related)) {
+            return true;
         }
     }
-    return true;
+    return !is_pending;
 }
 
 /* Polls until @is_ready. Returns NULL, with the reason in ctx->err, at the deadline. */
@@ -215,8 +250,9 @@ await_status(struct command_context *ctx, const struct adoption *adoption,
     char printed[SR_ERR_TEXT_MAX] = "";
     for (unsigned polls = 0;; polls++) {
         sr_arena_reset(&ctx->remote.arena);
-        const BackupStatus *status = fetch_status(&ctx->remote, &ctx->err);
+        const BackupStatus *status = backup_fetch_status(&ctx->remote, &ctx->err);
         if (status != NULL && is_ready(status, adoption, &ctx->err)) {
+            progress_clear();
             return status;
         }
         if ((status == NULL && ctx->err.status == SR_REJECTED) ||
@@ -227,17 +263,26 @@ await_status(struct command_context *ctx, const struct adoption *adoption,
             output_warning("%s; still waiting", ctx->err.text);
             memcpy(printed, ctx->err.text, sizeof(printed));
         }
+        progress_show("%s", ctx->err.text);
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }
 }
 
 static int print_adoption(struct command_context *ctx, const struct adoption *adoption,
-                          const Strongroom__BackupCatalog *catalog)
+                          const BackupStatus *status)
 {
+    const Strongroom__BackupCatalog *catalog = status->catalog;
     const Strongroom__BackupRelated *rejected = NULL;
     for (size_t i = 0; i < catalog->n_related; i++) {
         const Strongroom__BackupRelated *related = catalog->related[i];
-        if (!is_selected(adoption, related->cluster_id)) {
+        if (is_selected(adoption, related->cluster_id) && !is_configured(status, related)) {
+            output_warning(
+                "%s: cluster %016" PRIx64 ": skipped, because the node has no such target. "
+                "Erasures wait until you configure it, or run `strongroom backup remove-target`",
+                related->target, related->cluster_id);
+            continue;
+        }
+        if (!is_selected(adoption, related->cluster_id) || related->handled < related->requests) {
             continue;
         }
         if (!related->adopted) {
@@ -254,12 +299,13 @@ static int print_adoption(struct command_context *ctx, const struct adoption *ad
     }
     return rejected == NULL
                ? EXIT_DONE
-               : output_failure(ctx->command, EXIT_FAILED,
-                                "make sure that it is stopped for good and that you need nothing "
-                                "from its backups, "
-                                "then use --force",
-                                "%s: cluster %016" PRIx64 " is not adopted: %s", rejected->target,
-                                rejected->cluster_id, rejected->error);
+               : output_failure(
+                     ctx->command, EXIT_FAILED,
+                     is_owner(status, rejected)
+                         ? "stop that cluster, or use --take-over if this one replaces it"
+                         : "make sure that you need nothing from its backups, then use --force",
+                     "%s: cluster %016" PRIx64 " is not adopted: %s", rejected->target,
+                     rejected->cluster_id, rejected->error);
 }
 
 static int adopt_clusters(struct command_context *ctx)
@@ -270,7 +316,7 @@ static int adopt_clusters(struct command_context *ctx)
         return command_usage(ctx, "%s: must be up to 16 hexadecimal digits", ctx->args[0]);
     }
     (void)command_remote(ctx);
-    const BackupStatus *status = await_status(ctx, &adoption, has_backups);
+    const BackupStatus *status = await_status(ctx, &adoption, knows_related);
     if (status == NULL) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
@@ -280,7 +326,7 @@ static int adopt_clusters(struct command_context *ctx)
             adoption.clusters[adoption.count++] = id;
         }
     }
-    if (adoption.count == 0) {
+    if (adoption.count == 0 && status->rehearsal == NULL) { /* a rehearsal rejects the call */
         return output_failure(ctx->command, EXIT_FAILED,
                               "`strongroom backup status` lists the related clusters",
                               "no %srelated cluster is known", only != 0 ? "such " : "");
@@ -291,18 +337,25 @@ static int adopt_clusters(struct command_context *ctx)
     request.n_cluster_id = adoption.count;
     request.retire = option_is_set(ctx, "--retire");
     request.force = option_is_set(ctx, "--force");
-    command_call(ctx, "/strongroom.v1.Backup/Adopt", REMOTE_CHANGE, &request.base,
-                 &strongroom__v1__backup_adopt_response__descriptor);
+    request.take_over = option_is_set(ctx, "--take-over");
+    const Strongroom__V1__BackupAdoptResponse *response =
+        command_call(ctx, "/strongroom.v1.Backup/Adopt", REMOTE_CHANGE, &request.base,
+                     &strongroom__v1__backup_adopt_response__descriptor);
+    if (response->pending_id != 0) {
+        output_warning("the backups are deleted after the grace period, or when a second "
+                       "administrator runs `strongroom pending confirm %" PRIu64 "`",
+                       response->pending_id);
+    }
     status = await_status(ctx, &adoption, is_handled);
     return status == NULL ? sr_remote_fail(&ctx->remote, &ctx->err)
-                          : print_adoption(ctx, &adoption, status->catalog);
+                          : print_adoption(ctx, &adoption, status);
 }
 
 /* ---- list, status, remove-target ---- */
 
 static int list_backups(struct command_context *ctx)
 {
-    const BackupStatus *status = fetch_status(command_remote(ctx), &ctx->err);
+    const BackupStatus *status = backup_fetch_status(command_remote(ctx), &ctx->err);
     if (status == NULL) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
@@ -312,7 +365,7 @@ static int list_backups(struct command_context *ctx)
 
 static int show_status(struct command_context *ctx)
 {
-    const BackupStatus *status = fetch_status(command_remote(ctx), &ctx->err);
+    const BackupStatus *status = backup_fetch_status(command_remote(ctx), &ctx->err);
     if (status == NULL) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
@@ -344,20 +397,22 @@ const struct command backup_commands[] = {
             "list the full backups and their restore test results", "", REMOTE_OPTIONS),
     COMMAND("backup status", "", show_status,
             "print the last backup, lag, and errors of each target", "", REMOTE_OPTIONS),
-    COMMAND("backup adopt", "[CLUSTER]", adopt_clusters,
-            "take over an old cluster's objects at the targets",
-            "Takes over the objects that related clusters, or only CLUSTER, have left at this "
-            "cluster's targets: those that it was restored, recovered, or promoted from, and "
-            "others that have its subject keys. "
-            "Their subject keys are deleted, so that erasures can complete. Their backups and "
-            "audit segments then expire like this cluster's own. "
-            "Nothing is deleted until this cluster has a tested backup at the target.",
-            OPTIONS(OPTION("--retire", "also delete their backups now, or when their locks expire"),
-                    OPTION("--force", "continue although their backups may have writes and audit "
-                                      "entries that this cluster lacks"),
-                    WAIT_TIMEOUT_OPTION(
-                        "exit with 1 after this time; the members continue (default: 1h)")),
-            REMOTE_OPTIONS),
+    COMMAND(
+        "backup adopt", "[CLUSTER]", adopt_clusters,
+        "take over an old cluster's objects at the targets",
+        "Takes over the objects that related clusters, or only CLUSTER, have left at this "
+        "cluster's targets: those that it was restored, recovered, or promoted from, and "
+        "others that have its subject keys or own a target. "
+        "Their subject keys are deleted, so that erasures can complete. Their backups and "
+        "audit segments then expire like this cluster's own. "
+        "Nothing is deleted until this cluster has a tested backup at the target.",
+        OPTIONS(
+            OPTION("--retire", "also delete their backups, after the grace period and their locks"),
+            OPTION("--force", "continue although their backups may have writes and audit "
+                              "entries that this cluster lacks"),
+            OPTION("--take-over", "take a target although its owner may be running"),
+            WAIT_TIMEOUT_OPTION("exit with 1 after this time; the members continue (default: 1h)")),
+        REMOTE_OPTIONS),
     COMMAND("backup remove-target", "TARGET", remove_target, "remove a target from the catalog",
             "Removes a target from the catalog, which holds at most 8. Remove it from all "
             "configurations first. Its backups are not deleted.",

@@ -215,6 +215,12 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
     }
     printf("\n%s: %s%s%s\n", target->name, target->url, *target->region == 0 ? "" : ", in ",
            target->region);
+    if (status->header != NULL && target->owner_id == status->header->cluster_id) {
+        puts("  owner: this cluster");
+    } else if (target->owner_id != 0) {
+        printf("  OWNER: cluster %016" PRIx64 "; this cluster writes nothing there\n",
+               target->owner_id);
+    }
     printf("  stored: %zu full backups, %zu of them tested\n", count, tested);
     if (missing > 0) {
         printf("  MISSING: %zu of them are no longer at the target\n", missing);
@@ -274,6 +280,9 @@ static void print_signer(const BackupStatus *status)
 
 void backup_print_status(const BackupStatus *status)
 {
+    if (status->rehearsal != NULL) {
+        puts("rehearsal: this cluster makes no backups");
+    }
     if (status->n_targets == 0) {
         puts("this node makes no backups: its configuration has no backup section");
         return;
@@ -371,6 +380,7 @@ void backup_print_status_json(const BackupStatus *status)
         sr_json_number(&json, "restorable_from_ms", target->restorable_from_ms);
         sr_json_number(&json, "restorable_until_ms", target->restorable_until_ms);
         output_json_id(&json, "prefix_id", target->prefix_id);
+        output_json_id(&json, "owner", target->owner_id);
         sr_json_bool(&json, "prefix_conflict", target->prefix_conflict);
         put_restore_test(&json, last_tested(status->catalog, target->name));
         put_chain(&json, status, target->name, 'F');

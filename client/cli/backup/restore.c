@@ -16,14 +16,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/rfc3339.h"
 #include "base/tree.h"
 #include "client/cli/backup/restore_print.h"
 #include "client/cli/backup/source.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
 #include "node/datadir/create.h"
 #include "node/datadir/from_backup.h"
+#include "storage/backup/owner.h"
+#include "storage/backup/restore/newest_users.h"
 
 /* How many corrupt archives --salvage skips. More indicate a different problem. */
 #define RESTORE_EXCLUDED_MAX 64
@@ -35,9 +39,12 @@ struct restore {
     struct sr_restore_options plan_options;
     const char *config_path;
     const char *to;
+    uint64_t rehearsal_ms; /* as in struct sr_restore */
+    bool drops_policy;     /* likewise */
     const char *fetch_dir; /* --work */
     bool dry_run;
-    int64_t bump;
+    bool keeps_old_users;
+    struct sr_newest_users newest_users; /* of the plan */
     struct sr_config *config;
     struct sr_plan *plan;
     struct sr_destination destination; /* of data_dir */
@@ -91,9 +98,37 @@ static int check_subject_keys(struct restore *restore)
         restore_print_error(
             "use --keys-recovery-key FILE to specify a newer recovery key for the subject keys");
     } else if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
+        uint64_t owner_id = restore->source.subjects.owner_id;
+        if (owner_id != 0 && owner_id != restore->plan->cluster_id) {
+            restore_print_error("if the target's owner has adopted this cluster, it has the "
+                                "subject keys: pass its fingerprint as --keys-signed-by");
+        }
         restore_print_error("use --keys-from URL to specify another location of the subject keys, "
                             "such as another target. If they are lost, --stale-keys uses older "
                             "ones, and --drop-keyless restores the other records");
+    }
+    return status;
+}
+
+static int fetch_newest_users(struct restore *restore)
+{
+    struct sr_archive_keyring keys = {.recovery_private = restore->source.key};
+    sr_newest_users_close(&restore->newest_users);
+    if (restore->keeps_old_users || restore->source.key == NULL) {
+        return SR_OK;
+    }
+    if (restore->source.subjects_key != NULL &&
+        !sr_plan_can_decrypt(restore->plan->newest, &restore->source.key->public_half)) {
+        keys.recovery_private = restore->source.subjects_key;
+    }
+    int status = sr_newest_users_fetch(restore->plan, restore->source.targets[0], &keys,
+                                       &restore->newest_users, &restore->err);
+    if (status == SR_KEY) {
+        restore_print_error("use --keys-recovery-key FILE to specify a newer recovery key");
+    }
+    if (status != SR_OK) {
+        restore_print_error("--old-users does not need the newest backup, but also restores users "
+                            "and permissions that were removed later");
     }
     return status;
 }
@@ -117,7 +152,8 @@ static int make_plan(struct restore *restore)
     if (status == SR_CORRUPT) {
         suggest_salvage(restore);
     }
-    return status == SR_OK ? check_subject_keys(restore) : status;
+    status = status == SR_OK ? check_subject_keys(restore) : status;
+    return status == SR_OK ? fetch_newest_users(restore) : status;
 }
 
 /* ---- Restoring ---- */
@@ -185,6 +221,21 @@ static void clear_fetched(const struct restore *restore, const struct sr_fetch *
     (void)rmdir(fetch->dir);
 }
 
+static void print_users(const struct restore *restore, const struct sr_users_narrowed *narrowed)
+{
+    if (restore->keeps_old_users) {
+        output_result(NULL, "  users        as they were then: repeat later deletions and "
+                            "revocations before clients connect\n");
+    } else if (narrowed->users + narrowed->grants + narrowed->passwords > 0) {
+        output_result(json_pack("{ss sI sI sI}", "type", "revoked", "users",
+                                (json_int_t)narrowed->users, "grants", (json_int_t)narrowed->grants,
+                                "passwords", (json_int_t)narrowed->passwords),
+                      "  revoked      %" PRIu64 " users, %" PRIu64 " grants, and %" PRIu64
+                      " passwords that were removed or changed later\n",
+                      narrowed->users, narrowed->grants, narrowed->passwords);
+    }
+}
+
 static void print_created(const struct restore *restore, const struct sr_restored *created)
 {
     const struct sr_staged_result *staged = &created->result.staged;
@@ -196,8 +247,7 @@ static void print_created(const struct restore *restore, const struct sr_restore
         restore->config->data_dir, created->member_id, created->cluster_id);
     char when[SR_RFC3339_CHARS];
     output_result(NULL,
-                  "  source       cluster %016" PRIx64 ", revision %" PRId64
-                  ", written at %s or before\n",
+                  "  source       cluster %016" PRIx64 ", revision %" PRId64 ", written at %s\n",
                   restore->plan->cluster_id, staged->revision,
                   sr_rfc3339_text(staged->time_ms != 0 ? staged->time_ms
                                                        : sr_plan_time(sr_plan_base(restore->plan)),
@@ -221,13 +271,19 @@ static void print_created(const struct restore *restore, const struct sr_restore
                       " whose keys are lost\n",
                       staged->erased, staged->keyless);
     }
-    output_result(NULL, "  continues    at revision %" PRId64 "%s\n", staged->final_revision,
-                  restore->bump > 0 ? ", with the history that the backup has" : "");
+    print_users(restore, &staged->narrowed);
+    output_result(NULL,
+                  "  continues    at revision %" PRId64 ", with the history that the backup has\n",
+                  staged->final_revision);
     output_result(NULL,
                   "start strongroomd with %s%s%s; " SR_CREATE_JOIN_HINT
                   ":\ndocs/operations/disaster.md\n",
                   restore->config_path, restore->to != NULL ? " and data_dir: " : "",
                   restore->to != NULL ? restore->destination.path : "");
+    if (restore->rehearsal_ms != 0) {
+        output_result(NULL, "this is a rehearsal: `strongroom cluster rehearsal-report` then "
+                            "prints its RTO and RPO\n");
+    }
 }
 
 /* With --salvage, excludes the archive of @failed if it is corrupt or missing, and requests a new
@@ -258,17 +314,21 @@ static int execute_plan(struct restore *restore)
     struct sr_archive_keyring keys = {.recovery_private = restore->source.key};
     struct sr_fetch fetch = {.dir = restore->fetch_dir != NULL ? restore->fetch_dir
                                                                : restore->destination.work};
-    struct sr_restore request = {.config = restore->config,
-                                 .plan = restore->plan,
-                                 .targets = targets_of(restore),
-                                 .fetch = &fetch,
-                                 .keys = &keys,
-                                 .subjects = restore->source.subjects,
-                                 .dest = &restore->destination,
-                                 .bump = restore->bump,
-                                 .fetched = restore_progress_fetch,
-                                 .staged = restore_progress_stage,
-                                 .arg = &progress};
+    struct sr_restore request = {
+        .config = restore->config,
+        .plan = restore->plan,
+        .rehearsal_ms = restore->rehearsal_ms,
+        .drops_policy = restore->drops_policy,
+        .targets = targets_of(restore),
+        .fetch = &fetch,
+        .keys = &keys,
+        .subjects = restore->source.subjects,
+        .newest_users = {restore->newest_users.users.data, restore->newest_users.users.size},
+        .newest_policy = {restore->newest_users.policy.data, restore->newest_users.policy.size},
+        .dest = &restore->destination,
+        .fetched = restore_progress_fetch,
+        .staged = restore_progress_stage,
+        .arg = &progress};
     struct sr_restored created;
     restore_progress_begin(&progress, "restore", restore->plan);
     int status = sr_restore_fetch(&request, err);
@@ -279,13 +339,25 @@ static int execute_plan(struct restore *restore)
     } else {
         handle_fetch_failure(restore, request.failed, status);
     }
-    restore_progress_end(&progress);
+    progress_clear();
     if (status == SR_OK) {
         clear_fetched(restore, &fetch);
         (void)sr_tree_remove(restore->destination.work, NULL);
         print_created(restore, &created);
     }
     return status;
+}
+
+/* A cluster that has just been lost has a recent heartbeat too, so the restore continues. */
+static void warn_of_live_owner(const struct restore *restore)
+{
+    char text[SR_OWNER_TEXT_BYTES];
+    if (restore->rehearsal_ms == 0 && !restore->dry_run &&
+        sr_owner_is_live(&restore->source.owner, 0, sr_clock_wall_ms())) {
+        output_warning("%s may be running. If so, the restored cluster will not write to the "
+                       "target; for an exercise, use --rehearsal",
+                       sr_owner_text(&restore->source.owner, text));
+    }
 }
 
 static int restore_cluster(struct command_context *ctx, struct restore *restore)
@@ -299,6 +371,7 @@ static int restore_cluster(struct command_context *ctx, struct restore *restore)
     if (status != SR_OK) {
         return status;
     }
+    warn_of_live_owner(restore);
     status = make_plan(restore);
     if (status != SR_OK || restore->dry_run) {
         return status;
@@ -340,10 +413,12 @@ static int run_restore(struct command_context *ctx)
         .plan_options = {.revision_min = option_number(ctx, "--known", 0),
                          .salvage = option_is_set(ctx, "--salvage")},
         .config_path = option_text(ctx, "--config", NULL),
+        .rehearsal_ms = option_is_set(ctx, "--rehearsal") ? sr_clock_wall_ms() : 0,
+        .drops_policy = option_is_set(ctx, "--new-policy"),
         .to = option_text(ctx, "--to", NULL),
         .fetch_dir = option_text(ctx, "--work", NULL),
         .dry_run = option_is_set(ctx, "--dry-run"),
-        .bump = option_number(ctx, "--bump", SR_RESTORE_BUMP),
+        .keeps_old_users = option_is_set(ctx, "--old-users"),
         .lock_fd = -1};
     if (!parse_restore_point(option_text(ctx, "--at", NULL), &restore.plan_options)) {
         return command_usage(ctx,
@@ -356,6 +431,10 @@ static int run_restore(struct command_context *ctx)
                         : restore.config_path == NULL || !option_is_set(ctx, "--recovery-key")) {
         return command_usage(ctx, "--recovery-key FILE and --config FILE are required");
     }
+    if (restore.drops_policy && restore.config_path != NULL &&
+        command_config(ctx)->cluster.initial_policy == NULL) {
+        return command_usage(ctx, "--new-policy: the configuration has no cluster.initial_policy");
+    }
     int code =
         restore_cluster(ctx, &restore) == SR_OK
             ? EXIT_DONE
@@ -364,6 +443,7 @@ static int run_restore(struct command_context *ctx)
     if (restore.lock_fd >= 0) {
         close(restore.lock_fd);
     }
+    sr_newest_users_close(&restore.newest_users);
     sr_plan_free(restore.plan);
     source_close(&restore.source);
     if (restore.data_dir != NULL) {
@@ -383,19 +463,22 @@ const struct command restore_commands[] = {
         OPTIONS(
             OPTION("--recovery-key FILE", "a private recovery key of the old cluster"),
             OPTION("--config FILE", "the configuration of the new node, whose data_dir is created"),
+            OPTION("--rehearsal",
+                   "create a cluster that never writes to a target, and measures its RTO and RPO"),
+            OPTION("--new-policy",
+                   "start with cluster.initial_policy instead of the policy in the backup"),
             OPTION("--to DIR", "create DIR instead of data_dir"),
             OPTION("--at REVISION|TIME",
                    "restore to this revision, or to a time such as 2026-11-23T04:05:06Z"),
             OPTION("--known REVISION", "fail if the backups do not reach this revision",
                    .max = INT64_MAX),
             OPTION("--dry-run", "only print the plan; needs no key or configuration"),
-            OPTION("--bump N",
-                   "skip N revisions, so that lost ones are not reused, and mark all earlier ones "
-                   "as compacted for watchers and caches; 0 does neither (default: 1000000000)",
-                   .max = INT64_MAX / 4),
             OPTION("--salvage", "skip corrupt archives, and restore the rest"),
             OPTION("--stale-keys", "use older subject keys if the newest are lost; subjects that "
                                    "were erased since may reappear, and must be erased again"),
+            OPTION("--old-users",
+                   "restore the users, permissions, passwords, and policy as they were at the "
+                   "restored point, even if they were removed or changed later"),
             OPTION("--drop-keyless", "skip the records of subjects whose keys are lost"),
             OPTION("--work DIR", "keep downloaded archives in DIR (default: DATA_DIR.restoring)"),
             OPTION("--parallel N",

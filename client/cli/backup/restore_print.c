@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/rfc3339.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 #define MIB       (1024.0 * 1024.0)
@@ -100,15 +101,14 @@ static void print_progress(struct restore_progress *progress, const char *phase,
                            uint64_t bytes)
 {
     uint64_t now_ns = sr_clock_monotonic_ns();
-    if (now_ns - progress->printed_ns < (progress->terminal ? 1 : 30) * SECOND_NS) {
-        return;
+    char text[128];
+    snprintf(text, sizeof(text), "%s %zu of %zu, %.1f of %.1f MiB", phase, number,
+             progress->plan->step_count, (double)bytes / MIB, (double)progress->plan->bytes / MIB);
+    progress_show("%s", text);
+    if (!progress->terminal && now_ns - progress->printed_ns >= 30 * SECOND_NS) {
+        progress->printed_ns = now_ns;
+        fprintf(stderr, "strongroom %s: %s\n", progress->command, text);
     }
-    progress->printed_ns = now_ns;
-    fprintf(stderr, "%sstrongroom %s: %s %zu of %zu, %.1f of %.1f MiB%s",
-            progress->terminal ? "\r" : "", progress->command, phase, number,
-            progress->plan->step_count, (double)bytes / MIB, (double)progress->plan->bytes / MIB,
-            progress->terminal ? "   " : "\n");
-    fflush(stderr);
 }
 
 void restore_progress_fetch(void *arg, size_t completed, uint64_t bytes)
@@ -123,11 +123,4 @@ void restore_progress_stage(void *arg, size_t number, uint64_t bytes)
         progress->previous_bytes += progress->plan->steps[progress->step]->body->size;
     }
     print_progress(progress, "restoring archive", number + 1, progress->previous_bytes + bytes);
-}
-
-void restore_progress_end(struct restore_progress *progress)
-{
-    if (progress->terminal) {
-        fputc('\n', stderr);
-    }
 }

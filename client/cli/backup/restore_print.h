@@ -24,7 +24,5 @@ void restore_progress_begin(struct restore_progress *progress, const char *comma
 /* For sr_fetch_all.progress and sr_stage.progress; @arg is the progress. */
 void restore_progress_fetch(void *arg, size_t completed, uint64_t bytes);
 void restore_progress_stage(void *arg, size_t number, uint64_t bytes);
-/* Finishes the progress line on a terminal. */
-void restore_progress_end(struct restore_progress *progress);
 
 #endif

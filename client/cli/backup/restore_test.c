@@ -19,10 +19,10 @@
 #include "client/cli/backup/source.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
 #include "storage/backup/restore/restore_test.h"
 
-#define TERMINAL_MS UINT64_C(200)
-#define LOG_MS      UINT64_C(30000)
+#define LOG_MS UINT64_C(30000)
 
 struct restore_test {
     struct source source;
@@ -41,25 +41,18 @@ static atomic_bool interrupted;
 static void on_progress(void *arg, const char *phase, uint64_t done, uint64_t size)
 {
     struct restore_test *restore_test = arg;
-    bool terminal = isatty(STDERR_FILENO) == 1;
     uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
-    bool is_new = restore_test->phase == NULL || strcmp(restore_test->phase, phase) != 0;
-    if (!is_new && now_ms - restore_test->printed_ms < (terminal ? TERMINAL_MS : LOG_MS)) {
-        return;
-    }
-    restore_test->phase = phase;
-    restore_test->printed_ms = now_ms;
-    fprintf(stderr, "%s%s", terminal ? "\r\033[K" : "", phase);
+    char amount[64] = "";
     if (size > 0) {
-        fprintf(stderr, ": %.1f of %.1f MiB", (double)done / (1 << 20), (double)size / (1 << 20));
+        snprintf(amount, sizeof(amount), ": %.1f of %.1f MiB", (double)done / (1 << 20),
+                 (double)size / (1 << 20));
     }
-    fputs(terminal ? "" : "\n", stderr);
-}
-
-static void end_progress(const struct restore_test *restore_test)
-{
-    if (restore_test->phase != NULL && isatty(STDERR_FILENO) == 1) {
-        fputs("\r\033[K", stderr);
+    progress_show("%s%s", phase, amount);
+    bool is_new = restore_test->phase == NULL || strcmp(restore_test->phase, phase) != 0;
+    if (!isatty(STDERR_FILENO) && (is_new || now_ms - restore_test->printed_ms >= LOG_MS)) {
+        restore_test->phase = phase;
+        restore_test->printed_ms = now_ms;
+        fprintf(stderr, "%s%s\n", phase, amount);
     }
 }
 
@@ -169,7 +162,7 @@ static int restore_backup(struct restore_test *restore_test, struct sr_restore_t
         .progress = on_progress,
     };
     int status = sr_restore_test(&options, ret, &restore_test->err);
-    end_progress(restore_test);
+    progress_clear();
     return status;
 }
 

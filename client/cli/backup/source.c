@@ -23,8 +23,8 @@ const struct command_option source_options[] = {
     OPTION("--signed-by FINGERPRINT",
            "ignore backups that another key signed; without it, compare the printed fingerprint"),
     OPTION("--keys-from URL", "location of the subject keys, if the target has a subject_keys_url"),
-    OPTION("--keys-recovery-key FILE", "decrypt the subject keys with this key; they are encrypted "
-                                       "only for the newest recovery keys"),
+    OPTION("--keys-recovery-key FILE", "decrypt the subject keys and the newest users with this "
+                                       "key; they are encrypted only for the newest recovery keys"),
     OPTION("--keys-signed-by FINGERPRINT",
            "use the subject keys of a cluster that was restored from this one"),
     OPTION("--profile NAME", "profile in the S3 credentials file"),
@@ -190,7 +190,14 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
         status = source_open_target(source, &source->targets[source->count], err);
         source->count += status == SR_OK;
     }
-    return status == SR_OK ? open_subjects(ctx, source, err) : status;
+    status = status == SR_OK ? open_subjects(ctx, source, err) : status;
+    if (status == SR_OK && source->count > 0) {
+        struct sr_target *keys = source->subjects.target;
+        struct sr_err ignored = {0};
+        (void)sr_owner_read(keys != NULL ? keys : source->targets[0], &source->owner, &ignored);
+        source->subjects.owner_id = source->owner.current.cluster_id;
+    }
+    return status;
 }
 
 void source_close(struct source *source)
@@ -198,6 +205,7 @@ void source_close(struct source *source)
     while (source->count > 0) {
         sr_target_close(source->targets[--source->count]);
     }
+    sr_owner_close(&source->owner);
     sr_target_close(source->subjects.target);
     sr_recovery_private_free(source->subjects_key);
     sr_recovery_private_free(source->key);
@@ -206,5 +214,6 @@ void source_close(struct source *source)
 void source_set_plan_options(const struct source *source, struct sr_restore_options *options)
 {
     options->cluster_id = source->cluster_id;
+    options->owner = &source->owner;
     options->signed_by = source->signed_by;
 }

@@ -31,6 +31,7 @@ struct source {
     struct sr_recovery_private *key;          /* from --recovery-key, or NULL */
     struct sr_recovery_private *subjects_key; /* from --keys-recovery-key, or NULL */
     struct sr_subject_source subjects;
+    struct sr_owner owner;                          /* zero if it could not be read */
     struct sr_target *targets[SOURCE_PARALLEL_MAX]; /* the same target, once per thread */
     size_t count;
 };
@@ -46,7 +47,7 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
  * errors are those of sr_target_open. */
 int source_open_target(const struct source *source, struct sr_target **ret, struct sr_err *err);
 void source_close(struct source *source);
-/* Copies the cluster ID and the required signer to @options. */
+/* Copies the cluster ID, the owner, and the required signer to @options. */
 void source_set_plan_options(const struct source *source, struct sr_restore_options *options);
 
 #endif

@@ -14,6 +14,7 @@
 #include "client/cli/backup/source.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
 #include "storage/backup/verify/verify.h"
 
 #define MIB      (1024.0 * 1024.0)
@@ -25,24 +26,17 @@ struct arguments {
     bool lacks_segments;
 
     /* Progress. */
-    bool terminal;
     size_t archives;
     uint64_t bytes;
 };
 
 /* ---- Output ---- */
 
-static void clear_line(const struct arguments *arguments)
-{
-    fputs(arguments->terminal ? "\r\033[K" : "", stderr);
-}
-
 static void on_archive(void *arg, const struct sr_manifest *manifest, const char *error)
 {
     struct arguments *arguments = arg;
     const Strongroom__Manifest *body = manifest->body;
     char when[SR_RFC3339_CHARS];
-    clear_line(arguments);
     if (error != NULL) {
         output_result(
             json_pack("{ss ss ss}", "type", "fault", "object", body->object, "fault", error),
@@ -55,10 +49,7 @@ static void on_archive(void *arg, const struct sr_manifest *manifest, const char
     fflush(stdout);
     arguments->archives++;
     arguments->bytes += body->size;
-    if (arguments->terminal) {
-        fprintf(stderr, "%zu archives, %.1f MiB", arguments->archives,
-                (double)arguments->bytes / MIB);
-    }
+    progress_show("%zu archives, %.1f MiB", arguments->archives, (double)arguments->bytes / MIB);
 }
 
 static void print_result(const struct arguments *arguments, const struct sr_verified *verified)
@@ -113,7 +104,7 @@ static int verify_backups(struct arguments *arguments, struct sr_err *err)
     struct sr_verified verified;
     source_set_plan_options(&arguments->source, &options.options);
     int status = sr_verify_all(&options, &verified, err);
-    clear_line(arguments);
+    progress_clear();
     print_result(arguments, &verified);
     arguments->lacks_segments = verified.audit_missing > 0;
     if (status == SR_INVALID && verified.plan->cluster_count > 1) {
@@ -128,8 +119,7 @@ static int verify_backups(struct arguments *arguments, struct sr_err *err)
 
 static int run_verify(struct command_context *ctx)
 {
-    struct arguments arguments = {.min_revision = option_number(ctx, "--known", 0),
-                                  .terminal = isatty(STDERR_FILENO) == 1};
+    struct arguments arguments = {.min_revision = option_number(ctx, "--known", 0)};
     if (source_parse(ctx, &arguments.source) != EXIT_DONE) {
         return EXIT_USAGE;
     }

@@ -14,6 +14,7 @@
 #include "base/tree.h"
 #include "client/cli/cluster/live_etcd.h"
 #include "client/cli/core/command.h"
+#include "client/cli/util/progress.h"
 #include "node/datadir/create.h"
 #include "node/datadir/from_etcd.h"
 
@@ -23,7 +24,7 @@ struct import {
     const struct sr_remote *etcd;
     int64_t etcd_revision; /* etcd's revision after the snapshot */
     bool skip_hash_check;
-    int64_t bump;
+    bool skips_revisions;
     struct sr_config *config;
     struct sr_destination destination; /* of data_dir */
     struct sr_err err;
@@ -42,7 +43,7 @@ static void print_created(const struct import *import, const struct sr_from_etcd
         "%s\nstart strongroomd with %s; " SR_CREATE_JOIN_HINT "\n",
         import->config->data_dir, created->member_id, created->cluster_id, created->result.versions,
         created->result.revision, created->result.final_revision,
-        import->bump > 0 ? ", with all earlier ones compacted" : "", import->config_path);
+        import->skips_revisions ? ", with all earlier ones compacted" : "", import->config_path);
     if (import->etcd_revision > created->result.revision) {
         fprintf(stderr,
                 "strongroom cluster import-etcd: ETCD IS STILL RECEIVING WRITES: it is at revision "
@@ -58,9 +59,11 @@ static int import_snapshot(struct import *import, int fd)
     if (mkdir(import->destination.work, 0700) != 0 && errno != EEXIST) {
         return sr_err_errno(err, SR_IO, errno, "create %s", import->destination.work);
     }
-    int status = sr_from_etcd_create(import->config, &import->destination, fd,
-                                     import->skip_hash_check, import->bump, &created, err);
+    int status =
+        sr_from_etcd_create(import->config, &import->destination, fd, import->skip_hash_check,
+                            import->skips_revisions, &created, err);
     (void)sr_tree_remove(import->destination.work, NULL);
+    progress_clear();
     if (status == SR_OK) {
         print_created(import, &created);
     }
@@ -70,6 +73,7 @@ static int import_snapshot(struct import *import, int fd)
 static int open_snapshot(struct import *import, int *ret_fd)
 {
     if (import->file == NULL) {
+        progress_show("downloading the snapshot from etcd");
         return sr_live_etcd_fetch(import->etcd, ret_fd, &import->etcd_revision, &import->err);
     }
     *ret_fd = open(import->file, O_RDONLY | O_CLOEXEC);
@@ -93,6 +97,7 @@ static int import_cluster(struct import *import)
     if (status != SR_OK) {
         return status;
     }
+    progress_show("importing the snapshot");
     status = import_snapshot(import, fd);
     close(fd);
     return status == SR_OK
@@ -108,7 +113,7 @@ static int run_import(struct command_context *ctx)
                              .file = option_text(ctx, "--from", NULL),
                              .etcd = &ctx->remote,
                              .skip_hash_check = option_is_set(ctx, "--skip-hash-check"),
-                             .bump = option_number(ctx, "--bump", 0)};
+                             .skips_revisions = option_is_set(ctx, "--skip-revisions")};
     if (ctx->remote.profile != NULL || (import.file != NULL) == option_is_set(ctx, "--endpoints")) {
         return command_usage(ctx, "specify either --from or --endpoints, and no --profile");
     }
@@ -139,9 +144,8 @@ const struct command import_etcd_commands[] = {
                 "a file from `etcdctl snapshot save`; it is unencrypted, so delete it afterward"),
             OPTION("--skip-hash-check",
                    "accept a file without a hash, such as member/snap/db of a stopped etcd"),
-            OPTION("--bump N",
-                   "skip N revisions and mark all earlier ones as compacted, for clients that have "
-                   "seen later revisions than the snapshot has",
-                   .max = INT64_MAX / 4)),
+            OPTION("--skip-revisions",
+                   "skip revisions as a restore does, and mark all earlier ones as compacted, for "
+                   "clients that have seen later revisions than the snapshot has")),
         REMOTE_OPTIONS),
     {0}};

@@ -3,7 +3,6 @@
  * Implements `strongroom cluster init`, which generates the configuration, keys, and certificates
  * of a new cluster.
  */
-#include <arpa/inet.h>
 #include <limits.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,27 +14,14 @@
 #include "proto/member.h"
 
 #define DAY_MS UINT64_C(86400000)
-#define LABEL  "abcdefghijklmnopqrstuvwxyz0123456789-"
 
 /* Adds the node that @text describes. Returns why it is invalid, or NULL. */
 static const char *add_node(struct plan *plan, const char *text, bool is_standby)
 {
     struct machine node = {.is_standby = is_standby};
-    char rest = 0;
-    if (sscanf(text, "%63[^,],%63[^,],%253[.:" LABEL "]%c", node.name, node.zone, node.host,
-               &rest) != 3 ||
-        !sr_is_name(node.name) || !sr_is_name(node.zone)) {
-        return "not NAME,ZONE,HOST of a-z, 0-9 and '-'";
-    }
-    bool ipv6 = strchr(node.host, ':') != NULL;
-    struct in6_addr address;
-    if (ipv6 && inet_pton(AF_INET6, node.host, &address) != 1) {
-        return "HOST is not an IPv6 address, and must not have a port";
-    }
-    snprintf(node.url_host, sizeof(node.url_host), ipv6 ? "[%s]" : "%s", node.host);
-    if (strcmp(node.name, "operator") == 0 || strcmp(node.name, "root") == 0 ||
-        strcmp(node.name, "failover") == 0) {
-        return "this name is reserved";
+    const char *error = machine_parse(text, &node);
+    if (error != NULL) {
+        return error;
     }
     for (size_t i = 0; i < plan->count; i++) {
         if (strcmp(node.name, plan->nodes[i].name) == 0 ||
@@ -48,7 +34,7 @@ static const char *add_node(struct plan *plan, const char *text, bool is_standby
     }
     plan->standby_count += is_standby;
     plan->nodes[plan->count++] = node;
-    plan->ipv6 |= ipv6;
+    plan->ipv6 |= strchr(node.host, ':') != NULL;
     return NULL;
 }
 
@@ -92,7 +78,7 @@ static json_t *report_protections(const struct plan *plan)
     };
     json_t *off = json_array();
     if (!output_is_json()) {
-        puts("# On: encryption, authentication (administrator: root), password rules, audit log.");
+        puts("# On: encryption, authentication, two administrators, password rules, audit log.");
     }
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (!rows[i].is_on) {
@@ -110,11 +96,7 @@ static void print_commands(const struct plan *plan)
     const char *out = plan->out;
     json_t *lines = json_array();
     for (const struct machine *node = plan->nodes; node < plan->nodes + plan->count; node++) {
-        json_array_append_new(
-            lines, json_sprintf("scp -r strongroom_*.deb %s/install.sh %s/%s root@%s:", out, out,
-                                node->name, node->url_host));
-        json_array_append_new(lines,
-                              json_sprintf("ssh root@%s sh install.sh %s", node->host, node->name));
+        machine_add_commands(node, out, lines);
     }
     json_array_append_new(
         lines,
@@ -126,6 +108,9 @@ static void print_commands(const struct plan *plan)
     }
     if (!output_is_json()) {
         printf("# Run these commands. Keep %s/operator safe, and off the nodes.\n", out);
+        puts(
+            "# Give root.crt and root.key to one administrator, and officer.crt and officer.key to "
+            "another.\n# Keep the CA's key offline: its holder can act as both.");
     }
     json_t *off = report_protections(plan);
     output_result(json_pack("{sssoso}", "directory", out, "commands", lines, "off", off),
@@ -190,7 +175,7 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
         return command_usage(ctx, "--ca-cert and --ca-key require each other");
     }
     if (plan->service != NULL &&
-        (*plan->service == 0 || plan->service[strspn(plan->service, "." LABEL)] != 0)) {
+        (*plan->service == 0 || plan->service[strspn(plan->service, "." DNS_LABEL)] != 0)) {
         return command_usage(ctx, "--service: not a DNS name");
     }
     if (plan->backup == NULL && (plan->region || plan->endpoint || plan->credentials)) {
@@ -258,8 +243,9 @@ const struct command init_commands[] = {
         "cluster init", "", run_init,
         "generate the configuration, keys, and certificates of a new cluster",
         "Writes DIR/NODE, the contents of /etc/strongroom, for each machine of a new cluster, and "
-        "prints the commands that start it. Keep DIR/operator for yourself; its root.crt is the "
-        "administrator's certificate, and failover.crt that for `strongroom cluster promote`. "
+        "prints the commands that start it. In DIR/operator, root.crt and officer.crt are for two "
+        "different administrators, and failover.crt is for `strongroom cluster promote`. "
+        "policy.yaml has the settings of the entire cluster, for `strongroom policy apply`. "
         "Authentication, password rules, and the audit log are always "
         "enabled. On a terminal, prompts for the name and the nodes.\n"
         "    strongroom cluster init --name NAME --node NAME,ZONE,HOST... --out DIR",

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes the files of a new cluster, for `strongroom cluster init`.
+ * Writes the files of a new cluster, for `strongroom cluster init`, and of a node that joins it.
  */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <limits.h>
@@ -20,9 +21,13 @@
 #include "client/cli/encryption/keygen.h"
 #include "client/cli/util/newfile.h"
 #include "node/config/config.h"
+#include "storage/encryption/archive_key.h"
 #include "storage/target/credentials.h"
 
-#define ETC "/etc/strongroom/"
+#define ETC          "/etc/strongroom/"
+#define DROP_INS     "/etc/systemd/system/strongroom.service.d"
+#define OPTIONS_FILE "operator/init.json"
+#define POLICY       "operator/policy.yaml"
 
 struct path {
     char text[128];
@@ -41,6 +46,13 @@ static const char installer[] =
     "test ! -e " ETC "master.key || { echo 'this machine has a master key' >&2; exit 1; }\n"
     "apt-get update\n"
     "apt-get install -y ./strongroom_*.deb\n"
+    "target=$(sed -n 's|^ *url: \"*file://\\(/[^\"]*\\).*|\\1|p' \"$1/policy.yaml\" | sed "
+    "'s/%/%%/g')\n"
+    "test -z \"$target\" || { # the unit makes other directories read-only\n"
+    "    mkdir -p " DROP_INS "\n"
+    "    { echo '[Service]'; echo \"$target\" | sed 's/.*/ReadWritePaths=\"-&\"/'; } >" DROP_INS
+    "/backup.conf\n"
+    "}\n"
     "chown -R root:strongroom \"$1\"\n"
     "chmod -R u=rwX,g=rX,o= \"$1\"\n"
     "cp -a --backup=numbered \"$1/.\" " ETC "\n"
@@ -106,49 +118,42 @@ static void print_field(FILE *out, const char *field, const char *value)
     }
 }
 
-/* Returns whether a node would accept the configuration at @path. */
-static bool is_valid(const char *path, struct sr_err *err)
+/* Closes @out, which writes to @text, and creates the file @path with that. */
+static bool write_text(FILE *out, const char *text, const char *path, struct sr_err *err)
 {
-    struct sr_config *config = NULL;
-    int status = sr_config_load(path, &config, err);
-    sr_config_free(config);
-    return status == SR_OK;
+    bool fits = !ferror(out);
+    if (fclose(out) != 0 || !fits) {
+        return sr_err_set(err, SR_LIMIT, "the options are too long") == SR_OK;
+    }
+    return sr_newfile_write(path, 0644, text, strlen(text), err) == SR_OK;
 }
 
-static bool write_configuration(const struct plan *plan, const char *name, struct sr_err *err)
+/* The key itself is in the policy, so that the file is valid on any machine. */
+static bool print_backup(const struct plan *plan, FILE *out, struct sr_err *err)
+{
+    struct sr_recovery_public key;
+    char text[SR_RECOVERY_TEXT_CHARS_MAX];
+    if (sr_recovery_public_read("operator/recovery.pub", &key, err) != SR_OK) {
+        return false;
+    }
+    sr_recovery_public_format(&key, text);
+    fprintf(out, "backup:\n  recovery_keys:\n    - %s\n  targets:\n    - name: backup\n", text);
+    print_field(out, "url", plan->backup);
+    print_field(out, "region", plan->region);
+    print_field(out, "endpoint", plan->endpoint);
+    return true;
+}
+
+static bool write_policy(const struct plan *plan, struct sr_err *err)
 {
     char text[16384];
     FILE *out = fmemopen(text, sizeof(text), "w");
     if (out == NULL) {
-        return succeeded(-1, name, err);
+        return succeeded(-1, POLICY, err);
     }
-    fprintf(out,
-            "name: \"%s\"\ndata_dir: /var/lib/strongroom\n"
-            "encryption:\n  master_key:\n    file: " ETC "master.key\n"
-            "cluster:\n  name: \"%s\"\n  administrators: [root]\n  failover_operators: "
-            "[failover]\n  members:\n",
-            name, plan->name);
-    for (const struct machine *node = plan->nodes; node < plan->nodes + plan->count; node++) {
-        fprintf(out,
-                "    - name: \"%s\"\n      zone: \"%s\"\n      peer_address: \"%s:2380\"\n"
-                "      client_urls:\n        - https://%s:2379\n",
-                node->name, node->zone, node->url_host, node->url_host);
-        if (plan->standby_count > 0) {
-            fprintf(out, "      region: \"%s\"\n%s",
-                    node->is_standby ? plan->standby_region : plan->primary_region,
-                    node->is_standby ? "      role: standby\n" : "");
-        }
-    }
-    static const char *const ports[] = {"client", "peer", "admin"};
-    for (int i = 0; i < 3; i++) {
-        fprintf(out,
-                "%s:\n  listen: \"%s:%d\"\n  tls:\n    certificate: " ETC "tls/node.crt\n"
-                "    private_key: " ETC "tls/node.key\n    ca: " ETC "tls/%s.crt\n",
-                ports[i], plan->ipv6 ? "[::]" : "0.0.0.0", 2379 + i,
-                i == 2 ? "monitoring-ca" : "ca");
-    }
-    fputs("  loopback_listen: 127.0.0.1:" PAGE_PORT " # the status page, for ssh -L\n"
-          "raft:\n  election_timeout: 500ms # for the zones of one region; 1s across regions\n"
+    fputs("# The cluster reads this once, at the bootstrap. Change it with `strongroom policy "
+          "apply`.\n"
+          "cluster:\n  administrators: [root, officer]\n"
           "auth:\n  required: true\n  password_min_length: " PASSWORD_LENGTH
           "\n  password_min_classes: " PASSWORD_CLASSES "\n",
           out);
@@ -158,21 +163,112 @@ static bool write_configuration(const struct plan *plan, const char *name, struc
         fprintf(out, "storage:\n  history_retention: %s\n",
                 sr_duration_text(plan->history_ms, duration));
     }
-    if (plan->backup != NULL) {
-        fputs("backup:\n  recovery_keys: [" ETC "recovery.pub]\n  targets:\n    - name: backup\n",
-              out);
-        print_field(out, "url", plan->backup);
-        print_field(out, "region", plan->region);
-        print_field(out, "endpoint", plan->endpoint);
-        print_field(out, "credentials_file", plan->credentials ? ETC "backup.credentials" : NULL);
+    if (plan->backup != NULL && !print_backup(plan, out, err)) {
+        (void)fclose(out);
+        return false;
     }
-    struct path path = join(name, "/strongroom.yaml");
-    bool fits = !ferror(out);
-    if (fclose(out) != 0 || !fits) {
-        return sr_err_set(err, SR_LIMIT, "the options are too long") == SR_OK;
+    struct sr_policy policy = {0};
+    bool is_valid =
+        write_text(out, text, POLICY, err) && sr_config_load_policy(POLICY, &policy, err) == SR_OK;
+    sr_policy_close(&policy);
+    return is_valid;
+}
+
+/* Returns whether a node would accept the configuration at @path. */
+static bool is_valid(const char *path, struct sr_err *err)
+{
+    struct sr_config *config = NULL;
+    int status = sr_config_load_with_policy(path, POLICY, &config, err);
+    sr_config_free(config);
+    return status == SR_OK;
+}
+
+static void print_join(FILE *out, const char *const *peers)
+{
+    fputs("  join:\n    peers:\n", out);
+    for (; *peers != NULL; peers++) {
+        json_t *text = json_string(*peers);
+        fputs("      - ", out);
+        json_dumpf(text, out, JSON_ENCODE_ANY);
+        fputc('\n', out);
+        json_decref(text);
     }
-    return sr_newfile_write(path.text, 0644, text, strlen(text), err) == SR_OK &&
-           is_valid(path.text, err);
+    fputs("    token_file: " ETC JOIN_TOKEN_FILE "\n", out);
+}
+
+/* Each CA's revocation list, and its place in a node's directory. */
+static const struct revocation_list {
+    const char *source, *copy;
+} cluster_list = {"operator/ca.crl", "tls/ca.crl"},
+  monitoring_list = {"operator/monitoring/ca.crl", "tls/monitoring-ca.crl"};
+
+/* Only a list that is certainly absent may be omitted: the node would accept what it revokes. */
+static bool is_issued(const struct revocation_list *list)
+{
+    return access(list->source, F_OK) == 0 || errno != ENOENT;
+}
+
+static bool link_list(const struct revocation_list *list, const char *dir, struct sr_err *err)
+{
+    return !is_issued(list) ||
+           succeeded(link(list->source, join(join(dir, "/").text, list->copy).text), list->source,
+                     err);
+}
+
+static void print_ports(FILE *out, const struct plan *plan)
+{
+    static const char *const ports[] = {"client", "peer", "admin"};
+    for (int i = 0; i < 3; i++) {
+        const struct revocation_list *list = i == 2 ? &monitoring_list : &cluster_list;
+        fprintf(out,
+                "%s:\n  listen: \"%s:%d\"\n  tls:\n    certificate: " ETC "tls/node.crt\n"
+                "    private_key: " ETC "tls/node.key\n    ca: " ETC "tls/%s.crt\n",
+                ports[i], plan->ipv6 ? "[::]" : "0.0.0.0", 2379 + i,
+                i == 2 ? "monitoring-ca" : "ca");
+        if (is_issued(list)) {
+            fprintf(out, "    crl: " ETC "%s\n", list->copy);
+        }
+    }
+}
+
+static bool write_configuration(const struct plan *plan, const char *name, const char *dir,
+                                struct sr_err *err)
+{
+    char text[16384];
+    FILE *out = fmemopen(text, sizeof(text), "w");
+    if (out == NULL) {
+        return succeeded(-1, name, err);
+    }
+    fprintf(out,
+            "name: \"%s\"\ndata_dir: /var/lib/strongroom\n"
+            "encryption:\n  master_key:\n    file: " ETC "master.key\n"
+            "cluster:\n  name: \"%s\"\n  initial_policy: " ETC "policy.yaml\n"
+            "  failover_operators: [failover]\n  members:\n",
+            name, plan->name);
+    for (const struct machine *node = plan->nodes; node < plan->nodes + plan->count; node++) {
+        fprintf(out,
+                "    - name: \"%s\"\n      zone: \"%s\"\n      peer_address: \"%s:2380\"\n"
+                "      client_urls:\n        - https://%s:2379\n",
+                node->name, node->zone, node->url_host, node->url_host);
+        if (plan->primary_region != NULL) {
+            fprintf(out, "      region: \"%s\"\n%s",
+                    node->is_standby ? plan->standby_region : plan->primary_region,
+                    node->is_standby ? "      role: standby\n" : "");
+        }
+    }
+    if (plan->peers != NULL) {
+        print_join(out, plan->peers);
+    }
+    print_ports(out, plan);
+    fputs("  loopback_listen: 127.0.0.1:" PAGE_PORT " # the status page, for ssh -L\n"
+          "raft:\n  election_timeout: 500ms # for the zones of one region; 1s across regions\n",
+          out);
+    if (plan->credentials != NULL) {
+        fputs("backup:\n  targets:\n    - name: backup\n", out);
+        print_field(out, "credentials_file", ETC "backup.credentials");
+    }
+    struct path path = join(dir, "/strongroom.yaml");
+    return write_text(out, text, path.text, err) && is_valid(path.text, err);
 }
 
 /* Copies only the default profile, so that the nodes do not receive other credentials. */
@@ -202,20 +298,22 @@ static bool write_credentials(const struct plan *plan, struct sr_err *err)
 static bool write_node(const struct plan *plan, const struct machine *node, const struct ca *ca,
                        struct sr_err *err)
 {
-    const char *name = node->name;
+    const struct path dir = join(node->name, plan->peers != NULL ? ".new" : "");
+    const char *name = dir.text;
     const char *const hosts[] = {node->host, plan->service, NULL};
     return succeeded(mkdir(name, 0700), name, err) &&
            succeeded(mkdir(join(name, "/tls").text, 0700), name, err) &&
            succeeded(link("operator/ca.crt", join(name, "/tls/ca.crt").text), name, err) &&
            succeeded(link("operator/monitoring/ca.crt", join(name, "/tls/monitoring-ca.crt").text),
                      name, err) &&
-           succeeded(link("operator/recovery.pub", join(name, "/recovery.pub").text), name, err) &&
+           link_list(&cluster_list, name, err) && link_list(&monitoring_list, name, err) &&
+           succeeded(link(POLICY, join(name, "/policy.yaml").text), name, err) &&
            (plan->credentials == NULL ||
             succeeded(link("backup.credentials", join(name, "/backup.credentials").text), name,
                       err)) &&
-           certify(join(name, "/tls/node").text, name, ca, hosts, err) &&
+           certify(join(name, "/tls/node").text, node->name, ca, hosts, err) &&
            keygen_master(join(name, "/master.key").text, err) == SR_OK &&
-           write_configuration(plan, name, err);
+           write_configuration(plan, node->name, name, err);
 }
 
 /* Copies the certificate of an existing CA. Its key is not copied; @ca gets its absolute path. */
@@ -227,6 +325,37 @@ static bool import_ca(const struct plan *plan, struct ca *ca, struct sr_err *err
     snprintf(path, sizeof(path), "%s/%s", plan->out, ca->certificate);
     return sr_certificate_copy_ca(&request, path, err) == SR_OK &&
            succeeded(realpath(plan->ca_key, ca->key) == NULL, plan->ca_key, err);
+}
+
+/* Saves the options that a joining node shares with the initial ones. */
+static bool save_options(const struct plan *plan, struct sr_err *err)
+{
+    json_t *options =
+        json_pack("{ss sb ss*}", "name", plan->name, "ipv6", plan->ipv6, "service", plan->service);
+    char text[16384];
+    size_t size = options == NULL ? 0 : json_dumpb(options, text, sizeof(text), JSON_INDENT(2));
+    json_decref(options);
+    if (size == 0 || size > sizeof(text)) {
+        return sr_err_set(err, SR_INVALID, "the options are too long, or not UTF-8") == SR_OK;
+    }
+    return sr_newfile_write(OPTIONS_FILE, 0644, text, size, err) == SR_OK;
+}
+
+/* Completes @plan with strings that belong to the result. Returns NULL on failure. */
+static json_t *load_options(struct plan *plan, struct sr_err *err)
+{
+    json_error_t error;
+    int ipv6 = 0;
+    json_t *options = json_load_file(OPTIONS_FILE, 0, &error);
+    if (options == NULL || json_unpack_ex(options, &error, 0, "{ss sb s?s}", "name", &plan->name,
+                                          "ipv6", &ipv6, "service", &plan->service) != 0) {
+        sr_err_set(err, SR_INVALID, "%s/" OPTIONS_FILE ": %s", plan->out, error.text);
+        json_decref(options);
+        return NULL;
+    }
+    plan->ipv6 |= ipv6 != 0;
+    plan->credentials = access("backup.credentials", F_OK) == 0 ? "backup.credentials" : NULL;
+    return options;
 }
 
 static bool write_all(const struct plan *plan, struct sr_err *err)
@@ -243,15 +372,17 @@ static bool write_all(const struct plan *plan, struct sr_err *err)
               succeeded(mkdir("operator/monitoring", 0700), plan->out, err) &&
               (plan->ca_key != NULL || certify("operator/ca", "Strongroom CA", NULL, NULL, err)) &&
               certify("operator/root", "root", &ca, NULL, err) &&
+              certify("operator/officer", "officer", &ca, NULL, err) &&
               certify("operator/failover", "failover", &ca, NULL, err) &&
               certify("operator/monitoring/ca", "Strongroom monitoring CA", NULL, NULL, err) &&
               certify("operator/monitoring/client", "monitoring", &monitoring, NULL, err) &&
               keygen_recovery("operator/recovery.key", "operator/recovery.pub", err) == SR_OK &&
+              write_policy(plan, err) &&
               sr_newfile_write("install.sh", 0644, installer, strlen(installer), err) == SR_OK;
     for (size_t i = 0; ok && i < plan->count; i++) {
         ok = write_node(plan, &plan->nodes[i], &ca, err);
     }
-    return ok;
+    return ok && save_options(plan, err);
 }
 
 bool init_write(const struct plan *plan, struct sr_err *err)
@@ -266,4 +397,25 @@ bool init_write(const struct plan *plan, struct sr_err *err)
     }
     (void)sr_tree_remove(resolved ? path : plan->out, &(struct sr_err){0});
     return false;
+}
+
+bool init_write_joining(const struct plan *plan, struct sr_err *err)
+{
+    struct plan complete = *plan;
+    struct ca ca = {"operator/ca.crt", "operator/ca.key"};
+    json_t *options = NULL;
+    int previous = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (previous < 0) {
+        return succeeded(-1, "the current directory", err);
+    }
+    bool ok = (plan->ca_key == NULL ||
+               succeeded(realpath(plan->ca_key, ca.key) == NULL, plan->ca_key, err)) &&
+              succeeded(chdir(plan->out), plan->out, err) &&
+              succeeded(access(ca.key, R_OK), "read the CA's key; specify it with --ca-key", err) &&
+              (options = load_options(&complete, err)) != NULL &&
+              write_node(&complete, &complete.nodes[0], &ca, err);
+    ok = succeeded(fchdir(previous), "the current directory", err) && ok;
+    close(previous);
+    json_decref(options);
+    return ok;
 }

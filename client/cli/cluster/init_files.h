@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes the files of a new cluster, for `strongroom cluster init`.
+ * Writes the files of a new cluster, for `strongroom cluster init`, and of a node that joins it.
  */
 #ifndef SR_CLIENT_CLI_CLUSTER_INIT_FILES_H
 #define SR_CLIENT_CLI_CLUSTER_INIT_FILES_H
@@ -9,25 +9,23 @@
 #include <stddef.h>
 
 #include "base/err.h"
+#include "client/cli/cluster/machine.h"
 #include "client/cli/cluster/record_policy.h"
 
 #define VOTERS_MAX       5
 #define STANDBYS_MAX     3
 #define PASSWORD_LENGTH  "12"
 #define PASSWORD_CLASSES "3"
+#define JOIN_TOKEN_FILE  "join.token"
 #define PAGE_PORT        "2382" /* of admin.loopback_listen */
 
-struct machine {
-    char name[64], zone[64], host[254];
-    char url_host[256]; /* with brackets around an IPv6 address */
-    bool is_standby;
-};
 struct plan {
     const char *name, *out;
     struct machine nodes[VOTERS_MAX + STANDBYS_MAX]; /* the voters first */
     size_t count;
     size_t standby_count;
     const char *primary_region, *standby_region; /* both NULL without standbys */
+    const char *const *peers; /* NULL, or the NULL-terminated addresses through which to join */
     bool ipv6;
     const char *service;                                  /* a DNS name for all nodes, or NULL */
     const char *backup, *region, *endpoint, *credentials; /* each may be NULL */
@@ -38,5 +36,8 @@ struct plan {
 
 /* Creates the directory `out` of @plan, changes into it, and fills it. Removes it on failure. */
 bool init_write(const struct plan *plan, struct sr_err *err);
+/* Writes out/NAME.new, without a token, for the only node of @plan, which has peers. The other
+ * options are those that init_write has saved in `out`. Does not clean up after a failure. */
+bool init_write_joining(const struct plan *plan, struct sr_err *err);
 
 #endif

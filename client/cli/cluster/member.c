@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom member list`, `add`, `remove`, `update`, and `promote`.
+ * Implements `strongroom member list`, `add`, `replace`, `remove`, `update`, and `promote`.
  */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/secret.h"
+#include "client/cli/cluster/member_files.h"
 #include "client/cli/core/command.h"
 #include "client/cli/rpc/members.h"
 #include "client/cli/util/newfile.h"
@@ -52,7 +53,7 @@ static int list_members(struct command_context *ctx)
     if (output_is_json()) {
         members_print_json(members);
     } else {
-        members_print_table(members);
+        members_print_table(members, NULL, NULL);
     }
     return EXIT_DONE;
 }
@@ -87,57 +88,187 @@ static int save_token(const struct command_context *ctx, const char *token, stru
     return status;
 }
 
-static int add_member(struct command_context *ctx)
+typedef Strongroom__V1__MemberAddRequest AddRequest;
+typedef Strongroom__V1__MemberAddResponse AddResponse;
+
+static AddRequest add_request_of(const struct command_context *ctx, char *name)
 {
-    struct sr_err err = {0};
-    if (option_is_set(ctx, "--standby") &&
-        (!option_is_set(ctx, "--region") || option_is_set(ctx, "--learner"))) {
-        return command_usage(ctx, "--standby needs --region, and excludes --learner");
+    AddRequest request = STRONGROOM__V1__MEMBER_ADD_REQUEST__INIT;
+    request.name = name;
+    request.zone = option_is_set(ctx, "--zone") ? option_at(ctx, "--zone", 0) : request.zone;
+    request.force = option_is_set(ctx, "--force");
+    return request;
+}
+
+/* Returns NULL, and sets ctx->err, on failure. */
+static const AddResponse *call_add(struct command_context *ctx, const AddRequest *request)
+{
+    const AddResponse *response = (const AddResponse *)sr_remote_call(
+        &ctx->remote, "MemberAdd", REMOTE_CHANGE, &request->base,
+        &strongroom__v1__member_add_response__descriptor, NULL, &ctx->err);
+    if (response != NULL && response->member == NULL) {
+        sr_err_set(&ctx->err, SR_INVALID, "%s: the response has no member",
+                   ctx->remote.last_endpoint);
+        return NULL;
     }
-    command_remote(ctx);
-    if (check_token_file(ctx, &err) != SR_OK) {
-        return sr_remote_fail(&ctx->remote, &err);
-    }
-    Strongroom__V1__MemberAddRequest request = STRONGROOM__V1__MEMBER_ADD_REQUEST__INIT;
+    return response;
+}
+
+/* Takes ownership of @value, which may be NULL, and adds it to the JSON result as @field. */
+static void print_added(const Member *member, const char *field, json_t *value)
+{
+    json_t *added = member_change_json("added", member->name, member->id);
+    json_object_set_new(added, field, value);
+    output_result(added, "added  %s (%" PRIx64 "), zone %s, %s\n", member->name, member->id,
+                  member->zone, member->peer_address);
+}
+
+static int add_with_token(struct command_context *ctx, AddRequest request)
+{
     char *client_urls[CLIENT_URLS_MAX + 1];
-    request.name = ctx->args[0];
-    request.zone = option_at(ctx, "--zone", 0);
-    request.region = option_at(ctx, "--region", 0);
     request.peer_address = option_at(ctx, "--peer-address", 0);
     request.client_urls = client_urls;
     while ((client_urls[request.n_client_urls] =
                 option_at(ctx, "--client-url", request.n_client_urls)) != NULL) {
         request.n_client_urls++;
     }
-    request.learner = option_is_set(ctx, "--learner");
-    request.standby = option_is_set(ctx, "--standby");
-    request.force = option_is_set(ctx, "--force");
-    const Strongroom__V1__MemberAddResponse *response =
-        (const Strongroom__V1__MemberAddResponse *)sr_remote_call(
-            &ctx->remote, "MemberAdd", REMOTE_CHANGE, &request.base,
-            &strongroom__v1__member_add_response__descriptor, NULL, &err);
-    if (response != NULL && response->member == NULL) {
-        sr_err_set(&err, SR_INVALID, "%s: the response has no member", ctx->remote.last_endpoint);
+    command_remote(ctx);
+    if (check_token_file(ctx, &ctx->err) != SR_OK) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
     }
-    if (response == NULL || response->member == NULL) {
+    const AddResponse *response = call_add(ctx, &request);
+    if (response == NULL) {
         if (ctx->file != NULL) {
             remove(ctx->file);
         }
-        return sr_remote_fail(&ctx->remote, &err);
+        return sr_remote_fail(&ctx->remote, &ctx->err);
     }
-    json_t *added = member_change_json("added", response->member->name, response->member->id);
-    if (ctx->file == NULL) {
-        json_object_set_new(added, "token", json_string(response->token));
-    }
-    output_result(added, "added  %s (%" PRIx64 "), zone %s, %s\n", response->member->name,
-                  response->member->id, response->member->zone, response->member->peer_address);
-    if (save_token(ctx, response->token, &err) != SR_OK) {
-        return sr_remote_fail(&ctx->remote, &err);
+    print_added(response->member, "token", ctx->file == NULL ? json_string(response->token) : NULL);
+    if (save_token(ctx, response->token, &ctx->err) != SR_OK) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
     }
     if (!request.learner && !request.standby) {
         warn_of_zones(&ctx->remote, response->member);
     }
     return EXIT_DONE;
+}
+
+/* Writes the directory first, so that a missing key or a full disk leaves the cluster unchanged. */
+static int add_with_files(struct command_context *ctx, struct member_files *files,
+                          const AddRequest *request, const Members *members, const Member *replaced)
+{
+    struct sr_remote *remote = &ctx->remote;
+    if (member_files_stage(files, ctx, request, members, replaced) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED,
+                              "nothing was changed; fix the cause, and try again", "%s",
+                              ctx->err.text);
+    }
+    if (replaced != NULL) {
+        members_exclude_endpoint(remote, members, replaced);
+        if (members_remove(remote, replaced, request->force, &ctx->err) != SR_OK) {
+            return sr_remote_fail(remote, &ctx->err);
+        }
+    }
+    const AddResponse *response =
+        replaced == NULL || member_files_retire(files, replaced, &ctx->err) == SR_OK
+            ? call_add(ctx, request)
+            : NULL;
+    if (response == NULL) {
+        remote->hint = replaced != NULL
+                           ? "the old member is removed: continue with `strongroom member add`"
+                           : remote->hint;
+        return sr_remote_fail(remote, &ctx->err);
+    }
+    if (member_files_commit(files, response->token, &ctx->err) != SR_OK) {
+        return output_failure(
+            ctx->command, EXIT_FAILED,
+            "the member was added: fix the cause, and run `strongroom member replace` on it", "%s",
+            ctx->err.text);
+    }
+    json_t *lines = member_files_commands(files);
+    print_added(response->member, "commands", json_incref(lines));
+    output_result(NULL, "# Run these commands.\n");
+    for (size_t i = 0; i < json_array_size(lines); i++) {
+        output_result(NULL, "%s\n", json_string_value(json_array_get(lines, i)));
+    }
+    json_decref(lines);
+    if (!request->learner && !request->standby && replaced == NULL) {
+        warn_of_zones(remote, response->member);
+    }
+    return EXIT_DONE;
+}
+
+static int add_machine(struct command_context *ctx, AddRequest request)
+{
+    struct member_files files;
+    if (member_files_open(&files, ctx, &request) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
+    const Members *members = members_fetch(&ctx->remote, &ctx->err);
+    if (members == NULL) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    for (size_t i = 0; i < members->n_members && request.region[0] == 0; i++) {
+        if (members->members[i]->desired_role == STRONGROOM__V1__ROLE__VOTER) {
+            request.region = members->members[i]->region;
+        }
+    }
+    int code = add_with_files(ctx, &files, &request, members, NULL);
+    member_files_close(&files);
+    return code;
+}
+
+static int add_member(struct command_context *ctx)
+{
+    AddRequest request = add_request_of(ctx, ctx->args[0]);
+    request.learner = option_is_set(ctx, "--learner");
+    request.standby = option_is_set(ctx, "--standby");
+    if (option_is_set(ctx, "--region")) {
+        request.region = option_at(ctx, "--region", 0);
+    }
+    if (request.standby && (!option_is_set(ctx, "--region") || request.learner)) {
+        return command_usage(ctx, "--standby needs --region, and excludes --learner");
+    }
+    bool has_files = option_is_set(ctx, "--out") || option_is_set(ctx, "--host") ||
+                     option_is_set(ctx, "--ca-key");
+    bool has_address = option_is_set(ctx, "--peer-address");
+    if (has_files ? has_address || option_is_set(ctx, "--client-url") || ctx->file != NULL
+                  : !has_address) {
+        return command_usage(ctx, "either --host and --out, or --peer-address is required");
+    }
+    return has_files ? add_machine(ctx, request) : add_with_token(ctx, request);
+}
+
+/* ---- replace ---- */
+
+static int replace_member(struct command_context *ctx)
+{
+    AddRequest request = add_request_of(ctx, ctx->args[ctx->arg_count - 1]);
+    struct member_files files;
+    if (member_files_open(&files, ctx, &request) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
+    const Members *members = members_fetch(&ctx->remote, &ctx->err);
+    const Member *old = members == NULL ? NULL : members_require(members, ctx->args[0], &ctx->err);
+    if (old == NULL) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    if (ctx->arg_count == 1 && strcmp(old->name, request.name) != 0) {
+        return command_usage(ctx, "OLD is an ID: also specify NAME");
+    }
+    if (old->up && !request.force) {
+        return output_failure(
+            ctx->command, EXIT_FAILED,
+            "add the new node with `strongroom member add`, and then remove this one",
+            "%s is running", member_name(old));
+    }
+    request.zone = request.zone[0] != 0 ? request.zone : old->zone;
+    request.region = old->region;
+    request.learner = old->desired_role == STRONGROOM__V1__ROLE__LEARNER;
+    request.standby = old->desired_role == STRONGROOM__V1__ROLE__STANDBY;
+    int code = add_with_files(ctx, &files, &request, members, old);
+    member_files_close(&files);
+    return code;
 }
 
 /* ---- remove, update, promote ---- */
@@ -218,16 +349,21 @@ static const struct command_option address_options[] = {
     {0}};
 
 const struct command member_commands[] = {
-    GROUP("member", "list, add, remove, and drain members",
+    GROUP("member", "list, add, replace, remove, and drain members",
           "A change is rejected if the cluster could no longer tolerate a zone failure afterward. "
           "The error describes what would make the change safe."),
     COMMAND("member list", "", list_members, "list the members", "", REMOTE_OPTIONS),
     COMMAND(
-        "member add", "NAME", add_member, "add a member and print its join token",
-        "Adds a member slot, and prints the token with which one node can join as that member. The "
-        "node starts as a learner, and becomes a voter once it has caught up.",
+        "member add", "NAME", add_member, "add a member, and write the files of its node",
+        "Adds a member. With --host and --out, writes the directory that install.sh needs, and "
+        "prints the commands that start the node. With --peer-address, only prints the token with "
+        "which a node that you configure can join. The node starts as a learner, and becomes a "
+        "voter once it has caught up.\n"
+        "    strongroom member add n4 --zone a --host n4.example --out records",
         OPTIONS(
             OPTION("--zone ZONE", "the zone of the member", .is_required = true, .max_count = 1),
+            OPTION("--peer-address HOST:PORT", "the address at which the other members reach it",
+                   .max_count = 1),
             OPTION("--client-url URL", "a URL at which clients reach it; repeatable",
                    .max_count = CLIENT_URLS_MAX),
             OPTION("--learner", "keep it a learner until `member promote`"),
@@ -236,7 +372,17 @@ const struct command member_commands[] = {
             OPTION("--token-file FILE",
                    "write the token to this new file with mode 0600, instead of printing it",
                    .key = "--file")),
-        address_options, force_options, REMOTE_OPTIONS),
+        member_files_options, force_options, REMOTE_OPTIONS),
+    COMMAND(
+        "member replace", "OLD [NAME]", replace_member, "replace a dead member with a new node",
+        "Removes the member OLD, and adds one with its zone, region, and role, as `member add` "
+        "does with --host and --out. Without NAME, the new member has the same name.",
+        member_files_options,
+        OPTIONS(
+            OPTION("--zone ZONE", "another zone for the new member", .max_count = 1),
+            OPTION("--force",
+                   "also if OLD is running, and without the zone failure check; this is logged")),
+        REMOTE_OPTIONS),
     COMMAND("member remove", "NAME|ID", remove_member, "remove a member",
             "Removes a member. Its node stops, and its ID is never reused.", force_options,
             REMOTE_OPTIONS),

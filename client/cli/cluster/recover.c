@@ -19,6 +19,7 @@
 #include "base/tree.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
 #include "node/datadir/create.h"
 #include "node/datadir/from_backup.h"
 #include "node/datadir/from_recovery_source.h"
@@ -32,7 +33,6 @@ struct recover {
     size_t source_count; /* the number of --from-dir options */
     size_t opened;       /* how many of them must be closed */
     bool report_only;
-    int64_t bump;
     bool confirmed_gone;               /* --i-know-they-are-gone */
     struct sr_destination destination; /* of data_dir */
     struct sr_err err;
@@ -115,6 +115,7 @@ static int open_sources(struct recover *recover)
 
 static void print_line(const char *text)
 {
+    progress_clear();
     fprintf(stderr, "strongroom recover: %s\n", text);
 }
 
@@ -151,8 +152,9 @@ static int make_cluster(struct recover *recover)
         return status;
     }
     struct sr_recovered created;
-    status = sr_recover_create(recover->config, best, &recover->destination, recover->bump,
-                               &created, &recover->err);
+    progress_show("creating the new cluster");
+    status =
+        sr_recover_create(recover->config, best, &recover->destination, &created, &recover->err);
     if (status != SR_OK) {
         return status;
     }
@@ -182,6 +184,7 @@ static int recover_cluster(struct recover *recover)
     if (mkdir(recover->destination.work, 0700) != 0) {
         return sr_err_errno(&recover->err, SR_IO, errno, "create %s", recover->destination.work);
     }
+    progress_show("copying and checking the data directories");
     status = open_sources(recover);
     if (status == SR_OK) {
         status = make_cluster(recover);
@@ -223,7 +226,6 @@ static int run_recover(struct command_context *ctx)
     recover.config_path = option_text(ctx, "--config", NULL);
     recover.config = command_config(ctx);
     recover.report_only = option_is_set(ctx, "--report");
-    recover.bump = option_number(ctx, "--bump", SR_RESTORE_BUMP);
     recover.confirmed_gone = option_is_set(ctx, "--i-know-they-are-gone");
     return recover_cluster(&recover) == SR_OK
                ? EXIT_DONE
@@ -247,10 +249,6 @@ const struct command recover_commands[] = {
                            "remain. DIR=command:TEXT gets the key from a command",
                            .is_required = true, .max_count = SR_MEMBERS_MAX),
                     OPTION("--report", "only print what each directory contains"),
-                    OPTION("--bump N",
-                           "skip N revisions, so that those of lost writes are not reused "
-                           "(default: 1000000000)",
-                           .max = INT64_MAX / 4),
                     OPTION("--i-know-they-are-gone",
                            "continue although an old member appears to be running; if one is, two "
                            "clusters with different data will exist"))),

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "client/cli/core/command.h"
 #include "client/cli/rpc/members.h"
+#include "client/cli/util/progress.h"
 
 #define DEFAULT_TIMEOUT_S 120
 #define PAUSE_MS          100
@@ -53,6 +54,7 @@ static const Members *wait_until_done(struct command_context *ctx, const char *r
             ctx->remote.code == STRONGROOM_UNAUTHENTICATED) {
             return NULL;
         }
+        progress_show("%s", ctx->err.text);
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }
 }

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "client/cli/core/command.h"
 #include "client/cli/rpc/members.h"
+#include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
 
 #define DEFAULT_TIMEOUT_S 600
@@ -90,6 +91,7 @@ static int wait_until_ready(struct wait *wait)
             (void)sr_err_prefix(&wait->reason, "stopped waiting");
             return sr_remote_fail(wait->remote, &wait->reason);
         }
+        progress_show("%s", wait->reason.text);
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }
     return EXIT_DONE;

@@ -61,14 +61,15 @@ extern const struct command_option common_options[], connection_options[], clien
 /* The commands of each source file, terminated by {0}. commands.c joins them into one table. */
 extern const struct command kv_commands[], blob_commands[], history_commands[], txn_commands[],
     watch_commands[], lease_commands[], lock_commands[], export_commands[], import_commands[],
-    erase_commands[], user_commands[], role_commands[], auth_commands[], audit_commands[],
-    report_commands[], keygen_commands[], rotation_commands[], cert_commands[], status_commands[],
-    member_commands[], wait_commands[], drain_commands[], init_commands[], reload_commands[],
-    seal_commands[], switchover_commands[], promote_commands[], export_lost_commands[],
-    recover_commands[], import_etcd_commands[], check_commands[], rebuild_commands[],
-    unseal_commands[], debug_commands[], backup_commands[], verify_commands[],
-    restore_test_commands[], restore_commands[], profile_commands[], proxy_commands[],
-    dev_commands[], completion_commands[], manual_commands[];
+    erase_commands[], policy_commands[], pending_commands[], user_commands[], role_commands[],
+    auth_commands[], audit_commands[], report_commands[], keygen_commands[], rotation_commands[],
+    cert_commands[], renew_commands[], status_commands[], member_commands[], wait_commands[],
+    drain_commands[], init_commands[], reload_commands[], seal_commands[], switchover_commands[],
+    promote_commands[], export_lost_commands[], recover_commands[], import_etcd_commands[],
+    check_commands[], rebuild_commands[], unseal_commands[], unfence_commands[],
+    rotate_key_commands[], debug_commands[], backup_commands[], rehearsal_commands[],
+    verify_commands[], restore_test_commands[], restore_commands[], profile_commands[],
+    proxy_commands[], dev_commands[], completion_commands[], manual_commands[];
 
 /* ---- Running a command ---- */
 

@@ -129,9 +129,9 @@ static const struct command_option ca_options[] = {
     {0}};
 
 const struct command cert_commands[] = {
-    GROUP("cert", "create and revoke TLS certificates",
+    GROUP("cert", "create, renew, and revoke TLS certificates",
           "A small certificate authority in a directory. Keys are ECDSA P-256, in files with mode "
-          "0600. No key or certificate is overwritten. Move ca.key off the machine once the "
+          "0600. Only `cert renew` replaces a key. Move ca.key off the machine once the "
           "certificates are issued."),
     COMMAND("cert create-ca", "", create_ca, "create DIR/ca.crt and DIR/ca.key", "", ca_options),
     COMMAND("cert create-node", "NAME", create_node,

@@ -169,7 +169,7 @@ static int write_recovery(struct command_context *ctx)
         return output_failure(ctx->command, EXIT_FAILED, NULL, "%s", err.text);
     }
     fprintf(stderr,
-            "%s: the public key, for backup.recovery_keys of every node.\n"
+            "%s: the public key, for backup.recovery_keys of the policy.\n"
             "The line above is the private key. It is not stored anywhere and not shown again.\n"
             "Keep it where it survives the loss of all nodes, and restrict access to it.\n",
             path);
@@ -188,7 +188,7 @@ const struct command keygen_commands[] = {
             "a copy off the machine: a node's data cannot be read without its master key.",
             OPTIONS(OPTION("--out FILE", "the file to create (default: master.key)"))),
     COMMAND("key generate recovery", "", write_recovery, "generate a recovery key for backups",
-            "Writes the public key to a new file, for backup.recovery_keys of every node, and "
+            "Writes the public key to a new file, for backup.recovery_keys of the policy, and "
             "prints the private key once, without storing it. The private key decrypts the backups "
             "without any node, and is the only way to read them once the cluster is lost.",
             OPTIONS(OPTION("--out FILE", "the file to create (default: recovery.pub)"))),

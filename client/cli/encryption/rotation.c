@@ -11,6 +11,7 @@
 #include "base/shell.h"
 #include "client/cli/core/command.h"
 #include "client/cli/rpc/members.h"
+#include "client/cli/util/progress.h"
 #include "proto/encryption.pb-c.h"
 #include "proto/limits.h"
 
@@ -116,6 +117,7 @@ static int for_each_member(struct member_call *member_call,
         }
         sr_remote_open_like(&member_call->remote, &ctx->remote);
         sr_remote_redirect(&member_call->remote, member->client_urls, member->n_client_urls);
+        progress_show("waiting for %s", member_name(member));
         if (!work(member_call)) {
             sr_err_prefix(&member_call->err, "%s", member_name(member));
             code = sr_remote_fail(&member_call->remote, &member_call->err);
@@ -264,6 +266,7 @@ static bool wait_for_one(struct member_call *member_call)
             output_result(NULL, "%s\n", last_printed.text);
             (void)fflush(stdout);
         }
+        progress_show("%s", last_printed.text);
         (void)sr_clock_sleep(PAUSE_MS, NULL);
     }
 }
@@ -289,6 +292,7 @@ const struct command rotation_commands[] = {
             "backup\tThe cluster encrypts and signs its backups with a new secret.",
             REMOTE_OPTIONS),
     COMMAND("key rewrap", "[MEMBER]...", rewrap_keys, "switch to a new master key",
+            "For a key file, use `strongroom node rotate-key` instead.\n"
             "Switches to the master key on the first line of the node's key source. Keep the old "
             "key on the second line until this has succeeded. The default timeout is 70 seconds, "
             "because a master key command runs twice and may take 30.",

@@ -3,6 +3,8 @@
  * Implements `strongroom erase`, which requests, cancels, or confirms the erasure of a subject, and
  * waits until that has reached all members and backup targets. See docs/operations/erasure.md.
  */
+#include "client/cli/erasure/erase.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,14 +16,16 @@
 #include "client/cli/erasure/erase_print.h"
 #include "client/cli/rpc/remote.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/limits.h"
 #include "proto/subject.h"
 
-#define NAME    "strongroom erase"
-#define SERVICE "/strongroom.v1.Erasure/"
-#define POLL_MS 200
+#define NAME         "strongroom erase"
+#define SERVICE      "/strongroom.v1.Erasure/"
+#define POLL_MS      200
+#define WAIT_SECONDS 120
 
 struct erase {
     struct sr_remote *remote;
@@ -112,6 +116,7 @@ static int await_targets(struct erase *erase, uint32_t key_epoch, json_t *result
     bool is_uploaded = false;
     while (!(is_uploaded = fetch_status(erase) && all_targets_updated(erase->status, key_epoch)) &&
            sr_clock_monotonic_ns() < deadline_ns) {
+        progress_show("waiting for the backup targets");
         (void)usleep(POLL_MS * 1000);
     }
     json_object_set_new(result, "uploaded", json_boolean(is_uploaded));
@@ -147,8 +152,10 @@ static int await_completion(struct erase *erase, uint64_t number, json_t *result
     bool is_complete = false;
     while (!(is_complete = fetch_status(erase) && erase->status->state->completed >= number) &&
            !needs_wipe(erase->status, number) && sr_clock_monotonic_ns() < deadline_ns) {
+        progress_show("waiting until all members and targets have destroyed the key");
         (void)usleep(POLL_MS * 1000);
     }
+    progress_clear();
     json_object_set_new(result, "holders", erase_print_holders(erase->status, number));
     json_object_set_new(result, "former_holders", erase_print_former(erase->status, number));
     json_object_set_new(result, "readable_backups", erase_print_readable(erase->status));
@@ -206,6 +213,21 @@ static int erase_subject(struct erase *erase)
                             erase_print_entry("erased", response->erasure));
 }
 
+int erase_decide(struct command_context *ctx, bool confirms)
+{
+    struct erase erase = {.subject = ctx->args[0],
+                          .reason = (char *)(uintptr_t)option_text(ctx, "--reason", NULL),
+                          .assume_yes = confirms && option_is_set(ctx, "--yes"),
+                          .cancels = !confirms,
+                          .confirms = confirms,
+                          .wait_seconds = WAIT_SECONDS};
+    if (erase.reason == NULL) {
+        return command_usage(ctx, "ID must be a number, or a subject together with --reason TEXT");
+    }
+    erase.remote = command_remote(ctx);
+    return fetch_status(&erase) ? erase_subject(&erase) : sr_remote_fail(erase.remote, &erase.err);
+}
+
 static int record_wipe(struct command_context *ctx, struct erase *erase, const char *id)
 {
     size_t digits = strspn(id, "0123456789abcdef");
@@ -236,7 +258,7 @@ static int run_erase(struct command_context *ctx)
                           .assume_yes = option_is_set(ctx, "--yes"),
                           .cancels = option_is_set(ctx, "--cancel"),
                           .confirms = option_is_set(ctx, "--confirm"),
-                          .wait_seconds = option_number(ctx, "--wait", 120)};
+                          .wait_seconds = option_number(ctx, "--wait", WAIT_SECONDS)};
     const char *wiped = option_text(ctx, "--wiped", NULL);
     if (only_status + erase.cancels + erase.confirms + (wiped != NULL) > 1) {
         return command_usage(ctx,

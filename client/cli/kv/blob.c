@@ -10,6 +10,7 @@
 #include "client/cli/core/command.h"
 #include "client/cli/kv/records.h"
 #include "client/cli/util/outfile.h"
+#include "client/cli/util/progress.h"
 
 #define PIECE_BYTES ((size_t)1 << 20) /* a whole chunk, which the library need not copy */
 
@@ -19,6 +20,7 @@ static int write_input(struct command_context *ctx, struct strongroom_blob *blob
 {
     struct sr_buf piece = {0};
     int code = EXIT_DONE;
+    uint64_t total = 0;
     (void)sr_buf_extend(&piece, PIECE_BYTES);
     for (ssize_t size = 1; code == EXIT_DONE && size > 0;) {
         if (!command_poll(ctx, fd, -1)) { /* sends chunks and renews the lease meanwhile */
@@ -32,6 +34,9 @@ static int write_input(struct command_context *ctx, struct strongroom_blob *blob
                        blob, (struct strongroom_bytes){(char *)piece.data, (size_t)size}, NULL,
                        command_result(ctx)) != STRONGROOM_OK) {
             code = command_fail(ctx);
+        } else if (!isatty(fd)) {
+            total += (uint64_t)size;
+            progress_show("uploaded %s", text_size(total, (char[TEXT_SIZE_CHARS]){0}));
         }
     }
     sr_buf_wipe(&piece);
@@ -96,6 +101,8 @@ static int write_range(void *arg, FILE *out)
             text_print(ctx->result->data, true);
         } else {
             (void)fwrite(ctx->result->data.data, 1, size, out);
+            progress_show("downloaded up to %s",
+                          text_size((uint64_t)offset + size, (char[TEXT_SIZE_CHARS]){0}));
         }
     }
     return EXIT_DONE;

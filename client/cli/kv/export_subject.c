@@ -20,7 +20,7 @@ struct subject_export {
     FILE *out;
     struct sr_buf last_key;
     json_int_t revision, compacted;
-    json_int_t versions, accesses;
+    json_int_t versions, accesses, unreadable;
     const char *audit; /* how much of the audit log is included */
 };
 
@@ -33,6 +33,30 @@ static void write_line(const struct subject_export *export, const char *type, js
 
 /* ---- Versions ---- */
 
+/* Handles the failure of the last call, which has read @record. Returns an exit code. */
+static int skip_unreadable(struct subject_export *export, const struct strongroom_record *record)
+{
+    const struct strongroom_result *result = export->ctx->result;
+    if (!records_is_unreadable(result) && result->code != STRONGROOM_COMPACTED) {
+        return command_fail(export->ctx);
+    }
+    records_warn_unreadable(record, result);
+    write_line(
+        export, "unreadable",
+        text_to_json(records_json(record, false), "error", strongroom_text(result->message)));
+    export->unreadable++;
+    return EXIT_DONE;
+}
+
+/* Returns the options for reading the version @record. */
+static struct strongroom_options as_of(const struct subject_export *export,
+                                       const struct strongroom_record *record)
+{
+    return (struct strongroom_options){.revision = record->mod_revision > export->compacted
+                                                       ? record->mod_revision
+                                                       : export->compacted};
+}
+
 static int write_blob_data(struct subject_export *export, struct strongroom_blob *blob,
                            const struct strongroom_record *record)
 {
@@ -41,7 +65,7 @@ static int write_blob_data(struct subject_export *export, struct strongroom_blob
          offset += (json_int_t)ctx->result->data.size) {
         if (strongroom_blob_read(blob, offset, SIZE_MAX, NULL, command_result(ctx)) !=
             STRONGROOM_OK) {
-            return command_fail(ctx);
+            return skip_unreadable(export, record);
         }
         if (ctx->result->data.size == 0) {
             break;
@@ -63,14 +87,12 @@ static int write_version(struct subject_export *export, const struct strongroom_
     enum strongroom_code opened = STRONGROOM_INVALID; /* it is not a blob */
     if (record->value.size > strlen(BLOB_MAGIC) &&
         memcmp(record->value.data, BLOB_MAGIC, strlen(BLOB_MAGIC)) == 0) {
-        const struct strongroom_options then = {.revision = record->mod_revision > export->compacted
-                                                                ? record->mod_revision
-                                                                : export->compacted};
+        const struct strongroom_options then = as_of(export, record);
         opened = strongroom_blob_open(ctx->client, record->key, &blob, &then, command_result(ctx));
     }
     int code = EXIT_DONE;
     if (opened != STRONGROOM_OK && opened != STRONGROOM_INVALID) {
-        code = command_fail(ctx);
+        code = skip_unreadable(export, record);
     } else {
         /* The versions of each key come newest first. */
         bool is_newest =
@@ -84,9 +106,24 @@ static int write_version(struct subject_export *export, const struct strongroom_
         export->versions++;
         code = opened == STRONGROOM_OK ? write_blob_data(export, blob, record) : EXIT_DONE;
     }
-    sr_buf_clear(&export->last_key);
-    sr_buf_append(&export->last_key, key.data, key.size);
     strongroom_blob_close(blob);
+    return code;
+}
+
+/* Like write_version, for a @change that lacks its value. */
+static int read_and_write_version(struct subject_export *export, struct strongroom_change change)
+{
+    struct command_context *ctx = export->ctx;
+    const struct strongroom_options then = as_of(export, &change.record);
+    if (strongroom_get(ctx->client, change.record.key, &then, command_result(ctx)) !=
+        STRONGROOM_OK) {
+        return skip_unreadable(export, &change.record);
+    }
+    const struct strongroom_result *read = ctx->result;
+    ctx->result = NULL;
+    change.record.value = read->records->value;
+    int code = write_version(export, &change);
+    strongroom_result_free(read);
     return code;
 }
 
@@ -94,12 +131,18 @@ static int write_history(struct subject_export *export)
 {
     struct command_context *ctx = export->ctx;
     const struct strongroom_options all = {.flags = STRONGROOM_PREFIX};
+    const struct strongroom_options keys = {.flags = STRONGROOM_PREFIX | STRONGROOM_KEYS_ONLY};
+    const struct strongroom_bytes subject = strongroom_text(export->subject);
     const struct strongroom_result *page = NULL;
     int code = EXIT_DONE;
     do {
-        if (strongroom_history(ctx->client, strongroom_text(export->subject),
-                               page != NULL ? page->page_token : strongroom_text(""), &all,
-                               command_result(ctx)) != STRONGROOM_OK) {
+        struct strongroom_bytes token = page != NULL ? page->page_token : strongroom_text("");
+        bool has_values = strongroom_history(ctx->client, subject, token, &all,
+                                             command_result(ctx)) == STRONGROOM_OK;
+        if (records_is_unreadable(ctx->result)) { /* one such value fails its entire page */
+            (void)strongroom_history(ctx->client, subject, token, &keys, command_result(ctx));
+        }
+        if (ctx->result->code != STRONGROOM_OK) {
             code = command_fail(ctx);
             break;
         }
@@ -109,8 +152,12 @@ static int write_history(struct subject_export *export)
         page = ctx->result;
         ctx->result = NULL;
         for (size_t i = 0; code == EXIT_DONE && i < page->change_count; i++) {
-            if (!strongroom_key_is_reserved(page->changes[i].record.key)) {
-                code = write_version(export, &page->changes[i]);
+            const struct strongroom_change *change = &page->changes[i];
+            if (!strongroom_key_is_reserved(change->record.key)) {
+                code = has_values || change->is_delete ? write_version(export, change)
+                                                       : read_and_write_version(export, *change);
+                sr_buf_clear(&export->last_key);
+                sr_buf_append(&export->last_key, change->record.key.data, change->record.key.size);
             }
         }
     } while (code == EXIT_DONE && page->more && !ferror(export->out));
@@ -202,9 +249,10 @@ static int write_export(void *arg, FILE *out)
         code = write_accesses(export);
     }
     if (code == EXIT_DONE) {
-        json_t *fields = json_pack(
-            "{sI sI sI sI ss}", "revision", export->revision, "compact_revision", export->compacted,
-            "versions", export->versions, "accesses", export->accesses, "audit", export->audit);
+        json_t *fields =
+            json_pack("{sI sI sI sI sI ss}", "revision", export->revision, "compact_revision",
+                      export->compacted, "versions", export->versions, "unreadable",
+                      export->unreadable, "accesses", export->accesses, "audit", export->audit);
         write_line(export, "summary",
                    text_to_json(fields, "subject", strongroom_text(export->subject)));
     }
@@ -225,7 +273,9 @@ int export_subject(struct command_context *ctx)
     }
     (void)command_client(ctx);
     int code = outfile_write(ctx->command, ctx->file, write_export, &export);
-    if (code == EXIT_DONE && ctx->file != NULL) {
+    if (code == EXIT_DONE && export.unreadable > 0) {
+        code = records_fail_incomplete(ctx, export.unreadable);
+    } else if (code == EXIT_DONE && ctx->file != NULL) {
         output_result(
             json_pack("{sI sI}", "versions", export.versions, "accesses", export.accesses),
             "exported %lld versions and %lld accesses\n", export.versions, export.accesses);

@@ -8,6 +8,7 @@
 #include "client/cli/core/command.h"
 #include "client/cli/kv/records.h"
 #include "client/cli/util/input.h"
+#include "client/cli/util/progress.h"
 #include "proto/limits.h"
 
 #define PAGE_RECORDS_MAX        100 /* above this --limit, the library chooses the page size */
@@ -175,6 +176,7 @@ static int delete_in_batches(struct command_context *ctx)
         code = delete_page(ctx, page, &deleted);
         revision = (ctx->result != NULL ? ctx->result : page)->revision;
         strongroom_result_free(page);
+        progress_show("deleted %lld records", deleted);
     }
     return code == STRONGROOM_END ? print_deleted(deleted, revision) : command_fail(ctx);
 }

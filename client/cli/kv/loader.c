@@ -32,7 +32,6 @@ static void handle_result(struct loader *loader, const struct strongroom_result 
              "%s. Some records may have been written, so import all of them again",
              result->code == STRONGROOM_OUTCOME_UNKNOWN ? "check `strongroom status`"
                                                         : sr_remote_hint(result));
-    progress_clear();
     loader->exit_code = output_failed_call(loader->ctx->command, result, hint);
 }
 

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "base/rfc3339.h"
+#include "proto/api_error.h"
 
 #define ROWS_MAX        1000
 #define SHOWN_BYTES_MAX 72 /* of a value in a table */
@@ -53,6 +54,30 @@ json_t *records_blob_json(const struct strongroom_blob_info *info)
         snprintf(digest + 2 * i, 3, "%02x", info->digest[i]);
     }
     return json_pack("{sI ss}", "size", (json_int_t)info->size, "digest", digest);
+}
+
+bool records_is_unreadable(const struct strongroom_result *result)
+{
+    return result->code == STRONGROOM_NOT_FOUND || result->code == STRONGROOM_CORRUPT ||
+           (result->grpc_code == SR_GRPC_DATA_LOSS &&
+            sr_api_error_of_text(result->message) != SR_API_CORRUPT);
+}
+
+void records_warn_unreadable(const struct strongroom_record *record,
+                             const struct strongroom_result *result)
+{
+    struct sr_buf key = {0};
+    text_escape(record->key, false, &key);
+    output_warning("cannot read %.*s at revision %" PRId64 ": %s", (int)key.size,
+                   (const char *)key.data, record->mod_revision, result->message);
+    sr_buf_close(&key);
+}
+
+int records_fail_incomplete(const struct command_context *ctx, json_int_t count)
+{
+    return output_failure(ctx->command, EXIT_FAILED,
+                          "all other records were exported; the warnings name the keys",
+                          "the export is incomplete: %lld could not be read", count);
 }
 
 int records_resolve_time(struct command_context *ctx)

@@ -16,6 +16,7 @@
 
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
 #include "node/config/config.h"
 #include "node/datadir/destination.h"
 #include "node/datadir/recovery_source.h"
@@ -26,6 +27,7 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
     static struct sr_recovery_source node; /* too large for the stack */
     uint64_t bytes = 0;
     sr_destination_become_owner(config->data_dir, config->master_key_file);
+    progress_show("checking the log and the database");
     int status = sr_recovery_source_open_in_place(config->data_dir, sr_config_master_key(config),
                                                   &node, err);
     if (status == SR_OK) {
@@ -33,6 +35,7 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
                       node.log_state.first_index, node.log_state.last_index, node.last_term);
         output_result(NULL, "state    entry %" PRIu64 ", revision %" PRId64 "\n", node.stored_index,
                       sr_store_revision(node.store));
+        progress_show("reading all records");
         status = node.stored_index == 0 ? SR_OK : sr_snapshot_scrub(node.store, &bytes, err);
     }
     if (status == SR_OK) {

@@ -16,6 +16,7 @@
 #include "client/cli/util/input.h"
 #include "client/cli/util/newfile.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
 #include "node/config/redact.h"
 
 struct report {
@@ -132,6 +133,7 @@ static int write_report(struct report *report, const struct sr_config *config)
         archive_write_add_filter_gzip(archive) != ARCHIVE_OK ||
         archive_write_set_bytes_in_last_block(archive, 1) != ARCHIVE_OK ||
         archive_write_open(archive, &packed, NULL, on_archive_write, NULL) != ARCHIVE_OK;
+    progress_show("collecting diagnostics");
     add_all(report, config);
     int status = archive_write_free(archive) != ARCHIVE_OK || report->has_failed
                      ? sr_err_set(&report->err, SR_INTERNAL, "failed to build the archive")

@@ -215,6 +215,18 @@ static int write_master_key(const struct dev_node *node, struct sr_err *err)
 
 #define TLS "{certificate: \"%1$s/dev.crt\", private_key: \"%1$s/dev.key\", ca: \"%1$s/ca.crt\"}"
 
+static int write_policy(const struct dev_node *node, struct sr_err *err)
+{
+    char path[DEV_PATH_BYTES];
+    FILE *file = fopen(path_of(node, "policy.yaml", path), "we");
+    if (file == NULL) {
+        return sr_err_errno(err, SR_IO, errno, "%s", path);
+    }
+    record_policy_print(&node->settings->policy, file);
+    fputs(node->settings->authenticates ? "auth: {required: true}\n" : "", file);
+    return fclose(file) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
+}
+
 static int write_config(const struct dev_node *node, const char *path, struct sr_err *err)
 {
     FILE *file = fopen(path, "we");
@@ -232,6 +244,7 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
             "cluster:\n"
             "  name: dev\n"
             "  bootstrap_delay: 0\n"
+            "  initial_policy: \"%1$s/policy.yaml\"\n"
             "  members:\n"
             "    - name: dev\n"
             "      zone: dev\n"
@@ -246,8 +259,6 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
             (const char *)dir.data + 1, node->ports[DEV_CLIENT], node->ports[DEV_PEER],
             node->ports[DEV_ADMIN]);
     sr_buf_close(&dir);
-    record_policy_print(&node->settings->policy, file);
-    fputs(node->settings->authenticates ? "auth: {required: true}\n" : "", file);
     return fclose(file) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
 }
 
@@ -257,6 +268,7 @@ static int start(struct dev_node *node, const char *program, struct sr_err *err)
 {
     char config[DEV_PATH_BYTES];
     int status = write_config(node, path_of(node, "strongroom.yaml", config), err);
+    status = status == SR_OK ? write_policy(node, err) : status;
     if (status != SR_OK) {
         return status;
     }

@@ -9,6 +9,7 @@
 #include "client/cli/audit/audit_log.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/outfile.h"
+#include "client/cli/util/progress.h"
 #include "node/datadir/destination.h"
 #include "node/datadir/recovery_source.h"
 #include "node/failover/startup.h"
@@ -16,6 +17,7 @@
 #include "proto/watch.pb-c.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/view.h"
+#include "storage/state/history/time_search.h"
 #include "storage/state/watch/events.h"
 
 struct lost {
@@ -25,7 +27,8 @@ struct lost {
     const Strongroom__Promotion *promotion;
     struct sr_view *view;
     FILE *out;
-    int64_t after; /* the last revision that the successor is known to have */
+    int64_t after;        /* the last revision that the successor is known to have */
+    uint64_t audit_after; /* likewise, the last audit entry */
     uint64_t writes;
     uint64_t audit_entries;
     struct sr_err err;
@@ -103,13 +106,28 @@ static int64_t last_common_revision(struct lost *lost)
     return is_same ? promotion->revision : promotion->committed_revision;
 }
 
+/* Voters that were rolled back have reused revisions of the source, for later writes. */
+static int include_reused_revisions(struct lost *lost)
+{
+    struct sr_time_search search = {.time_ms = lost->promotion->revision_time_ms};
+    int64_t last = sr_view_revision(lost->view);
+    if (search.time_ms == 0 ||
+        sr_commit_time_of(lost->source.store, last < lost->after ? last : lost->after) <=
+            search.time_ms) {
+        return SR_OK;
+    }
+    int status = sr_time_search_step(&search, lost->view, SIZE_MAX, &lost->err);
+    lost->after = status == SR_OK ? search.revision : 0;
+    lost->audit_after = 0; /* their numbers were reused too */
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
 /* ---- Audit entries ---- */
 
 static void print_audit_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct lost *lost = arg;
-    if (entry->number > lost->promotion->committed_audit_entry &&
-        entry->revision >= (uint64_t)lost->after) {
+    if (entry->number > lost->audit_after && entry->revision >= (uint64_t)lost->after) {
         output_object_to(lost->out,
                          json_pack("{ss so}", "type", "audit", "entry", audit_entry_json(entry)));
         lost->audit_entries++;
@@ -119,7 +137,7 @@ static void print_audit_entry(void *arg, const struct sr_audit_entry *entry)
 static int print_audit_entries(struct lost *lost)
 {
     struct sr_audit_cursor cursor = sr_audit_cursor_of(lost->view, NULL);
-    uint64_t after = lost->promotion->committed_audit_entry;
+    uint64_t after = lost->audit_after;
     int status = SR_OK;
     if (after < cursor.span.base.number) {
         output_warning("audit entries up to %" PRIu64 " are no longer on this node",
@@ -151,6 +169,10 @@ static int write_all(void *arg, FILE *out)
     struct lost *lost = arg;
     lost->out = out;
     lost->after = last_common_revision(lost);
+    lost->audit_after = lost->promotion->committed_audit_entry;
+    if (include_reused_revisions(lost) != SR_OK) {
+        return fail(lost);
+    }
     if (!sr_event_iter_is_available(lost->view, lost->after + 1)) {
         output_warning("revisions before %" PRId64 " were compacted: of their writes, only those "
                        "that were not overwritten or deleted are included",
@@ -209,16 +231,32 @@ static int open_directory(struct lost *lost, const char *path)
     return status == SR_OK ? sr_failover_check(dir, &storage, &lost->err) : status;
 }
 
+/* If a source was lost, the next promotion has continued from an earlier entry. */
+static const Strongroom__Promotion *earliest_branch(const struct sr_datadir *dir)
+{
+    const Strongroom__Lineage *lineage = dir->lineage->successor;
+    const Strongroom__Promotion *earliest = sr_lineage_successor(lineage, dir->current_cluster_id);
+    for (size_t i = 0; i < lineage->n_promotions; i++) {
+        const Strongroom__Promotion *later = lineage->promotions[i];
+        if (later->term > earliest->term && later->last_term < earliest->term) {
+            earliest = later;
+        }
+    }
+    return earliest;
+}
+
 static int export_directory(struct lost *lost)
 {
     struct command_context *ctx = lost->ctx;
     struct sr_datadir *dir = &lost->dir;
-    lost->promotion = sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id);
+    lost->promotion = earliest_branch(dir);
+    progress_show("replaying the log");
     if (sr_lineage_file_write(dir->path, dir->lineage, &lost->err) != SR_OK ||
         sr_recovery_source_replay(&lost->source, &lost->err) != SR_OK ||
         sr_view_open(lost->source.store, &lost->view, &lost->err) != SR_OK) {
         return fail(lost);
     }
+    progress_clear();
     int code = outfile_write(ctx->command, ctx->file, write_all, lost);
     if (code == EXIT_DONE) {
         fprintf(stderr,

@@ -26,6 +26,7 @@
 #include "client/cli/core/command.h"
 #include "client/cli/rpc/members.h"
 #include "client/cli/util/newfile.h"
+#include "client/cli/util/progress.h"
 #include "node/config/config.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/destination.h"
@@ -156,6 +157,7 @@ static const Members *await_down(struct rebuild *rebuild, const Members *members
         sr_clock_monotonic_ns() + rebuild->remote->timeout_ms * UINT64_C(1000000);
     while (members != NULL && is_up(members_find(members, rebuild->self->name)) &&
            sr_clock_monotonic_ns() < deadline_ns) {
+        progress_show("waiting until the leader reports %s as down", rebuild->self->name);
         (void)sr_clock_sleep(PAUSE_MS, NULL);
         sr_arena_reset(&rebuild->remote->arena);
         members = members_fetch(rebuild->remote, &rebuild->err);

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "client/cli/core/command.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
 #include "node/config/config.h"
 #include "node/datadir/lock.h"
 #include "node/datadir/seal_marker.h"
@@ -47,6 +48,7 @@ static int unseal(struct command_context *ctx)
                               "no sealed node is listening at %s/unseal: %s", dir, strerror(-fd));
     }
     char response[SR_ERR_TEXT_MAX + 1] = "";
+    progress_show("waiting for %s to load its keys", config->name);
     bool has_response = send(fd, SR_UNSEAL_REQUEST, strlen(SR_UNSEAL_REQUEST), MSG_NOSIGNAL) > 0 &&
                         recv(fd, response, sizeof(response) - 1, 0) > 0;
     close(fd);

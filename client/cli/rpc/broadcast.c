@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "client/cli/util/output.h"
+#include "client/cli/util/progress.h"
 #include "proto/limits.h"
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards the list, ids and names */
@@ -137,6 +138,7 @@ static bool supersedes(const struct node_call *best, const struct node_call *oth
 
 int broadcast_call(struct broadcast *broadcast)
 {
+    progress_show("waiting for the members");
     pthread_mutex_lock(&mutex);
     for (size_t i = 0; i < broadcast->remote->endpoint_count; i++) {
         (void)find_or_start_call(broadcast, broadcast->remote->endpoints[i]);
@@ -147,6 +149,7 @@ int broadcast_call(struct broadcast *broadcast)
         pthread_mutex_lock(&mutex);
     }
     pthread_mutex_unlock(&mutex);
+    progress_clear();
     qsort(broadcast->calls, broadcast->count, sizeof(struct node_call *), compare_calls);
     const struct node_call *best = broadcast->calls[0];
     for (size_t i = 1; i < broadcast->count; i++) {

@@ -20,9 +20,10 @@ static int compare_names(const void *a, const void *b)
     return strverscmp((*(Member *const *)a)->name, (*(Member *const *)b)->name);
 }
 
-const Members *members_fetch(struct sr_remote *remote, struct sr_err *err)
+static const Members *fetch(struct sr_remote *remote, bool with_findings, struct sr_err *err)
 {
     Strongroom__V1__MemberStatusRequest request = STRONGROOM__V1__MEMBER_STATUS_REQUEST__INIT;
+    request.findings = with_findings;
     Members *members =
         (Members *)sr_remote_call(remote, "MemberStatus", REMOTE_READ, &request.base,
                                   &strongroom__v1__member_status_response__descriptor, NULL, err);
@@ -30,6 +31,16 @@ const Members *members_fetch(struct sr_remote *remote, struct sr_err *err)
         qsort(members->members, members->n_members, sizeof(Member *), compare_names);
     }
     return members;
+}
+
+const Members *members_fetch(struct sr_remote *remote, struct sr_err *err)
+{
+    return fetch(remote, false, err);
+}
+
+const Members *members_fetch_findings(struct sr_remote *remote, struct sr_err *err)
+{
+    return fetch(remote, true, err);
 }
 
 const Member *members_by_id(const Members *members, uint64_t id)
@@ -175,6 +186,8 @@ static void set_progress(struct output_table *table, size_t column, const Member
         output_table_set(table, column, "snapshot %u%%%s",
                          (unsigned)(100 * member->snapshot_bytes / member->snapshot_total_bytes),
                          lag);
+    } else if (!member->up && !member->started) {
+        output_table_set(table, column, "not joined");
     } else if (!member->up) {
         output_table_set(table, column, "down%s", lag);
     } else if (member->rolled_back) {
@@ -188,7 +201,7 @@ static void set_progress(struct output_table *table, size_t column, const Member
     }
 }
 
-void members_print_table(const Members *members)
+void members_print_table(const Members *members, member_state_cb own_state, const void *arg)
 {
     static const char *const titles[] = {"NAME",    "ID",           "ZONE",
                                          "ROLE",    "STATE",        "FEATURE LEVEL",
@@ -204,7 +217,11 @@ void members_print_table(const Members *members)
                          member->zone);
         output_table_set(&table, 3, "%s",
                          member->id == members->leader ? "leader" : member_role(member));
-        set_progress(&table, 4, members, member);
+        if (own_state != NULL && (members->leader == 0 || !members->has_progress)) {
+            output_table_set(&table, 4, "%s", own_state(arg, member, (char[OUTPUT_CELL_BYTES]){0}));
+        } else {
+            set_progress(&table, 4, members, member);
+        }
         output_table_set(&table, 5, "%u", member->feature_level);
         output_table_set(&table, 6, "%s", *member->version != 0 ? member->version : "?");
         output_table_set(&table, 7, "%s", member->peer_address);
@@ -242,13 +259,17 @@ const Member *members_best_standby(const Members *members)
 void members_print_summary(const Members *members)
 {
     const Member *leader = members_by_id(members, members->leader);
+    if (members->rehearsal) {
+        puts("rehearsal         this cluster is not production, and makes no backups");
+    }
     if (leader == NULL) {
         puts("leader            unknown");
     } else {
         printf("leader            %s, zone %s\n", member_name(leader), leader->zone);
     }
-    if (members->has_progress && members->zone_failure_tolerance < 0) {
-        puts("zones survivable  none: no quorum is caught up");
+    if (leader == NULL || (members->has_progress && members->zone_failure_tolerance < 0)) {
+        printf("zones survivable  none: %s\n",
+               leader == NULL ? "there is no leader" : "no quorum is caught up");
     } else if (members->has_progress) {
         printf("zones survivable  %d\n", members->zone_failure_tolerance);
     } else {
@@ -262,21 +283,10 @@ void members_print_summary(const Members *members)
         puts("standby lag (RPO) unknown");
     }
     printf("feature level     %u\n", members->feature_level);
-    for (size_t i = 0; i < members->n_alarms; i++) {
-        const Strongroom__V1__Alarm *alarm = members->alarms[i];
-        const Member *member = members_by_id(members, alarm->member_id);
-        printf("alarm             %s: %s (%" PRIx64 "), index %" PRIu64 "\n",
-               sr_alarm_name(alarm->alarm), member == NULL ? "all members" : member_name(member),
-               alarm->member_id, alarm->index);
-    }
     const Member *responder =
         members->header == NULL ? NULL : members_by_id(members, members->header->member_id);
     if (members->scrub != NULL) {
         print_scrub(responder == NULL ? "?" : member_name(responder), members->scrub);
-    }
-    for (size_t i = 0; i < members->n_warnings; i++) {
-        printf("warning           %s: %s\n", responder == NULL ? "?" : member_name(responder),
-               members->warnings[i]);
     }
 }
 
@@ -339,46 +349,47 @@ static void print_member(struct sr_json *json, const Member *member, bool has_pr
     sr_json_end(json, '}');
 }
 
+void members_put_json(struct sr_json *json, const Members *members)
+{
+    output_json_id(json, "cluster_id", members->header == NULL ? 0 : members->header->cluster_id);
+    output_json_id(json, "member_id", members->header == NULL ? 0 : members->header->member_id);
+    sr_json_text(json, "version", members->version);
+    output_json_id(json, "leader", members->leader);
+    sr_json_integer(json, "zones_survivable", members->zone_failure_tolerance);
+    sr_json_bool(json, "rehearsal", members->rehearsal);
+    sr_json_bool(json, "has_progress", members->has_progress);
+    print_if_known(json, "progress_age_ms", members->progress_age_ms != UINT64_MAX,
+                   members->progress_age_ms);
+    sr_json_number(json, "feature_level", members->feature_level);
+    sr_json_number(json, "epoch", members->epoch);
+    if (members->scrub != NULL) {
+        sr_json_begin(json, "scrub", '{');
+        sr_json_number(json, "percent", members->scrub->percent);
+        sr_json_number(json, "completed_ms", members->scrub->completed_ms);
+        sr_json_end(json, '}');
+    }
+    sr_json_begin(json, "members", '[');
+    for (size_t i = 0; i < members->n_members; i++) {
+        print_member(json, members->members[i], members->has_progress);
+    }
+    sr_json_end(json, ']');
+    sr_json_begin(json, "alarms", '[');
+    for (size_t i = 0; i < members->n_alarms; i++) {
+        sr_json_begin(json, NULL, '{');
+        output_json_id(json, "member_id", members->alarms[i]->member_id);
+        sr_json_text(json, "alarm", sr_alarm_name(members->alarms[i]->alarm));
+        sr_json_number(json, "index", members->alarms[i]->index);
+        sr_json_end(json, '}');
+    }
+    sr_json_end(json, ']');
+}
+
 void members_print_json(const Members *members)
 {
     struct sr_buf out = {0};
     struct sr_json json = {.out = &out};
     sr_json_begin(&json, NULL, '{');
-    output_json_id(&json, "cluster_id", members->header == NULL ? 0 : members->header->cluster_id);
-    output_json_id(&json, "member_id", members->header == NULL ? 0 : members->header->member_id);
-    sr_json_text(&json, "version", members->version);
-    output_json_id(&json, "leader", members->leader);
-    sr_json_integer(&json, "zones_survivable", members->zone_failure_tolerance);
-    sr_json_bool(&json, "has_progress", members->has_progress);
-    print_if_known(&json, "progress_age_ms", members->progress_age_ms != UINT64_MAX,
-                   members->progress_age_ms);
-    sr_json_number(&json, "feature_level", members->feature_level);
-    sr_json_number(&json, "epoch", members->epoch);
-    if (members->scrub != NULL) {
-        sr_json_begin(&json, "scrub", '{');
-        sr_json_number(&json, "percent", members->scrub->percent);
-        sr_json_number(&json, "completed_ms", members->scrub->completed_ms);
-        sr_json_end(&json, '}');
-    }
-    sr_json_begin(&json, "members", '[');
-    for (size_t i = 0; i < members->n_members; i++) {
-        print_member(&json, members->members[i], members->has_progress);
-    }
-    sr_json_end(&json, ']');
-    sr_json_begin(&json, "alarms", '[');
-    for (size_t i = 0; i < members->n_alarms; i++) {
-        sr_json_begin(&json, NULL, '{');
-        output_json_id(&json, "member_id", members->alarms[i]->member_id);
-        sr_json_text(&json, "alarm", sr_alarm_name(members->alarms[i]->alarm));
-        sr_json_number(&json, "index", members->alarms[i]->index);
-        sr_json_end(&json, '}');
-    }
-    sr_json_end(&json, ']');
-    sr_json_begin(&json, "warnings", '[');
-    for (size_t i = 0; i < members->n_warnings; i++) {
-        sr_json_text(&json, NULL, members->warnings[i]);
-    }
-    sr_json_end(&json, ']');
+    members_put_json(&json, members);
     sr_json_end(&json, '}');
     output_json_put(&json);
 }

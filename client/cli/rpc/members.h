@@ -14,6 +14,8 @@ typedef Strongroom__V1__Member Member;
 /* Fetches the members, sorted by name, into the remote's arena. Returns NULL and sets @err if no
  * endpoint responds. */
 const Members *members_fetch(struct sr_remote *remote, struct sr_err *err);
+/* The same, with the findings of the node that responds. */
+const Members *members_fetch_findings(struct sr_remote *remote, struct sr_err *err);
 /* Returns the member with this name or hexadecimal ID, or NULL. */
 const Member *members_find(const Members *members, const char *name_or_id);
 /* The same. If there is none, @err lists the existing members. */
@@ -33,9 +35,14 @@ const char *member_role(const Member *member);
 /* Returns its name, or "(not joined)" for a member slot without a node. */
 const char *member_name(const Member *member);
 
-/* Print all members on standard output. */
-void members_print_table(const Members *members);
+/* Returns the state of @member when no leader reports it. May use @out. */
+typedef const char *(*member_state_cb)(const void *arg, const Member *member,
+                                       char out[OUTPUT_CELL_BYTES]);
+/* Print all members on standard output. @own_state may be NULL. */
+void members_print_table(const Members *members, member_state_cb own_state, const void *arg);
 void members_print_json(const Members *members);
+/* Writes the fields of that JSON object. */
+void members_put_json(struct sr_json *json, const Members *members);
 /* Prints the state of the cluster, one field per line. */
 void members_print_summary(const Members *members);
 /* Returns a new JSON object that reports what was @done to a member. */

@@ -18,6 +18,7 @@
 #include "client/cli/util/input.h"
 #include "client/cli/util/output.h"
 #include "proto/message.h"
+#include "proto/rpc.pb-c.h"
 
 #define DEFAULT_ENDPOINT   "https://127.0.0.1:2379"
 #define DEFAULT_TIMEOUT    "10"
@@ -296,7 +297,8 @@ static bool can_try_next(const struct strongroom_result *result, enum sr_remote_
     bool is_unavailable =
         result->code == STRONGROOM_UNAVAILABLE || result->code == STRONGROOM_TIMEOUT;
     if ((is_unavailable && result->grpc_code == 0) || is_error(result, SR_API_UNHEALTHY) ||
-        is_error(result, SR_API_NOT_FOR_LEARNER) || is_error(result, SR_API_STOPPED)) {
+        is_error(result, SR_API_NOT_FOR_LEARNER) || is_error(result, SR_API_NOT_FROM_STANDBY) ||
+        is_error(result, SR_API_STOPPED)) {
         return true;
     }
     if (use == REMOTE_ANY_CAPABLE) {
@@ -353,7 +355,7 @@ static bool is_transient(const struct strongroom_result *result)
 {
     return is_error(result, SR_API_MEMBERSHIP_UNKNOWN) ||
            is_error(result, SR_API_BACKUP_NO_CATALOG) || is_error(result, SR_API_MEMBER_LEAVING) ||
-           is_error(result, SR_API_AUTH_PENDING);
+           is_error(result, SR_API_AUTH_PENDING) || is_error(result, SR_API_POLICY_UNKNOWN);
 }
 
 /* One call, and its result. */
@@ -366,6 +368,7 @@ struct call {
     enum sr_grpc_code code;
     bool is_transient;
     bool outcome_unknown; /* at any endpoint */
+    bool needs_voter;     /* a standby has rejected it, and no endpoint gave a final response */
 };
 
 /* Administrative calls address a node, whichever cluster it belongs to by now. */
@@ -414,6 +417,7 @@ static ProtobufCMessage *try_endpoints(struct call *call, struct sr_err *err)
         call->code = has_response ? (enum sr_grpc_code)result->grpc_code : SR_GRPC_UNAVAILABLE;
         call->is_transient = is_transient(result);
         call->outcome_unknown |= result->code == STRONGROOM_OUTCOME_UNKNOWN;
+        call->needs_voter |= is_error(result, SR_API_NOT_FROM_STANDBY);
         remote->code = result->code;
         remote->hint = NULL;
         try_next = false;
@@ -426,7 +430,30 @@ static ProtobufCMessage *try_endpoints(struct call *call, struct sr_err *err)
         }
         strongroom_result_free(result);
     }
+    call->needs_voter = call->needs_voter && try_next;
     return message;
+}
+
+/* Replaces the endpoints with the voters that they list. False: they list none. */
+static bool redirect_to_voters(struct sr_remote *remote)
+{
+    struct call call = {.remote = remote,
+                        .path = "/etcdserverpb.Cluster/MemberList",
+                        .use = REMOTE_READ,
+                        .descriptor = &etcdserverpb__member_list_response__descriptor};
+    const Etcdserverpb__MemberListResponse *list =
+        (const Etcdserverpb__MemberListResponse *)try_endpoints(&call, &(struct sr_err){0});
+    char *urls[SR_ENDPOINTS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; list != NULL && i < list->n_members && count < SR_ENDPOINTS_MAX; i++) {
+        if (!list->members[i]->islearner && list->members[i]->n_clienturls > 0) {
+            urls[count++] = list->members[i]->clienturls[0];
+        }
+    }
+    if (count > 0) {
+        sr_remote_redirect(remote, urls, count);
+    }
+    return count > 0;
 }
 
 static uint64_t now_ms(void)
@@ -444,6 +471,9 @@ ProtobufCMessage *sr_remote_call(struct sr_remote *remote, const char *method,
     pack_request(&call.packed, request);
     uint64_t deadline_ms = now_ms() + remote->timeout_ms;
     ProtobufCMessage *message = try_endpoints(&call, err);
+    if (call.needs_voter && redirect_to_voters(remote)) {
+        message = try_endpoints(&call, err);
+    }
     /* The last attempt also gets the full timeout, because a shorter one risks an unknown
      * outcome. */
     while (message == NULL && call.is_transient && now_ms() + PAUSE_MS < deadline_ms) {

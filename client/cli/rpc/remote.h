@@ -64,9 +64,10 @@ enum sr_remote_use {
 };
 
 /* Calls "/strongroom.v1.Cluster/@method", or @method itself if it starts with '/', at each endpoint
- * in order. Retries until the timeout while the cluster is starting or removing a member. Returns
- * the response, in the remote's arena, or NULL with @err set. @ret_code, which may be NULL,
- * receives the server's code, or UNAVAILABLE. */
+ * in order. If only standbys respond to an administrative change, the voters become the endpoints.
+ * Retries until the timeout while the cluster is starting or removing a member. Returns the
+ * response, in the remote's arena, or NULL with @err set. @ret_code, which may be NULL, receives
+ * the server's code, or UNAVAILABLE. */
 ProtobufCMessage *sr_remote_call(struct sr_remote *remote, const char *method,
                                  enum sr_remote_use use, const ProtobufCMessage *request,
                                  const ProtobufCMessageDescriptor *response_descriptor,

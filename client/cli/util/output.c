@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "client/cli/util/progress.h"
 
 #define GAP 2 /* between columns */
 
@@ -110,6 +111,7 @@ void output_table_set(struct output_table *table, size_t column, const char *for
 void output_table_close(struct output_table *table)
 {
     size_t widths[OUTPUT_COLUMNS_MAX] = {0};
+    progress_clear();
     for (size_t i = 0; i < table->rows * table->columns; i++) {
         if (table->cells[i].width > widths[i % table->columns]) {
             widths[i % table->columns] = table->cells[i].width;
@@ -146,6 +148,7 @@ void output_json_id(struct sr_json *json, const char *name, uint64_t id)
 
 void output_json_put(struct sr_json *json)
 {
+    progress_clear();
     sr_buf_append_u8(json->out, '\n');
     (void)fwrite(json->out->data, 1, json->out->size, stdout);
     sr_buf_close(json->out);
@@ -155,6 +158,9 @@ void output_object_to(FILE *out, json_t *object)
 {
     /* There are also control characters outside ASCII. */
     bool is_terminal = out == stderr || (out == stdout && output_is_terminal());
+    if (is_terminal) {
+        progress_clear();
+    }
     json_dumpf(object, out, JSON_COMPACT | (is_terminal ? JSON_ENSURE_ASCII : 0));
     fputs("\n", out);
     json_decref(object);
@@ -167,6 +173,7 @@ void output_object(json_t *object)
 
 void output_result(json_t *object, const char *format, ...)
 {
+    progress_clear();
     if (!is_json) {
         va_list arguments;
         va_start(arguments, format);
@@ -190,6 +197,7 @@ void output_warning(const char *format, ...)
     struct sr_buf safe = {0};
     text_escape(strongroom_text(text), false, &safe);
     sr_buf_append_u8(&safe, 0);
+    progress_clear();
     (void)fflush(stdout);
     if (is_json) {
         output_object_to(stderr, json_pack("{ss}", "warning", safe.data));
@@ -212,6 +220,7 @@ int output_failure(const char *command, int exit_code, const char *hint, const c
     struct sr_buf safe = {0}; /* the text may come from a server */
     text_escape(strongroom_text(text), false, &safe);
     sr_buf_append_u8(&safe, 0);
+    progress_clear();
     (void)fflush(stdout);
     if (is_json) {
         output_object_to(stderr, json_pack("{ss si ss}", "error", safe.data, "exit_code", exit_code,

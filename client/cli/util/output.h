@@ -22,7 +22,8 @@ enum {
     EXIT_CONFLICT,
     EXIT_UNKNOWN,
     EXIT_LOST,
-    EXIT_NO_RESPONSE
+    EXIT_NO_RESPONSE,
+    EXIT_UNHEALTHY
 };
 
 /* Sets the output format of this process: "text", "json", or "html". */

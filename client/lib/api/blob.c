@@ -22,7 +22,7 @@ void blob_unref(struct strongroom_blob *blob)
         return;
     }
     if (blob->lease != 0) { /* the cluster deletes the chunks, unless they are committed */
-        lease_abandon(blob->client, blob->lease);
+        lease_abandon(blob->client, blob->caller, blob->lease);
     }
     blob->client->references--;
     sr_buf_close(&blob->manifest);
@@ -123,7 +123,7 @@ void strongroom_blob_close(struct strongroom_blob *blob)
         call_finish(blob->call);
     }
     if (blob->lease != 0) { /* now, because strongroom_close does not wait for chunks in flight */
-        lease_abandon(client, blob->lease);
+        lease_abandon(client, blob->caller, blob->lease);
         blob->lease = 0;
     }
     blob_unref(blob);

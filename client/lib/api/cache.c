@@ -259,12 +259,8 @@ static struct strongroom_cache *new_cache(struct call *call, struct strongroom_b
         return NULL;
     }
     struct strongroom_cache *cache = sr_try_alloc(sizeof(*cache) + prefix.size);
-    struct call *background = cache == NULL ? NULL : call_new(client, cache);
-    if (background != NULL) {
-        background->caller = call_copy_caller(background, &background->scratch, call->caller);
-    }
-    if (background == NULL || !call_is_ok(background)) {
-        call_drop(background);
+    struct call *background = cache == NULL ? NULL : call_new_for(client, call->caller, cache);
+    if (background == NULL) {
         sr_free(cache);
         call_fail_no_memory(call);
         return NULL;

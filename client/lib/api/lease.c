@@ -147,12 +147,13 @@ static void on_abandoned(struct call *call)
     call->client->revoke_count--;
 }
 
-void lease_abandon(struct strongroom *client, int64_t lease)
+void lease_abandon(struct strongroom *client, const struct strongroom_caller *caller, int64_t lease)
 {
     if (stop_renewing(client, lease)) {
         return; /* a second revocation could overtake that one, which would fail with NOT_FOUND */
     }
-    struct call *call = client->revoke_count < ABANDONED_MAX ? call_new(client, NULL) : NULL;
+    struct call *call =
+        client->revoke_count < ABANDONED_MAX ? call_new_for(client, caller, NULL) : NULL;
     if (call != NULL) {
         client->revoke_count++;
         call->deadline_ms = client->now_ms + ABANDON_MS;

@@ -51,7 +51,7 @@ static void leave_queue(struct call *call)
         call->result.count = (code == STRONGROOM_TIMEOUT || code == STRONGROOM_UNAVAILABLE) &&
                              queue->blocked_ms != 0 &&
                              call->client->now_ms - queue->blocked_ms <= RECENT_MS;
-        lease_abandon(call->client, queue->lock.lease);
+        lease_abandon(call->client, call->caller, queue->lock.lease);
     }
 }
 
@@ -161,14 +161,13 @@ static bool start_guard(struct call *call)
 {
     static const struct strongroom_options below = {.flags = STRONGROOM_PREFIX};
     const struct queue *queue = call->task;
-    struct call *background = call_new(call->client, NULL);
+    struct call *background = call_new_for(call->client, call->caller, NULL);
     struct guard *guard =
         background == NULL ? NULL : call_alloc(background, &background->scratch, sizeof(*guard));
     if (guard != NULL) {
         *guard = (struct guard){.token = queue->lock.token, .lease = queue->lock.lease};
-        background->caller = call_copy_caller(background, &background->scratch, call->caller);
     }
-    if (guard == NULL || !call_is_ok(background) ||
+    if (guard == NULL ||
         !kv_keys(background, &background->scratch, queue->prefix, &below, &guard->keys)) {
         call_drop(background);
         call_fail_no_memory(call);

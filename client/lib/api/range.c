@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Reads a range as a stream. The first page fixes the revision. The rest uses RangeStream if the
- * server supports it, because for each Range page the server counts all remaining keys.
+ * server supports it, because for each Range page the server counts all remaining keys. Strongroom
+ * limits both kinds of message by bytes.
  */
 #include "client/lib/api/stream.h"
 
@@ -9,7 +10,7 @@
 
 #include "proto/api_error.h"
 
-#define PAGE_RECORDS 128 /* this many maximum-size values fit in one response */
+#define PAGE_RECORDS 128 /* this many maximum-size values fit in a response of etcd */
 
 static const struct method method_range_stream = {"/etcdserverpb.KV/RangeStream",
                                                   &etcdserverpb__range_stream_response__descriptor};
@@ -17,8 +18,9 @@ static const struct method method_range_stream = {"/etcdserverpb.KV/RangeStream"
 struct range {
     struct strongroom_stream stream;
     struct operation next_page; /* the request for the next page */
-    size_t key_capacity;        /* of its key */
-    int64_t left;               /* records */
+    size_t key_capacity;        /* of the bound that advances */
+    bool is_descending;
+    int64_t left; /* records */
     bool has_started;
     bool may_stream;
     bool is_streaming; /* the messages are those of RangeStream */
@@ -28,18 +30,19 @@ static void request_next_page(struct strongroom_stream *stream, struct call *rpc
 {
     struct range *range = (struct range *)stream;
     Etcdserverpb__RangeRequest request = range->next_page.get;
-    unsigned traits =
-        (request.serializable ? CALL_REPEATABLE | CALL_STALE : CALL_READ) | CALL_STREAM | CALL_LONG;
+    unsigned traits = (request.serializable ? CALL_REPEATABLE | CALL_STALE : CALL_READ) |
+                      CALL_STREAM | CALL_LONG | CALL_PAGED;
     range->is_streaming = range->has_started && range->may_stream;
     request.limit = range->is_streaming ? 0 : request.limit;
     call_send(rpc, range->is_streaming ? &method_range_stream : &method_range, traits,
               &request.base, stream_on_end);
 }
 
-/* Makes the next page start at @last followed by a zero byte. */
+/* Makes the next page start at @last followed by a zero byte or, if descending, end at @last. */
 static bool advance_past(struct range *range, struct call *reader, ProtobufCBinaryData last)
 {
-    ProtobufCBinaryData *key = &range->next_page.get.key;
+    ProtobufCBinaryData *key =
+        range->is_descending ? &range->next_page.get.range_end : &range->next_page.get.key;
     if (last.len >= range->key_capacity) {
         uint8_t *buffer = call_alloc(reader, &range->stream.arena, 2 * last.len + 1);
         if (buffer == NULL) {
@@ -50,7 +53,7 @@ static bool advance_past(struct range *range, struct call *reader, ProtobufCBina
     }
     memcpy(key->data, bytes_of(last).data, last.len);
     key->data[last.len] = 0;
-    key->len = last.len + 1;
+    key->len = last.len + !range->is_descending;
     return true;
 }
 
@@ -130,9 +133,8 @@ struct strongroom_stream *range_new(struct call *call, struct strongroom_bytes k
 {
     static const struct stream_kind kind = {sizeof(struct range), request_next_page, on_page,
                                             range_should_resume};
-    if ((options->flags & (STRONGROOM_DESCENDING | STRONGROOM_COUNT_ONLY)) != 0) {
-        call_fail(call, STRONGROOM_INVALID,
-                  "options DESCENDING and COUNT_ONLY apply only to strongroom_get");
+    if ((options->flags & STRONGROOM_COUNT_ONLY) != 0) {
+        call_fail(call, STRONGROOM_INVALID, "option COUNT_ONLY applies only to strongroom_get");
         return NULL;
     }
     struct key_range keys;
@@ -142,7 +144,8 @@ struct strongroom_stream *range_new(struct call *call, struct strongroom_bytes k
         return NULL;
     }
     operation_get(&range->next_page, keys, options);
-    range->may_stream = options->limit == 0;
+    range->is_descending = (options->flags & STRONGROOM_DESCENDING) != 0;
+    range->may_stream = options->limit == 0 && !range->is_descending;
     range->next_page.get.limit = options->limit == 0 ? PAGE_RECORDS : options->limit;
     return &range->stream;
 }

@@ -14,6 +14,9 @@
 #define ARENA_BYTES_MAX    ((size_t)1 << 30)
 #define BACKOFF_INITIAL_MS 10
 #define BACKOFF_MAX_MS     200
+/* With this much unread input, flow control may have stopped the server. */
+#define PAUSED_BYTES ((size_t)STREAM_WINDOW_BYTES / 2)
+#define PAUSE_MS     1000
 
 static void pump(struct strongroom_stream *stream);
 
@@ -117,6 +120,7 @@ void stream_on_end(struct call *rpc)
         }
         return;
     }
+    rpc->is_broken |= rpc->result.code == STRONGROOM_TIMEOUT; /* see limit_pause */
     if (!stream->kind->should_resume(stream, rpc)) {
         stream->end = call_is_ok(rpc) ? STRONGROOM_END : rpc->result.code;
         stream->grpc_code = rpc->result.grpc_code;
@@ -165,6 +169,17 @@ static bool peek(struct strongroom_stream *stream, struct sr_bytes *ret)
     return ret->size <= left - GRPC_PREFIX_BYTES;
 }
 
+/* Ends the RPC if its input stays unread, because the node would hold the next messages in memory
+ * that other calls need. Once the input is read, the stream resumes as after a lost connection. */
+static void limit_pause(struct strongroom_stream *stream)
+{
+    struct call *rpc = stream->rpc;
+    if (stream->unacked_bytes >= PAUSED_BYTES && rpc != NULL && rpc->deadline_ms == CALL_NEVER &&
+        !call_has(rpc, CALL_RAW)) {
+        rpc->deadline_ms = stream->client->now_ms + PAUSE_MS;
+    }
+}
+
 /* Discards consumed messages and reopens the flow-control window. */
 static void release_input(struct strongroom_stream *stream)
 {
@@ -178,6 +193,7 @@ static void release_input(struct strongroom_stream *stream)
     if (stream->unacked_bytes > 0 && stream->rpc != NULL && stream->rpc->state == CALL_SENT) {
         connection_consume(stream->rpc, stream->unacked_bytes);
         stream->unacked_bytes = 0;
+        stream->rpc->deadline_ms = CALL_NEVER;
     }
 }
 
@@ -207,6 +223,7 @@ static void pump(struct strongroom_stream *stream)
     }
     for (; peek(stream, &packed); reader = reader_of(stream)) {
         if (reader == NULL || !stream->kind->on_message(stream, reader, packed)) {
+            limit_pause(stream);
             return;
         }
         if (stream->input.size > 0) { /* unless the callback discarded the input */

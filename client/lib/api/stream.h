@@ -2,7 +2,7 @@
  *
  * Defines streams, which outlive the RPCs that supply them. When an RPC ends, the stream delivers
  * its buffered messages and then requests the rest. Each RPC is a separate HTTP/2 stream, so flow
- * control throttles only the slow reader.
+ * control throttles only the slow reader. A reader that pauses gives up its RPC.
  *
  *    RPC (a background call) ──► input ──one message at a time──► reader (a parked call)
  */

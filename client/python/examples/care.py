@@ -1,124 +1,143 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A care-record HTTP service, like client/examples/care. Run it with:
+"""A care-record service with FastAPI, like client/examples/care. In this directory, run it with either server:
 
-    CARE_INDEX_SECRET=$(openssl rand -hex 32) strongroom dev --audit --subjects 'care/*/' -- python3 care.py 8080
+    export CARE_INDEX_SECRET=$(openssl rand -hex 32)
+    strongroom dev --audit --subjects 'care/*/' -- uvicorn --no-access-log care:app
+    strongroom dev --audit --subjects 'care/*/' -- gunicorn --preload -w 4 -k uvicorn.workers.UvicornWorker care:app
 
-It listens on the loopback address, and trusts the header X-User. A real service must authenticate its callers.
+It trusts the percent-encoded header X-User. A real service must authenticate its callers.
 """
 
+import asyncio
+import contextlib
 import datetime
-import http.server
 import json
 import os
-import shutil
-import sys
 import urllib.parse
+from collections.abc import AsyncIterator
+from typing import Any
 
-import strongroom
-from strongroom import errors, txn
+from fastapi import Body, Depends, FastAPI, Header, Query, Request
+from fastapi.responses import JSONResponse, StreamingResponse
+
+from strongroom import AsyncClient, Error, Index, Record, errors, interrupted_writes, txn
 
 STATUS = {errors.NotFound: 404, errors.Invalid: 400, errors.Denied: 403, errors.Compacted: 410, errors.Rejected: 409}
-BY_NUMBER = strongroom.Index("care-index/number", os.environ["CARE_INDEX_SECRET"])
-client = strongroom.Client()
+BY_NUMBER = Index("care-index/number", os.environ["CARE_INDEX_SECRET"])
+app = FastAPI()
+client = AsyncClient()  # each worker process connects on its first call
 
 
-class Handler(http.server.BaseHTTPRequestHandler):
-    is_started = False  # the response's header has been sent
-
-    def route(self, path: list[str], query: dict[str, str]) -> None:
-        person = f"care/{path[1]}/" if len(path) > 1 and path[0] == "people" and path[1] else None
-        match self.command, path[2:] if person else None:
-            case "POST", ["notes"]:
-                self.reply({"number": client.journal_append(f"{person}record/notes", self.entry())})
-            case "PUT", ["plan", version]:  # only the next version is accepted
-                key = f"{person}record/plan"
-                stored = client.transaction([txn.version(key) == int(version) - 1], [txn.put(key, self.entry())])
-                self.reply({"revision": stored.revision}, 200 if stored else 409)
-            case "GET", []:
-                at = datetime.datetime.fromisoformat(query["at"]) if "at" in query else None
-                self.reply([entry_of(record) for record in client.list(f"{person}record/", at=at) if is_entry(record)])
-            case "GET", ["plan"]:
-                self.reply([{**entry_of(change.record), "time": change.time.isoformat(), "by": change.on_behalf_of}
-                            for change in client.history(f"{person}record/plan") if not change.deleted])
-            case "GET", ["changes"]:
-                self.follow(f"{person}record/")
-            case "PUT", ["letters", name]:
-                self.upload(f"{person}letters/{name}")
-            case "GET", ["letters", name]:
-                with client.open_blob(f"{person}letters/{name}") as letter:
-                    self.start(200, "application/octet-stream", letter.info.size)
-                    shutil.copyfileobj(letter, self.wfile)
-            case "PUT", ["number"]:
-                number = self.body()
-                self.reply({"revision": client.put_indexed(f"{person}number", number, [(BY_NUMBER, number)])})
-            case "POST", None if path == ["search"]:  # a number in the URL would reach logs
-                self.reply([record.key.decode().split("/")[1] for record in client.lookup(BY_NUMBER, self.body())])
-            case "DELETE", []:
-                self.reply({"state": client.erase(f"{person}", "requested by the person").state.name}, 202)
-            case _:
-                self.reply({"error": "no such resource"}, 404)
-
-    def upload(self, key: str) -> None:
-        left = int(self.headers.get("Content-Length", ""))
-        with client.create_blob(key) as letter:
-            while left > 0:
-                if not (part := self.rfile.read(min(left, 1 << 20))):
-                    raise ValueError("the body is truncated")  # this aborts the upload
-                left -= letter.write(part)
-        self.reply({})
-
-    def follow(self, prefix: str) -> None:
-        with client.watch(prefix, prefix=True, idle_timeout=15) as events:
-            self.start(200, "text/event-stream")
-            while True:
-                try:
-                    if not (event := next(events)).deleted and is_entry(event.record):
-                        self.wfile.write(f"data: {json.dumps(entry_of(event.record))}\n\n".encode())
-                except errors.Timeout:
-                    self.wfile.write(b":\n\n")  # fails if the reader has left
-
-    def handle_request(self) -> None:
-        url = urllib.parse.urlsplit(self.path)
-        try:
-            with strongroom.on_behalf_of(self.headers.get("X-User", "anonymous"), purpose="direct-care"):
-                self.route(url.path.split("/")[1:], dict(urllib.parse.parse_qsl(url.query)))
-        except strongroom.Error as error:
-            self.reply({"error": str(error), "code": error.code}, STATUS.get(type(error), 503))
-        except (ValueError, KeyError, TypeError):
-            self.reply({"error": "the request is invalid"}, 400)
-
-    do_GET = do_PUT = do_POST = do_DELETE = handle_request
-
-    def body(self) -> bytes:
-        if not 0 <= (size := int(self.headers.get("Content-Length", ""))) <= 65536:
-            raise ValueError("the body is too large")
-        return self.rfile.read(size)
-
-    def entry(self) -> str:
-        return json.dumps({"text": str(json.loads(self.body())["text"])})
-
-    def start(self, status: int, kind: str, size: int | None = None) -> None:
-        self.is_started = True
-        self.send_response_only(status)  # does not log the path
-        self.send_header("Content-Type", kind)
-        if size is not None:
-            self.send_header("Content-Length", str(size))
-        self.end_headers()
-
-    def reply(self, body: object, status: int = 200) -> None:
-        if not self.is_started:  # otherwise the connection just closes
-            self.start(status, "application/json")
-            self.wfile.write(json.dumps(body).encode())
+def for_user(x_user: str = Header(), x_request_id: str | None = Header(None)) -> AsyncClient:
+    return client.on_behalf_of(urllib.parse.unquote(x_user), purpose="direct-care", correlation_id=x_request_id)
 
 
-def is_entry(record: strongroom.Record) -> bool:
-    return not record.key.endswith(b"/record/notes")  # that is the journal's counter
+STORE = Depends(for_user)
 
 
-def entry_of(record: strongroom.Record) -> dict[str, str]:
-    return {"key": record.key.decode().partition("/record/")[2], **json.loads(record.value)}
+@app.exception_handler(Error)
+async def report(_: Request, error: Error) -> JSONResponse:
+    return JSONResponse({"error": str(error), "code": error.code}, STATUS.get(type(error), 503))
 
 
-with http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Handler) as server:
-    print(f"http://127.0.0.1:{server.server_port}", flush=True)
-    server.serve_forever()
+class Stream(StreamingResponse):
+    """Closes its generator when the reader leaves. Otherwise a lock or a watch would wait for the garbage collector."""
+
+    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+        body: Any = self.body_iterator
+        async with contextlib.aclosing(body):
+            await super().__call__(scope, receive, send)
+
+
+def entry_of(record: Record) -> dict[str, str]:
+    return {"key": record.key.decode().split("/", 3)[3], "text": record.value.decode()}
+
+
+@app.post("/people/{person}/notes")
+async def add_note(person: str, text: str = Body(embed=True), store: AsyncClient = STORE) -> Any:
+    return {"number": await store.journal_append(f"care/{person}/record/notes", text)}
+
+
+@app.get("/people/{person}/notes")
+async def newest_notes(person: str, limit: int = Query(20, le=100), cursor: str | None = None,
+                       at: datetime.datetime | None = None, store: AsyncClient = STORE) -> Any:
+    page = store.list(f"care/{person}/record/notes/", limit=limit, descending=True, cursor=cursor,
+                      at=at.astimezone() if at else None)
+    return {"notes": [entry_of(record) async for record in page], "cursor": page.cursor}
+
+
+@app.put("/people/{person}/summary")
+async def save_summary(person: str, text: str = Body(embed=True), seconds: float = Query(2, gt=0, le=9),
+                       store: AsyncClient = STORE) -> Any:
+    """An editor saves while the user types. A save that is canceled cannot overwrite a later one."""
+    with interrupted_writes() as writes, contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            return {"revision": await store.put(f"care/{person}/summary", text)}
+    if writes:  # resolve it, because the next save may reach another worker
+        return {"revision": await store.put(f"care/{person}/summary", text, repeat=writes[0].request_id)}
+    raise errors.Timeout("the summary was not saved")
+
+
+@app.put("/people/{person}/plan/{version}")
+async def next_plan(person: str, version: int, text: str = Body(embed=True), store: AsyncClient = STORE) -> Any:
+    key = f"care/{person}/record/plan"
+    stored = await store.transaction([txn.version(key) == version - 1], [txn.put(key, text)])
+    return JSONResponse({"revision": stored.revision}, 200 if stored else 409)
+
+
+@app.get("/people/{person}/plan")
+async def plans(person: str, store: AsyncClient = STORE) -> Any:
+    return [{**entry_of(change.record), "time": change.time, "by": change.on_behalf_of}
+            async for change in store.history(f"care/{person}/record/plan") if not change.deleted]
+
+
+@app.get("/people/{person}/download")
+async def download(person: str, store: AsyncClient = STORE) -> Stream:
+    async def lines() -> AsyncIterator[str]:  # one download at a time; one that is aborted releases the lock
+        async with store.lock(f"care/{person}/download"):
+            async for record in store.list(f"care/{person}/record/"):
+                yield json.dumps(entry_of(record)) + "\n"
+    return Stream(lines(), media_type="application/jsonl")
+
+
+@app.get("/people/{person}/changes")
+async def changes(person: str, store: AsyncClient = STORE) -> Stream:
+    async def lines() -> AsyncIterator[str]:
+        async with store.watch(f"care/{person}/record/", prefix=True) as events:
+            yield ": watching\n"
+            async for event in events:
+                yield f"data: {json.dumps(entry_of(event.record))}\n\n"
+    return Stream(lines(), media_type="text/event-stream")
+
+
+@app.put("/people/{person}/letters/{name}")
+async def put_letter(person: str, name: str, request: Request, store: AsyncClient = STORE) -> None:
+    async with store.create_blob(f"care/{person}/letters/{name}") as letter:
+        async for part in request.stream():  # a disconnection raises an exception, which aborts the upload
+            await letter.write(part)
+
+
+@app.get("/people/{person}/letters/{name}")
+async def get_letter(person: str, name: str, store: AsyncClient = STORE) -> Stream:
+    async def parts() -> AsyncIterator[bytes]:
+        async with store.open_blob(f"care/{person}/letters/{name}") as letter:
+            yield b""
+            while part := await letter.read(1 << 20):
+                yield part
+    await anext(body := parts())  # opens the letter while the status can still be 404
+    return Stream(body, media_type="application/octet-stream")
+
+
+@app.put("/people/{person}/number")
+async def put_number(person: str, number: str = Body(embed=True), store: AsyncClient = STORE) -> Any:
+    return {"revision": await store.put_indexed(f"care/{person}/number", number, [(BY_NUMBER, number)])}
+
+
+@app.post("/search")  # a number in the URL would reach logs
+async def search(number: str = Body(embed=True), store: AsyncClient = STORE) -> Any:
+    return [record.key.decode().split("/")[1] async for record in store.lookup(BY_NUMBER, number)]
+
+
+@app.delete("/people/{person}", status_code=202)
+async def erase(person: str, store: AsyncClient = STORE) -> Any:
+    return {"state": (await store.erase(f"care/{person}/", "requested by the person")).state.name}

@@ -5,7 +5,14 @@
 #include "native.h"
 
 static PyObject *record_type, *event_type, *make_error;
-static PyObject *name_done, *name_set_result, *name_set_exception;
+static newfunc tuple_new;
+
+const struct strongroom_result result_closed = {
+    .code = STRONGROOM_CANCELLED,
+    .message = "the client is closed, or the parent process opened this stream or blob",
+    .endpoint = "",
+    .hint = "open it again",
+};
 
 static PyObject *import_from(const char *module_name, const char *name)
 {
@@ -17,12 +24,10 @@ static PyObject *import_from(const char *module_name, const char *name)
 
 bool result_init(void)
 {
+    tuple_new = (newfunc)PyType_GetSlot(&PyTuple_Type, Py_tp_new);
     return (record_type = import_from("strongroom._types", "Record")) != NULL &&
            (event_type = import_from("strongroom._types", "Event")) != NULL &&
-           (make_error = import_from("strongroom.errors", "_make")) != NULL &&
-           (name_done = PyUnicode_InternFromString("done")) != NULL &&
-           (name_set_result = PyUnicode_InternFromString("set_result")) != NULL &&
-           (name_set_exception = PyUnicode_InternFromString("set_exception")) != NULL;
+           (make_error = import_from("strongroom.errors", "_make")) != NULL;
 }
 
 static PyObject *bytes_of(struct strongroom_bytes bytes)
@@ -38,7 +43,7 @@ static PyObject *text_of(const char *text)
 /* Builds a named tuple without running Python code. Steals @args, which is ((fields),) or NULL. */
 static PyObject *named_tuple(PyObject *type, PyObject *args)
 {
-    PyObject *tuple = args == NULL ? NULL : PyTuple_Type.tp_new((PyTypeObject *)type, args, NULL);
+    PyObject *tuple = args == NULL ? NULL : tuple_new((PyTypeObject *)type, args, NULL);
     Py_XDECREF(args);
     return tuple;
 }
@@ -62,7 +67,7 @@ static PyObject *list_of(PyObject *(*convert)(const void *), const void *items, 
         if (item == NULL) {
             Py_CLEAR(list);
         } else {
-            PyList_SET_ITEM(list, (Py_ssize_t)i, item);
+            PyList_SetItem(list, (Py_ssize_t)i, item);
         }
     }
     return list;
@@ -147,48 +152,25 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
     }
 }
 
-PyObject *result_error(const struct strongroom_result *result)
+PyObject *result_raise(const struct strongroom_result *result)
 {
-    return PyObject_CallFunction(
+    PyObject *error = PyObject_CallFunction(
         make_error, "sNNNiy#L", strongroom_code_name(result->code), text_of(result->message),
         text_of(result->hint), text_of(result->endpoint), result->grpc_code,
         result->request_id.bytes, (Py_ssize_t)sizeof(result->request_id.bytes),
         (long long)result->revision);
+    if (error != NULL) {
+        PyErr_SetObject((PyObject *)Py_TYPE(error), error);
+        Py_DECREF(error);
+    }
+    return NULL;
 }
 
-static PyObject *take_exception(void)
+PyObject *result_convert(enum operation operation, const struct strongroom_result *result)
 {
-    PyObject *type, *value, *traceback;
-    PyErr_Fetch(&type, &value, &traceback);
-    PyErr_NormalizeException(&type, &value, &traceback);
-    Py_XDECREF(type);
-    Py_XDECREF(traceback);
-    return value;
-}
-
-void result_deliver(PyObject *future, enum operation operation,
-                    const struct strongroom_result *result)
-{
-    bool is_none =
-        result->code == STRONGROOM_END ||
-        (result->code == STRONGROOM_NOT_FOUND && (operation == OP_GET || operation == OP_LEADER));
-    bool is_error = result->code != STRONGROOM_OK && !is_none;
-    PyObject *returned = PyObject_CallMethodNoArgs(future, name_done);
-    if (returned == Py_False) {
-        PyObject *value = is_error  ? result_error(result)
-                          : is_none ? Py_NewRef(Py_None)
-                                    : value_of(operation, result);
-        if (value == NULL) { /* out of memory, or a signal handler has raised an exception */
-            value = take_exception();
-            is_error = true;
-        }
-        Py_DECREF(returned);
-        returned = PyObject_CallMethodOneArg(
-            future, is_error ? name_set_exception : name_set_result, value);
-        Py_DECREF(value);
+    if (result->code == STRONGROOM_END ||
+        (result->code == STRONGROOM_NOT_FOUND && (operation == OP_GET || operation == OP_LEADER))) {
+        return Py_NewRef(Py_None);
     }
-    if (returned == NULL) {
-        PyErr_WriteUnraisable(future);
-    }
-    Py_XDECREF(returned);
+    return result->code == STRONGROOM_OK ? value_of(operation, result) : result_raise(result);
 }

@@ -2,7 +2,13 @@
 """Tests what also works with etcd. STRONGROOM_TEST_ETCD names one to use instead of `strongroom dev`."""
 
 import asyncio
+import concurrent.futures
+import contextlib
+import gc
+import itertools
 import os
+import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -44,6 +50,140 @@ def test_keys_and_transactions(client):
                        (ValueError, lambda: client.put("k", "v", repeat=b"short"))):
         with pytest.raises(kind):
             call()
+
+
+def test_a_condition_is_never_dropped(client):
+    first, second = txn.version("a") == 1, txn.version("b") == 0
+    for mistake in (lambda: first and second, lambda: first or second, lambda: 0 < txn.version("a") < 2,
+                    lambda: client.transaction([txn.put("a", "")], [first])):
+        with pytest.raises(TypeError):
+            mistake()
+
+
+@pytest.mark.parametrize("descending", [False, True])
+def test_pages(client, descending):
+    keys = sorted([b"p/", b"p/\0", b"p/\xff\xff", *(b"p/%d" % i for i in range(147))], reverse=descending)
+    for part in (keys[:100], keys[100:], ["p", "p0", "p/1/.sr-index/x"]):
+        client.transaction([], [txn.put(key, "") for key in part])
+    assert [record.key for record in client.list("p/", descending=descending)] == keys
+    for limit in (1, 50, 149, 151):
+        cursor = None
+        for start in range(0, len(keys), limit):
+            page = client.list("p/", limit=limit, descending=descending, cursor=cursor)
+            assert [record.key for record in page] == keys[start:start + limit]
+            cursor = page.cursor
+            assert cursor is None or re.fullmatch(r"[\w-]+", cursor)
+        assert cursor is None
+    outside = client.list("", limit=1, descending=descending)
+    assert len(list(outside)) == 1
+    for forged in (outside.cursor, "é", "a", "d", "dAA", "a!"):
+        with pytest.raises(errors.Invalid):
+            client.list("p/", end="p/9", descending=descending, cursor=forged)
+
+
+def test_an_incomplete_page_does_not_look_like_the_last_one(client):
+    client.transaction([], [txn.put(f"p/{i}", "") for i in range(3)])
+    page = client.list("p/", limit=2)
+    for _ in range(2):
+        with pytest.raises(RuntimeError):
+            page.cursor
+        next(page)
+    assert list(page) == list(page) == [] and page.cursor
+
+    async def main():
+        async with AsyncClient(timeout=60) as aio:
+            page = aio.list("p/")
+            with pytest.raises(TimeoutError):
+                async with asyncio.timeout(0):
+                    await anext(page)
+            with pytest.raises(errors.Closed):
+                await anext(page)
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("kind", ["lock", "lease"])
+def test_an_interruption_at_any_point_stops_the_renewal(client, kind):
+    """Python runs a signal handler when it enters a function, and after a function of an extension has returned."""
+    def interrupt(frame, event, _):
+        if frame.f_globals["__name__"].startswith("strongroom") and event in ("call", "c_return"):
+            if frame.f_code.co_name == "wait" and event == "call":
+                calls.append(frame.f_locals["call"])
+            if next(points) == point:
+                raise KeyboardInterrupt
+
+    for point in itertools.count():
+        points, calls = itertools.count(), []
+        with contextlib.suppress(KeyboardInterrupt):
+            try:
+                sys.setprofile(interrupt)
+                with client.lock(f"locks/{point}", ttl=600) if kind == "lock" else client.lease(600):
+                    pass
+            finally:
+                sys.setprofile(None)
+            break
+        gc.collect()
+        with contextlib.suppress(errors.Error, IndexError):
+            assert client.lease_left(calls[0].result()[kind == "lock"]) == 0, point
+
+
+def test_the_child_of_a_fork_has_the_settings_of_its_parent(client):
+    if "libtsan" in pathlib.Path("/proc/self/maps").read_text():
+        pytest.skip("ThreadSanitizer allows no thread after a fork")
+    subprocess.run([sys.executable, "-W", "ignore::DeprecationWarning", "-c", """if True:
+        import os, strongroom
+        if "STRONGROOM_CACERT" in os.environ:
+            directory, os.environ["STRONGROOM_CACERT"] = os.path.split(os.environ["STRONGROOM_CACERT"])
+            os.chdir(directory)
+        client = strongroom.Client(timeout=60)
+        os.environ.clear()
+        os.chdir("/")
+        if os.fork() == 0:
+            client.put("k", "from the child")
+        else:
+            os.wait()"""], check=True)
+    assert client.get("k").value == b"from the child"
+
+
+def test_finalizers_run_only_on_the_threads_of_the_application(client):
+    threads = set()
+
+    def download(number):
+        with client.lock(f"locks/{number}"):
+            yield
+
+    client.transaction([], [txn.put(f"p/{i}", "") for i in range(100)])
+    thresholds = gc.get_threshold()
+    gc.callbacks.append(lambda *_: threads.add(threading.get_ident()))
+    gc.set_threshold(20)
+    try:
+        for number in range(10):
+            assert len(list(client.list("p/"))) == 100 and threads <= {threading.get_ident()}
+            cycle = [download(number)]
+            cycle.extend((next(cycle[0]), cycle))
+            del cycle
+    finally:
+        gc.callbacks.pop()
+        gc.set_threshold(*thresholds)
+    gc.collect()
+    assert client.count("locks/") == 0
+
+
+def test_threads_share_a_client_until_it_is_closed(client):
+    started = threading.Semaphore(0)
+
+    def work(key):
+        with pytest.raises((errors.Closed, errors.OutcomeUnknown)):
+            while True:
+                revision = client.put(key, "")
+                assert [record.mod_revision for record in client.list(key)] == [revision]
+                started.release()
+
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        results = pool.map(work, "abcdefgh")
+        with client:
+            assert all(started.acquire(timeout=60) for _ in range(200))
+        list(results)
 
 
 def test_watches_leases_and_locks(client):
@@ -89,9 +229,10 @@ def test_asyncio_and_cancellation(client):
 
             async with aio.watch("lock/", prefix=True) as events:
                 async with aio.lock("lock"):
-                    await cancel(aio.lock("lock").__aenter__())
+                    waiting = asyncio.ensure_future(aio.lock("lock", ttl=600).__aenter__())
                     assert not any([(await anext(events)).deleted for _ in range(2)])
-                assert all([(await anext(events)).deleted for _ in range(2)])  # the abandoned one was released too
+                    await cancel(waiting)
+                    assert (await anext(events)).deleted  # it has left the queue
 
             async with aio.create_blob("blob") as writer:
                 await writer.write(b"0123456789")
@@ -115,7 +256,7 @@ def test_asyncio_and_cancellation(client):
 
 
 LIFETIMES = """
-import asyncio, gc, os, sys, time, strongroom
+import asyncio, contextlib, os, pathlib, sys, time, strongroom
 
 def descriptors():
     return len(os.listdir("/proc/self/fd"))
@@ -132,15 +273,19 @@ while descriptors() > before:
     time.sleep(0.01)
 asyncio.run(forget())
 
-client = strongroom.Client()
-with client.watch("k") as events:
+can_reconnect = "libtsan" not in pathlib.Path("/proc/self/maps").read_text()  # it allows no thread after a fork
+client, aio = strongroom.Client(), strongroom.AsyncClient()
+asyncio.run(aio.get("k"), debug=False)
+with client.watch("k") as events, client.lock("lock") as fence:
     if os.fork() == 0:
-        try:
-            client.get("k")
-        except RuntimeError:
-            strongroom.Client().put("k", "from the child")
+        if can_reconnect:
+            asyncio.run(aio.put("k", "from the child"), debug=False)
+            assert client.get("k").value == b"from the child"
+            with contextlib.suppress(strongroom.errors.Closed):
+                sys.exit(f"the parent's watch has returned {next(events)}")
         sys.exit()
-    assert os.wait()[1] == 0 and next(events).record.value == b"from the child"
+    assert os.wait()[1] == 0 and (not can_reconnect or next(events).record.value == b"from the child")
+    client.put("the child has not released the lock", "", fence=fence)
     try:
         print("waiting", flush=True)
         next(events)

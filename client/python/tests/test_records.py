@@ -1,23 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests what only Strongroom supports, and the care example."""
+"""Tests what only Strongroom supports."""
 
+import asyncio
+import contextlib
 import datetime
 import io
-import json
 import os
-import pathlib
-import subprocess
-import sys
 import time
-import urllib.error
-import urllib.parse
-import urllib.request
 
 import pytest
 
-from strongroom import ErasureState, Index, errors, on_behalf_of
+from strongroom import AsyncClient, ErasureState, Index, errors, interrupted_writes, on_behalf_of
 
-CARE = pathlib.Path(__file__).parents[1] / "examples" / "care.py"
 INDEX = Index("index/number", os.urandom(32))
 
 
@@ -73,38 +67,48 @@ def test_blobs_are_files(strongroom_client):
         pass
 
 
-@pytest.fixture
-def care(strongroom_dev):
-    with subprocess.Popen([sys.executable, CARE, "0"], stdout=subprocess.PIPE, text=True,
-                          env={**os.environ, "CARE_INDEX_SECRET": "s" * 32}) as service:
-        url, opener = service.stdout.readline().strip(), urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        yield lambda method, path, body=None: opener.open(
-            urllib.request.Request(url + path, body, {"X-User": "nurse-1"}, method=method), timeout=60)
-        service.kill()
+def test_a_call_has_the_end_user_for_whom_it_was_made(strongroom_client):
+    client = strongroom_client
+
+    async def main():
+        async with AsyncClient() as aio:
+            with on_behalf_of("ann"):
+                put = aio.put("k", "ann")
+            anonymous = aio.put("k", "")
+            with on_behalf_of("another"):
+                await asyncio.gather(put, anonymous, aio.on_behalf_of("Zoë").put("k", "Zoë"))
+
+    asyncio.run(main())
+    client.on_behalf_of("李").close()
+    client.on_behalf_of("李").put("k", "李")
+    assert [change.on_behalf_of == change.record.value.decode() for change in client.history("k")] == [True] * 4
+    with pytest.raises(errors.Invalid, match="control characters"):
+        client.on_behalf_of("two\nlines").get("k")
+    with pytest.raises(TypeError), client.on_behalf_of("ann"):
+        pass
 
 
-def test_the_care_example(care):
-    assert len(CARE.read_text().splitlines()) < 150
-    letter = os.urandom(4 << 20)
-    with care("GET", "/people/ada/changes") as changes:
-        care("PUT", "/people/ada/plan/1", b'{"text": "rest"}')
-        assert b'"rest"' in changes.readline()
-    time.sleep(0.005)
-    care("PUT", "/people/ada/plan/2", b'{"text": "walk"}')
-    with pytest.raises(urllib.error.HTTPError, match="409"):
-        care("PUT", "/people/ada/plan/2", b'{"text": "run"}')
-    care("POST", "/people/ada/notes", b'{"text": "slept well"}')
-    care("PUT", "/people/ada/letters/scan", letter)
-    care("PUT", "/people/ada/number", b"943")
-    assert [entry["text"] for entry in json.load(care("GET", "/people/ada"))] == ["slept well", "walk"]
-    _, first = json.load(care("GET", "/people/ada/plan"))
-    assert first["by"] == "nurse-1"
-    assert json.load(care("GET", f"/people/ada?at={urllib.parse.quote(first['time'])}")) == [{"key": "plan", "text": "rest"}]
-    assert care("GET", "/people/ada/letters/scan").read() == letter
-    assert json.load(care("POST", "/search", b"943")) == ["ada"]
+@pytest.mark.parametrize("in_another_task", [False, True])
+def test_the_outcome_of_each_canceled_write_is_known(strongroom_client, in_another_task):
+    async def add(aio, seconds):
+        async def write():
+            sums.append(await aio.counter_add("n"))
 
-    assert json.load(care("DELETE", "/people/ada")) == {"state": "HIDDEN"}
-    for request in (("POST", "/search", b"943"), ("GET", "/people/ada"), ("GET", "/people/ada/plan")):
-        assert json.load(care(*request)) == []
-    with pytest.raises(urllib.error.HTTPError, match="404"):
-        care("GET", "/people/ada/letters/scan")
+        with interrupted_writes() as writes, contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds), asyncio.TaskGroup() as group:
+                if in_another_task:
+                    group.create_task(write())
+                else:
+                    await write()
+        for key, request_id in writes:
+            with contextlib.suppress(errors.Closed, errors.Timeout):
+                sums.append(await aio.counter_add(key, repeat=request_id))
+
+    async def main():
+        async with AsyncClient(timeout=60) as aio:
+            for seconds in (None, *(i / 20000 for i in range(100)), None):
+                await add(aio, seconds)
+
+    sums = []
+    asyncio.run(main())
+    assert sums == list(range(1, len(sums) + 1))

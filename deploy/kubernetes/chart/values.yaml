@@ -34,13 +34,17 @@ extraVolumeMounts: []
 # Merged into each member's configuration: deploy/strongroom.yaml has the fields.
 # The files of the member's Secret are in /etc/strongroom.
 config:
-  audit: {enabled: true}
-  auth: {required: true, password_min_length: 12, password_min_classes: 3}
-  cluster:
-    administrators: [root]
   client: {listen: "0.0.0.0:2379"}
   peer: {listen: "0.0.0.0:2380"}
   admin: {listen: "0.0.0.0:2381", loopback_listen: "127.0.0.1:2382"}
+
+# The policy of a new cluster: deploy/policy.yaml has the fields. An upgrade does not change the
+# policy of a running cluster; `strongroom policy apply` does.
+policy:
+  audit: {enabled: true}
+  auth: {required: true, password_min_length: 12, password_min_classes: 3}
+  cluster:
+    administrators: [root, officer]
 
 # A pod with the CLI and the administrator's certificate from the Secret RELEASE-operator.
 console: true

@@ -141,7 +141,8 @@ static bool touches(const Strongroom__V1__AuditPolicy *policy, struct sr_bytes k
     return false;
 }
 
-/* Whether @keys reads or compares a key under a replicated or locally configured read prefix. */
+/* Whether @keys reads or compares a key under a read prefix of the policy, or of the initial one
+ * until then. */
 static bool covers(struct sr_api *api, const struct sr_buf *keys)
 {
     const Strongroom__V1__AuditPolicy *policy = api_audit_state(api)->policy;
@@ -150,7 +151,8 @@ static bool covers(struct sr_api *api, const struct sr_buf *keys)
     for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
         struct sr_bytes one = {keys->data + at, reader.offset - at};
         if ((key.use == SR_AUDIT_READ || key.use == SR_AUDIT_COMPARE) &&
-            (touches(policy, one) || touches(&api->env->audit, one))) {
+            (touches(policy, one) ||
+             (api->policy.version == 0 && touches(&api->env->audit, one)))) {
             return true;
         }
     }
@@ -167,9 +169,9 @@ bool api_audit_covers(struct sr_api *api, const struct sr_interval *interval)
 }
 
 /* Whether this node evaluates @txn outside the log. */
-static bool is_evaluated_locally(const Etcdserverpb__TxnRequest *txn)
+static bool is_evaluated_locally(const struct sr_api *api, const Etcdserverpb__TxnRequest *txn)
 {
-    return sr_txn_is_read_only(txn) && sr_validate_txn(txn) == SR_API_NONE;
+    return sr_txn_is_read_only(txn) && sr_validate_txn(txn, api_txn_ops_max(api)) == SR_API_NONE;
 }
 
 static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message)
@@ -179,7 +181,7 @@ static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message)
     if (message->descriptor == &etcdserverpb__range_request__descriptor ||
         message->descriptor == &strongroom__v1__history_request__descriptor ||
         (message->descriptor == &etcdserverpb__txn_request__descriptor &&
-         is_evaluated_locally((const Etcdserverpb__TxnRequest *)message))) {
+         is_evaluated_locally(api, (const Etcdserverpb__TxnRequest *)message))) {
         (void)sr_audit_keys_of(keys, message);
     } else if (lists_lease_keys(message)) {
         sr_audit_keys_add_prefix(keys, SR_AUDIT_READ, (struct sr_bytes){0});
@@ -256,7 +258,8 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
     bool is_flagged = (flags & (AUDITED | AUDITED_ASYNC)) != 0;
     bool is_on = api_audit_is_on(api);
     /* Auditing has not started, or this node has not applied that yet since it restarted. */
-    if (!is_on && api->env->audit.n_read_prefixes > 0 && observes_audited_keys(api, message)) {
+    if (!is_on && api->policy.version == 0 && api->env->audit.n_read_prefixes > 0 &&
+        observes_audited_keys(api, message)) {
         sr_call_fail(call, SR_GRPC_UNAVAILABLE,
                      "strongroom: this read must be audited, but auditing has not started: try "
                      "again");

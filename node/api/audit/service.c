@@ -6,7 +6,6 @@
 #include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
 #include "node/backup/scheduler.h"
-#include "storage/encryption/aead.h"
 #include "storage/mvcc/audit/audit_table.h"
 
 static void reply_or_fail(struct sr_api *api, struct sr_call *call, int status,
@@ -58,7 +57,6 @@ static void handle_audit_status(struct sr_api *api, struct sr_call *call, Protob
     response.n_targets = list_checks(api->env, &checks);
     response.targets = checks.pointers;
     response.policy = api_audit_state(api)->policy;
-    response.configured = api_unconst(&api->env->audit);
     int status = sr_audit_sign_checkpoint(api->env->store, sr_clock_wall_ms(), &checkpoint, &err);
     response.checkpoint = (ProtobufCBinaryData){checkpoint.size, checkpoint.data};
     reply_or_fail(api, call, status, &err, &response.base);
@@ -90,22 +88,6 @@ static void handle_audit_read(struct sr_api *api, struct sr_call *call, Protobuf
     sr_buf_wipe(&blocks);
 }
 
-static void handle_audit_apply_policy(struct sr_api *api, struct sr_call *call,
-                                      ProtobufCMessage *message)
-{
-    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
-    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    (void)message;
-    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_REPLACE;
-    change.replace = api_unconst(&api->env->audit);
-    uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
-    sr_random_bytes(random, sizeof(random));
-    change.random = (ProtobufCBinaryData){sizeof(random), random};
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
-    command.audit = &change;
-    api_propose(api, call, &command);
-}
-
 static void *open_audit(struct sr_api *api)
 {
     (void)api;
@@ -133,8 +115,6 @@ static const struct api_method methods[] = {
      handle_audit_status, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {"/strongroom.v1.Audit/Read", &strongroom__v1__audit_read_request__descriptor,
      handle_audit_read, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT | AUDITED},
-    {"/strongroom.v1.Audit/ApplyPolicy", &strongroom__v1__audit_apply_policy_request__descriptor,
-     handle_audit_apply_policy, .flags = ADMIN_ONLY, .audit_name = "audit.replace"},
     {0},
 };
 

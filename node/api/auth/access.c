@@ -36,15 +36,43 @@ const Strongroom__LoginPolicy *api_login_rules(const struct sr_api *api)
     return auth_state->policy != NULL ? auth_state->policy : &api->env->login_rules;
 }
 
+char *const *api_administrators(const struct sr_api *api, size_t *ret_count)
+{
+    const struct sr_policy *policy = &api->policy.policy;
+    bool is_initial = api->policy.version == 0;
+    *ret_count = is_initial ? api->env->administrator_count : policy->cluster.administrators_count;
+    return is_initial ? api->env->administrators : policy->cluster.administrators;
+}
+
+static bool lists_administrators(const struct sr_api *api)
+{
+    size_t count = 0;
+    (void)api_administrators(api, &count);
+    return count > 0;
+}
+
+bool api_awaits_authentication(const struct sr_api *api)
+{
+    return api->policy.version == 0 && api->env->login_rules.required;
+}
+
+/* The policy is read first. Otherwise it could be the one that enables authentication, while the
+ * permissions are still from before. */
 void api_access_refresh(struct sr_api *api)
 {
+    sr_policy_cache_refresh(&api->policy, api->env->store);
     (void)sr_access_refresh(api_access(api), api->env->store);
 }
 
-bool api_access_is_stale(const struct sr_api *api)
+bool api_access_has_rules(struct sr_api *api)
+{
+    return api_auth_is_enabled(api) || api->hooks->is_audit_enabled(api);
+}
+
+bool api_access_is_stale(struct sr_api *api)
 {
     uint64_t max_ms = api->env->max_staleness_ms;
-    return max_ms > 0 && api_auth_is_enabled(api) &&
+    return max_ms > 0 && api_access_has_rules(api) &&
            (api->confirmed_ms == 0 || sr_clock_boot_ms() - api->confirmed_ms > max_ms);
 }
 
@@ -83,7 +111,7 @@ enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
     const struct sr_access *access = api_access(api);
     strongroom__caller__init(ret);
     if (!sr_access_auth_state(access)->enabled) {
-        return api->env->login_rules.required ? SR_API_AUTH_PENDING : SR_API_NONE;
+        return api_awaits_authentication(api) ? SR_API_AUTH_PENDING : SR_API_NONE;
     }
     bool has_token = call->token[0] != 0;
     const char *name = has_token ? user_of_token(api, call->token) : call->actor;
@@ -115,7 +143,7 @@ enum sr_api_error api_admit_anonymous(struct sr_api *api, const struct sr_call *
 
 /* ---- Permissions ---- */
 
-static enum sr_api_error permit_if_current(const struct sr_api *api)
+static enum sr_api_error permit_if_current(struct sr_api *api)
 {
     return api_access_is_stale(api) ? SR_API_PERMISSIONS_STALE : SR_API_NONE;
 }
@@ -130,10 +158,11 @@ enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, en
 {
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);
-    if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
+    if (error != SR_API_NONE) {
         return error;
     }
-    if (sr_access_permits(api_access(api), &caller, right, key, range_end)) {
+    if (!api_auth_is_enabled(api) ||
+        sr_access_permits(api_access(api), &caller, right, key, range_end)) {
         return permit_if_current(api);
     }
     caller.is_attributed = true;
@@ -189,10 +218,10 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
     if (error != SR_API_NONE && !accesses_keys(message) && api_is_listed_admin(api, call)) {
         return SR_API_NONE; /* administrators need no user for cluster status */
     }
-    if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
+    if (error != SR_API_NONE) {
         return error;
     }
-    if (permits_keys(api_access(api), &caller, message)) {
+    if (!api_auth_is_enabled(api) || permits_keys(api_access(api), &caller, message)) {
         return accesses_keys(message) ? permit_if_current(api) : SR_API_NONE;
     }
     caller.is_attributed = true;
@@ -241,18 +270,14 @@ void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom_
 
 bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call)
 {
-    const struct sr_api_env *env = api->env;
-    for (size_t i = 0; i < env->administrator_count; i++) {
-        if (strcmp(env->administrators[i], call->actor) == 0) {
-            return true;
-        }
-    }
-    return false;
+    size_t count = 0;
+    char *const *names = api_administrators(api, &count);
+    return sr_policy_lists(names, count, call->actor);
 }
 
 static bool is_administrator(struct sr_api *api, const struct sr_call *call)
 {
-    if (api->env->administrator_count == 0 || api_is_listed_admin(api, call)) {
+    if (!lists_administrators(api) || api_is_listed_admin(api, call)) {
         return true;
     }
     unsigned suppressed = 0;
@@ -266,8 +291,7 @@ static bool is_administrator(struct sr_api *api, const struct sr_call *call)
 /* Authorizes an ADMIN_ONLY call whose certificate has been accepted. */
 static enum sr_api_error authorize_admin(struct sr_api *api, const struct sr_call *call)
 {
-    enum sr_api_error error =
-        api->env->administrator_count == 0 ? api_permits_root(api, call) : SR_API_NONE;
+    enum sr_api_error error = lists_administrators(api) ? SR_API_NONE : api_permits_root(api, call);
     if (error == SR_API_NONE && (api_method_of(api, call->path)->flags & READS_ALL_KEYS) != 0) {
         return api_permits(api, call, SR_RIGHT_READ, all_keys, all_keys);
     }
@@ -313,8 +337,8 @@ bool api_may_read_audit(struct sr_api *api, const struct sr_call *call)
         is_delegated(api, &caller, NULL, READS_AUDIT)) {
         return true;
     }
-    return api->env->administrator_count > 0 ? api_is_listed_admin(api, call)
-                                             : api_permits_root(api, call) == SR_API_NONE;
+    return lists_administrators(api) ? api_is_listed_admin(api, call)
+                                     : api_permits_root(api, call) == SR_API_NONE;
 }
 
 static enum sr_api_error authorize_delegated(struct sr_api *api, const struct sr_call *call,
@@ -353,7 +377,11 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
     if ((flags & OPEN) != 0) {
         return true;
     }
-    /* The list of administrators is local configuration, so this denial is final. */
+    if (api->policy.version == 0 && api->env->lacks_policy && (flags & DIAGNOSTIC) == 0) {
+        sr_call_fail_api(call, SR_API_POLICY_UNKNOWN);
+        return false;
+    }
+    /* Administration must work without a quorum, so this denial does not wait for one. */
     bool needs_admin =
         (flags & (ROOT | DELEGATED)) != 0 ? !api_auth_is_enabled(api) : (flags & ADMIN_ONLY) != 0;
     if (needs_admin && !is_administrator(api, call)) {

@@ -58,9 +58,11 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
                         unsigned flags);
 /* Updates api_access from the store. This invalidates all pointers obtained from it. */
 void api_access_refresh(struct sr_api *api);
-/* Whether api_access may lack a change that is older than auth.max_staleness (decision 0129). A
+/* Whether replicated rules govern reads: permissions, or an audit policy. */
+bool api_access_has_rules(struct sr_api *api);
+/* Whether those rules may lack a change that is older than auth.max_staleness (decision 0129). A
  * read index ends that. Meanwhile, checks of keys fail with SR_API_PERMISSIONS_STALE. */
-bool api_access_is_stale(const struct sr_api *api);
+bool api_access_is_stale(struct sr_api *api);
 /* Identifies the caller. @ret is empty after an error, and while authentication is disabled. Its
  * strings are valid until the next api_access_refresh. */
 enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
@@ -86,7 +88,12 @@ enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call
 bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call);
 /* Describes the caller for a command. */
 void api_fill_caller(struct sr_api *api, const struct sr_call *call, Strongroom__Caller *ret);
-/* Returns the cluster's login policy, or this node's until one is replicated. */
+/* Returns cluster.administrators, and their number in @ret_count. If there are none, all may
+ * administer the cluster. */
+char *const *api_administrators(const struct sr_api *api, size_t *ret_count);
+/* Whether the initial policy requires authentication, but the state has no policy yet. */
+bool api_awaits_authentication(const struct sr_api *api);
+/* Returns the login rules of the cluster's policy, or of the initial one until there is one. */
 const Strongroom__LoginPolicy *api_login_rules(const struct sr_api *api);
 /* Whether @session is still valid. @now_ms is wall-clock time. */
 bool api_session_is_valid(const struct sr_api *api, const struct sr_user_session *session,

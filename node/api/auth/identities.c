@@ -44,7 +44,8 @@ static void classify(struct sr_api *api, struct sr_shares *shares)
             applications += kind_of(api, state->users[i]->name) == SR_IDENTITY_APPLICATION;
         }
         shares->applications = applications;
-        shares->percent = api->env->config != NULL ? api->env->config->client.share_percent : 0;
+        shares->percent =
+            api->env->config != NULL ? api->env->config->policy.client.share_percent : 0;
         auth->classified.epoch = state->epoch;
         auth->classified.env = api->env;
         auth->classified.count = 0;

@@ -332,7 +332,7 @@ void api_authenticate(struct sr_api *api, struct sr_call *call, ProtobufCMessage
         return;
     }
     if (!api_auth_is_enabled(api)) {
-        sr_call_fail_api(call, api->env->login_rules.required ? SR_API_AUTH_PENDING
+        sr_call_fail_api(call, api_awaits_authentication(api) ? SR_API_AUTH_PENDING
                                                               : SR_API_AUTH_NOT_ENABLED);
         return;
     }

@@ -37,19 +37,6 @@ static const char *const common_passwords[] = {
 /* clang-format on */
 #define COMMON_COUNT (sizeof(common_passwords) / sizeof(common_passwords[0]))
 
-Strongroom__LoginPolicy sr_login_rules_of(const struct sr_config *config)
-{
-    Strongroom__LoginPolicy rules = STRONGROOM__LOGIN_POLICY__INIT;
-    rules.required = config->auth.required;
-    rules.password_min_length = config->auth.password_min_length;
-    rules.password_min_classes = config->auth.password_min_classes;
-    rules.max_login_attempts = config->auth.max_login_attempts;
-    rules.lockout_duration_ms = config->auth.lockout_duration_ms;
-    rules.token_idle_timeout_ms = config->auth.token_idle_timeout_ms;
-    rules.token_max_age_ms = config->auth.token_max_age_ms;
-    return rules;
-}
-
 static size_t count_characters(const char *text)
 {
     size_t count = 0;

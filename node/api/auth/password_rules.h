@@ -7,10 +7,7 @@
 
 #include <stdbool.h>
 
-#include "node/config/config.h"
 #include "proto/users.pb-c.h"
-
-Strongroom__LoginPolicy sr_login_rules_of(const struct sr_config *config);
 
 #define SR_PASSWORD_TEXT_MAX 160
 

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Periodically replicates which tokens are in use, so that they do not expire as idle, and on the
- * leader, the login policy. Also confirms that this node's permissions are current.
+ * Periodically replicates which tokens are in use, so that they do not expire as idle. Also
+ * confirms that this node's permissions are current.
  */
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
-#include "storage/state/audit/audit.h"
 
 #define SECOND_NS UINT64_C(1000000000)
 /* The longest interval between reports of token use. */
@@ -18,33 +17,6 @@ bool api_propose_auth_async(struct sr_api *api, Strongroom__AuthChange *change)
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUTH;
     command.auth = change;
     return api_propose_internal(api, &command, NULL) == SR_API_NONE;
-}
-
-/* Whether the leader should replicate its policy. With auth.required, that opens the cluster to
- * clients, so it waits until a configured audit log has started. */
-static bool should_propose_rules(struct sr_api *api)
-{
-    const Strongroom__AuthState *auth_state = sr_access_auth_state(api_access(api));
-    const Strongroom__LoginPolicy *rules = &api->env->login_rules;
-    if (rules->required && !auth_state->enabled) {
-        Strongroom__V1__AuditState *audit = sr_store_audit(api->env->store);
-        bool is_ready = !api->env->audit.enabled || audit->policy->enabled;
-        sr_audit_state_free(audit);
-        return is_ready;
-    }
-    return auth_state->epoch > 0 && !sr_login_rules_equal(auth_state->policy, rules);
-}
-
-static void propose_rules(struct sr_api *api)
-{
-    struct sr_consensus_info info;
-    sr_consensus_info(api->env->consensus, &info);
-    if (info.is_leader && should_propose_rules(api)) {
-        Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
-        change.change_case = STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
-        change.policy = api_unconst(&api->env->login_rules);
-        (void)api_propose_auth_async(api, &change);
-    }
 }
 
 /* How stale a token's last use may be on other nodes. */
@@ -88,7 +60,7 @@ static void confirm_permissions(struct sr_api *api, uint64_t now_ns)
     uint64_t quarter_ns = api->env->max_staleness_ms * (SECOND_NS / 4000);
     uint64_t due_ns =
         api_auth(api)->confirmation_ns + (quarter_ns < SECOND_NS ? quarter_ns : SECOND_NS);
-    if (!api_auth_is_enabled(api) && !api->env->login_rules.required) {
+    if (!api_access_has_rules(api) && !api_awaits_authentication(api)) {
         api->confirmed_ms = sr_clock_boot_ms(); /* so that AuthEnable does not end all watches */
     } else if (quarter_ns > 0 && now_ns >= due_ns && api_has_leader(api)) {
         api_auth(api)->confirmation_ns = now_ns;
@@ -104,7 +76,6 @@ void api_sessions_tick(struct sr_api *api, uint64_t now_ns)
         return;
     }
     api_auth(api)->rules_checked_ns = now_ns;
-    propose_rules(api);
     if (now_ns >= api_auth(api)->uses_reported_ns + lag_max_ms(api) * (SECOND_NS / 1000)) {
         api_auth(api)->uses_reported_ns = now_ns;
         report_uses(api);

@@ -8,11 +8,11 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/scheduler.h"
 #include "proto/backup_service.pb-c.h"
 #include "storage/state/backup/related.h"
+#include "storage/state/cluster/cluster.h"
 
 /* Returns NULL, and fails @call, if the catalog cannot be read. */
 static Strongroom__BackupCatalog *load_catalog(struct sr_api *api, struct sr_call *call)
@@ -24,6 +24,20 @@ static Strongroom__BackupCatalog *load_catalog(struct sr_api *api, struct sr_cal
         return NULL;
     }
     return catalog;
+}
+
+/* Fails @call if the cluster is a rehearsal. */
+static bool is_rehearsal(struct sr_api *api, struct sr_call *call)
+{
+    Strongroom__Membership *membership = NULL;
+    (void)sr_store_membership(api->env->store, &membership, NULL);
+    bool is_one = membership != NULL && membership->rehearsal != NULL;
+    strongroom__membership__free_unpacked(membership, NULL);
+    if (is_one) {
+        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
+                     "strongroom: this cluster is a rehearsal, and never writes to a target");
+    }
+    return is_one;
 }
 
 static void get_view(const struct sr_api *api, struct sr_backup_scheduler_view *view)
@@ -46,6 +60,7 @@ static void fill_target(const struct sr_api *api, const Strongroom__BackupCatalo
     target->lag_ms = sr_gauge_read(&from->incremental->lag_ms);
     target->lag_revisions = sr_gauge_read(&from->incremental->lag_revisions);
     target->prefix_id = sr_backup_prefix_id(catalog, from->name, own);
+    target->owner_id = from->owner.cluster_id;
     target->prefix_conflict = target->prefix_id != own;
     struct sr_backup_window window;
     if (sr_backup_window(catalog, from->name, &window)) {
@@ -80,7 +95,11 @@ static void handle_backup_status(struct sr_api *api, struct sr_call *call,
     response.targets = pointers;
     response.n_targets = view.count;
     response.next_ms = view.next_ms;
+    Strongroom__Membership *membership = NULL;
+    (void)sr_store_membership(api->env->store, &membership, NULL);
+    response.rehearsal = membership != NULL ? membership->rehearsal : NULL;
     api_reply(api, call, 0, &response.base);
+    strongroom__membership__free_unpacked(membership, NULL);
     strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
 }
 
@@ -91,10 +110,13 @@ static void handle_backup_create(struct sr_api *api, struct sr_call *call,
     const struct sr_api_env *env = api->env;
     struct sr_backup_scheduler_view view;
     get_view(api, &view);
+    if (is_rehearsal(api, call)) {
+        return;
+    }
     if (view.count == 0) {
         sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
-                     "strongroom: backups are not configured on this node: its configuration has "
-                     "no backup section");
+                     "strongroom: backups are not configured: the policy has no backup section, or "
+                     "this node cannot open its targets");
         return;
     }
     if (sr_store_catalog_epoch(env->store) == 0) {
@@ -119,7 +141,7 @@ static void handle_backup_create(struct sr_api *api, struct sr_call *call,
     strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
 }
 
-/* Fails @call if @target is configured on this node, which would add it to the catalog again. */
+/* Fails @call if @target is in the policy, which would add it to the catalog again. */
 static bool is_in_use(const struct sr_api *api, struct sr_call *call, const char *target)
 {
     struct sr_backup_scheduler_view view;
@@ -128,8 +150,7 @@ static bool is_in_use(const struct sr_api *api, struct sr_call *call, const char
         if (strcmp(view.targets[i].name, target) == 0) {
             char text[SR_BACKUP_NAME_BYTES_MAX + 128];
             snprintf(text, sizeof(text),
-                     "strongroom: target: %s is still in the configuration of this node: remove it "
-                     "from the configuration of all nodes first",
+                     "strongroom: target: %s is still in the policy: remove it there first",
                      view.targets[i].name);
             sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
             return true;
@@ -175,6 +196,9 @@ static void handle_backup_adopt(struct sr_api *api, struct sr_call *call, Protob
 {
     const Strongroom__V1__BackupAdoptRequest *request =
         (const Strongroom__V1__BackupAdoptRequest *)message;
+    if (is_rehearsal(api, call)) {
+        return;
+    }
     if (request->n_cluster_id == 0 || request->n_cluster_id > SR_BACKUP_RELATED_MAX) {
         sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT,
                      "strongroom: cluster_id: must list the related clusters to adopt");
@@ -184,7 +208,8 @@ static void handle_backup_adopt(struct sr_api *api, struct sr_call *call, Protob
     adopt.cluster_id = request->cluster_id;
     adopt.n_cluster_id = request->n_cluster_id;
     adopt.retire = request->retire;
-    adopt.forced_ms = request->force ? sr_checked_clock(sr_clock_wall_ms()).earliest_ms : 0;
+    adopt.forced = request->force;
+    adopt.take_over = request->take_over;
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT;
     change.adopt = &adopt;
@@ -192,8 +217,8 @@ static void handle_backup_adopt(struct sr_api *api, struct sr_call *call, Protob
     command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
     command.backup = &change;
     sr_log(SR_LOG_INFO, "audit", "adoption of related clusters requested",
-           "actor=\"%s\" retire=%d forced=%d", call->actor, request->retire != 0,
-           request->force != 0);
+           "actor=\"%s\" retire=%d forced=%d take_over=%d", call->actor, request->retire != 0,
+           request->force != 0, request->take_over != 0);
     api_propose(api, call, &command);
 }
 

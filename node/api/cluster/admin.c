@@ -18,9 +18,9 @@
 #include "node/cluster/member_health.h"
 #include "node/cluster/restart_lock.h"
 #include "node/config/config.h"
-#include "node/net/certificates.h"
 #include "node/peer/peers.h"
 #include "proto/level.h"
+#include "proto/lineage.h"
 #include "proto/member.h"
 #include "proto/strongroom.pb-c.h"
 #include "storage/encryption/aead.h"
@@ -35,8 +35,6 @@ struct view {
     char versions[SR_MEMBERS_MAX][SR_VERSION_BYTES];
     Strongroom__V1__Alarm alarms[SR_ALARMS_MAX];
     Strongroom__V1__Alarm *alarm_pointers[SR_ALARMS_MAX];
-    char warnings[SR_CERTIFICATE_EXPIRIES_MAX][SR_CERTIFICATE_WARNING_BYTES];
-    char *warning_pointers[SR_CERTIFICATE_EXPIRIES_MAX];
     uint64_t predecessors[SR_PROMOTIONS_MAX];
 };
 
@@ -88,21 +86,6 @@ static void add_alarms(struct view *view, const Strongroom__Membership *membersh
         view->alarms[i].index = membership->alarms[i]->index;
         view->alarm_pointers[i] = &view->alarms[i];
     }
-}
-
-static void add_warnings(struct view *view, const struct sr_certificates *certificates)
-{
-    struct sr_certificate_expiry expiries[SR_CERTIFICATE_EXPIRIES_MAX];
-    size_t count = certificates == NULL ? 0 : sr_certificates_expiries(certificates, expiries);
-    size_t used = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (sr_certificate_warning(&expiries[i], view->warnings[used])) {
-            view->warning_pointers[used] = view->warnings[used];
-            used++;
-        }
-    }
-    view->response.warnings = view->warning_pointers;
-    view->response.n_warnings = used;
 }
 
 static void add_predecessors(struct view *view, const Strongroom__Lineage *lineage)
@@ -173,7 +156,6 @@ static Strongroom__V1__Scrub scrub_of(const struct sr_store *store)
 static void handle_member_status(struct sr_api *api, struct sr_call *call,
                                  ProtobufCMessage *message)
 {
-    (void)message;
     const struct sr_api_env *env = api->env;
     struct sr_consensus_info info;
     sr_consensus_info(env->consensus, &info);
@@ -189,10 +171,19 @@ static void handle_member_status(struct sr_api *api, struct sr_call *call,
     add_members(&view, membership);
     add_versions(&view, env);
     add_alarms(&view, membership);
-    add_predecessors(&view, env->lineage);
+    /* No client of production may follow a rehearsal. */
+    const Strongroom__Promotion *promotion = sr_lineage_last(env->lineage);
+    view.response.rehearsal =
+        membership->rehearsal != NULL || (promotion != NULL && promotion->rehearsal);
+    add_predecessors(&view, view.response.rehearsal ? NULL : env->lineage);
     add_progress(&view, api, membership);
-    add_warnings(&view, env->certificates);
+    struct sr_arena arena;
+    sr_arena_init(&arena, SIZE_MAX / 2);
+    if (((const Strongroom__V1__MemberStatusRequest *)message)->findings && env->findings != NULL) {
+        view.response.n_findings = env->findings(env->arg, &arena, &view.response.findings);
+    }
     api_reply(api, call, sr_store_revision(api->env->store), &view.response.base);
+    sr_arena_close(&arena);
     strongroom__membership__free_unpacked(membership, NULL);
 }
 
@@ -298,7 +289,8 @@ static void propose_add(struct sr_api *api, struct sr_call *call,
     change.forced = request->force;
     if (!is_complete(&member) || (request->learner && request->standby)) {
         sr_call_fail_api(call, SR_API_MEMBER_INVALID);
-    } else if (member.standby && !sr_config_allows_region(api->env->config, member.region)) {
+    } else if (member.standby &&
+               !sr_policy_allows_region(&api->env->config->policy, member.region)) {
         sr_call_fail_api(call, SR_API_REGION_NOT_ALLOWED);
     } else if (!member.voter || api_change_validate(api, call, membership, SR_ACTION_ADD, member.id,
                                                     member.zone, request->force)) {

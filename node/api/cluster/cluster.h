@@ -15,6 +15,7 @@ extern const struct api_service api_cluster_admin_service;
 struct api_cluster {
     struct sr_list transfers;     /* MoveLeader calls; their tag is the transferee */
     struct sr_list awaiting_role; /* changes that are applied but have not taken effect */
+    struct sr_list switchovers;   /* that wait for state hashes */
 };
 
 static inline struct api_cluster *api_cluster(const struct sr_api *api)
@@ -75,5 +76,7 @@ void api_changes_check(struct sr_api *api, uint64_t now_ns);
 /* ---- switchover.c ---- */
 
 api_handler api_switchover;
+/* Continues or rejects the switchovers for which enough state hashes have arrived. */
+void api_switchovers_check(struct sr_api *api);
 
 #endif

@@ -222,6 +222,7 @@ static void *open_cluster(struct sr_api *api)
     struct api_cluster *cluster = sr_zalloc(sizeof(*cluster));
     sr_list_init(&cluster->transfers);
     sr_list_init(&cluster->awaiting_role);
+    sr_list_init(&cluster->switchovers);
     return cluster;
 }
 
@@ -229,6 +230,7 @@ static void tick_cluster(struct sr_api *api, uint64_t now_ns)
 {
     leader_transfers_check(api);
     api_changes_check(api, now_ns);
+    api_switchovers_check(api);
 }
 
 static const struct api_method methods[] = {

@@ -2,15 +2,21 @@
  *
  * Validates and proposes a switchover (decision 0120). The response does not wait for the Raft
  * configuration, which the leader changes afterward.
+ *
+ * A consistency check comes first, so that no standby with another state becomes a voter. The call
+ * is dispatched again when that has passed.
  */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/log.h"
 #include "node/api/cluster/cluster.h"
+#include "node/cluster/consistency_compare.h"
 #include "node/cluster/restart_lock.h"
 #include "proto/member.h"
 #include "proto/strongroom.pb-c.h"
+#include "storage/state/cluster/cluster.h"
 
 static bool votes_after(const Strongroom__MemberInfo *member, const char *region)
 {
@@ -88,6 +94,123 @@ static bool validate(struct sr_api *api, struct sr_call *call,
     return request->force;
 }
 
+/* ---- State hashes ---- */
+
+/* The standbys that a switchover makes voters. */
+struct candidates {
+    uint64_t ids[SR_MEMBERS_MAX];
+    size_t count;
+    bool is_forced;
+};
+
+static void on_checked(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
+{
+    (void)result;
+    sr_list_append(&api_cluster(api)->switchovers, &pending->link);
+}
+
+/* Proposes a consistency check. False: none is needed, and @call is untouched. */
+static bool start_check(struct sr_api *api, struct sr_call *call,
+                        const Strongroom__Membership *membership,
+                        const Strongroom__V1__SwitchoverRequest *request)
+{
+    static const struct api_pending_ops ops = {.source = API_FROM_APPLY, .resume = on_checked};
+    struct candidates candidates = {.is_forced = request->force};
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        if (member->standby && votes_after(member, request->region)) {
+            candidates.ids[candidates.count++] = member->id;
+        }
+    }
+    if (candidates.count == 0 || api->tries > 0) {
+        return false;
+    }
+    Strongroom__ConsistencyCheck check = STRONGROOM__CONSISTENCY_CHECK__INIT;
+    Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
+    change.check = &check;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
+    command.cluster = &change;
+    struct api_pending *pending = api_propose_with(api, call, &command, &ops);
+    if (pending != NULL) {
+        *API_PENDING_STATE(pending, struct candidates) = candidates;
+        call->on_fail = api->hooks->rejected; /* apply does not audit a check */
+    }
+    return true;
+}
+
+/* Returns zeros if the progress is unknown. */
+static struct sr_member_progress progress_of(const struct sr_api *api, uint64_t member)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = 0;
+    const struct sr_member_progress *one =
+        api_progress(api, progress, &count) ? api_progress_find(progress, count, member) : NULL;
+    return one != NULL ? *one : (struct sr_member_progress){0};
+}
+
+/* Compares the @candidates with a majority of the voters, at the latest check. A forced switchover
+ * does not wait for those that are down or lag. */
+static enum sr_consistency_result compare_hashes(const struct sr_api *api,
+                                                 const struct candidates *candidates,
+                                                 uint64_t *ret_diverged)
+{
+    struct sr_hash_report reports[SR_MEMBERS_MAX];
+    struct sr_store_check check;
+    uint64_t diverged[SR_MEMBERS_MAX];
+    size_t diverged_count = 0;
+    size_t count = api->env->hash_reports(api->env->arg, reports);
+    Strongroom__Membership *membership = api_membership(api);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        /* The desired voters of an unfinished switchover may be down. */
+        Strongroom__MemberInfo *member = membership->members[i];
+        member->voter = progress_of(api, member->id).role == SR_ROLE_VOTER;
+    }
+    sr_store_last_check(api->env->store, &check);
+    enum sr_consistency_result result = sr_consistency_compare(
+        reports, count, check.index, membership, true, diverged, &diverged_count);
+    strongroom__membership__free_unpacked(membership, NULL);
+    bool is_complete = result == SR_CONSISTENCY_EQUAL || result == SR_CONSISTENCY_DIVERGED;
+    for (size_t i = 0; i < candidates->count; i++) {
+        uint64_t id = candidates->ids[i];
+        for (size_t k = 0; k < diverged_count; k++) {
+            if (diverged[k] == id) {
+                *ret_diverged = id;
+                return SR_CONSISTENCY_DIVERGED;
+            }
+        }
+        is_complete =
+            is_complete && (sr_consistency_report_of(reports, count, check.index, id) != NULL ||
+                            (candidates->is_forced && !progress_of(api, id).caught_up));
+    }
+    return is_complete ? SR_CONSISTENCY_EQUAL : SR_CONSISTENCY_PENDING;
+}
+
+void api_switchovers_check(struct sr_api *api)
+{
+    struct sr_list *at = api_cluster(api)->switchovers.next;
+    while (at != &api_cluster(api)->switchovers) {
+        struct api_pending *pending = sr_container(at, struct api_pending, link);
+        at = at->next;
+        uint64_t diverged = 0;
+        enum sr_consistency_result result =
+            compare_hashes(api, API_PENDING_STATE(pending, struct candidates), &diverged);
+        if (result == SR_CONSISTENCY_DIVERGED) {
+            char reason[SR_RULE_TEXT_MAX];
+            (void)snprintf(reason, sizeof(reason),
+                           "the state of standby %016" PRIx64
+                           " differs from the voters'; rebuild it",
+                           diverged);
+            reject(api_pending_drop(api, pending), reason);
+        } else if (result == SR_CONSISTENCY_EQUAL) {
+            api_dispatch(api, api_pending_drop(api, pending), 1);
+        }
+    }
+}
+
+/* ---- The call ---- */
+
 static void reply(struct sr_api *api, struct sr_call *call, uint64_t member,
                   const struct sr_result *result)
 {
@@ -106,7 +229,8 @@ void api_switchover(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
         return;
     }
     Strongroom__Membership *membership = api_change_open(api, call);
-    if (membership != NULL && validate(api, call, membership, request)) {
+    if (membership != NULL && validate(api, call, membership, request) &&
+        !start_check(api, call, membership, request)) {
         Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
         change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_SWITCHOVER;
         change.switchover = request->region;

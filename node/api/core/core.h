@@ -18,6 +18,7 @@
 #include "proto/command.pb-c.h"
 #include "proto/limits.h"
 #include "storage/mvcc/view.h"
+#include "storage/state/policy/policy_state.h"
 
 struct sr_api;
 struct api_pending;
@@ -107,6 +108,7 @@ struct api_hooks {
                       unsigned flags);
     bool (*audit)(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
                   unsigned flags);
+    bool (*is_audit_enabled)(struct sr_api *api);
     /* Audits a call that fails before it is proposed (sr_call.on_fail). */
     void (*rejected)(void *api, const struct sr_call *call, enum sr_grpc_code code,
                      const char *text);
@@ -292,6 +294,9 @@ struct sr_api {
     size_t identity_size;
     /* This node has applied all that was committed before this sr_clock_boot_ms; 0: unknown. */
     uint64_t confirmed_ms;
+    /* The cluster's policy as of the last api_access_refresh. While there is none, the initial
+     * policy in the environment applies. */
+    struct sr_policy_cache policy;
 
     /* The call that is being dispatched. */
     unsigned tries;        /* how many times it has run before */
@@ -377,6 +382,12 @@ bool api_store_failed(struct sr_api *api);
 bool api_has_space(const struct sr_api_env *env);
 /* Whether, in addition, the alarms show that a majority of the voters have space. */
 bool api_accepts_puts(const struct sr_api *api);
+
+/* Returns client.max_txn_ops. Apply checks writes against it again. */
+static inline size_t api_txn_ops_max(const struct sr_api *api)
+{
+    return api->policy.version > 0 ? api->policy.policy.client.max_txn_ops : SR_TXN_OPS_MAX;
+}
 
 /* ---- Responses (response.c) ---- */
 

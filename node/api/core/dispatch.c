@@ -81,6 +81,11 @@ static void run_pipeline(struct sr_api *api, struct sr_call *call, unsigned trie
         fail_unknown(api, call);
         return;
     }
+    /* Another cluster might not know the user, so this precedes authentication. */
+    if (call->cluster_id != 0 && call->cluster_id != api->env->cluster_id) {
+        sr_call_fail_api(call, SR_API_OTHER_CLUSTER);
+        return;
+    }
     api->tries = tries;
     call->on_fail = hooks->rejected;
     call->on_fail_arg = api;

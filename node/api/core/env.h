@@ -8,13 +8,16 @@
 #include "node/consensus/consensus.h"
 #include "node/consensus/core/progress.h"
 #include "proto/audit.pb-c.h"
+#include "proto/promotion.pb-c.h"
 #include "proto/users.pb-c.h"
 #include "storage/mvcc/store.h"
 
+struct Strongroom__V1__Finding;
+struct sr_arena;
 struct sr_backup_scheduler_view;
 struct sr_config;
 struct sr_config_changes;
-struct sr_promotion_request;
+struct sr_failover_call;
 struct sr_rpc_page;
 
 /* Shared by all loops, and must outlive them. Callbacks are thread-safe. */
@@ -29,19 +32,21 @@ struct sr_api_env {
     struct sr_consensus *consensus;
     unsigned request_timeout_ms;
     size_t request_bytes_max; /* 0: SR_REQUEST_BYTES_MAX */
-    /* Certificate identities that may administer the cluster. If there are none, all may. */
+    /* Like login_rules and audit, these apply only until the state has a policy. */
     char *const *administrators;
     size_t administrator_count;
+    bool lacks_policy; /* the node has joined, and has no initial policy for that time */
     struct sr_passwords *passwords;
     uint64_t max_staleness_ms; /* of the permissions that authorize a call; 0: unlimited */
-    /* From this node's configuration. The leader replicates its own. */
     Strongroom__LoginPolicy login_rules;
-    Strongroom__V1__AuditPolicy audit; /* from this node's configuration */
-    int zone_failure_tolerance;        /* membership changes must preserve it */
+    Strongroom__V1__AuditPolicy audit;
+    int zone_failure_tolerance; /* membership changes must preserve it */
     /* Gets the replication progress that the leader reported @ret_age_ms ago. Returns the number of
      * members, or 0 if unknown. If NULL, no safety rules are applied. */
     size_t (*progress)(void *arg, struct sr_member_progress out[SR_MEMBERS_MAX],
                        uint64_t *ret_age_ms);
+    /* Gets each member's latest report for a consistency check. Returns their number. */
+    size_t (*hash_reports)(void *arg, struct sr_hash_report out[SR_MEMBERS_MAX]);
     /* The cluster's feature level; 0 until all members have been seen. If NULL, this binary's. */
     unsigned (*feature_level)(void *arg);
     /* NULL if this node makes no backups. */
@@ -56,8 +61,10 @@ struct sr_api_env {
     bool prefetches; /* gets may wait for the disk on other threads (prefetch.h) */
     struct sr_watch_metrics *watch_metrics;
     unsigned watch_progress_interval_ms;
-    const struct sr_certificates *certificates; /* optional: for expiry warnings */
+    const struct sr_certificates *certificates; /* optional: for TlsStatus */
     struct sr_probes *probes;                   /* optional: verifies new peer addresses */
+    /* Gets the findings (node/admin/findings.h) in @arena, and returns their number. Optional. */
+    size_t (*findings)(void *arg, struct sr_arena *arena, struct Strongroom__V1__Finding ***ret);
     /* As sr_rpc_handler.on_page. Optional. */
     bool (*page)(void *arg, struct sr_rpc_page *page);
     /* Starts a graceful shutdown. */
@@ -67,12 +74,13 @@ struct sr_api_env {
     /* Sets *sealing and starts to seal this node, without blocking. */
     void (*seal)(void *arg, const char *actor, const char *reason);
     const atomic_bool *sealing; /* optional */
-    /* Durably sets *is_detached, for a promotion. Blocks, so it must not run on an event loop. */
-    int (*detach)(void *arg, bool is_detached, const char *actor, struct sr_err *err);
-    const atomic_bool *is_detached;
-    /* Starts to restart this node as the source of a new cluster, without blocking. False: it is
-     * not detached, or is already restarting. */
-    bool (*promote)(void *arg, const struct sr_promotion_request *request);
+    /* Returns a copy of DIR/lineage, which the caller frees. Does not block. */
+    Strongroom__V1__LineageFile *(*lineage_file)(void *arg);
+    /* Runs a step of a promotion. @own has this node's header, membership, and time. Blocks, so it
+     * must not run on an event loop. Fails as sr_failover_accept, or with SR_AGAIN, or as the disk.
+     */
+    int (*failover)(void *arg, const struct sr_failover_call *call,
+                    const Strongroom__V1__FailoverStatusResponse *own, struct sr_err *err);
     /* The only mutable field: a reload appends a new environment, and each loop switches to it. */
     _Atomic(struct sr_api_env *) next;
     void *arg;

@@ -86,10 +86,14 @@ void api_request_set_id(const struct sr_call *call, Strongroom__Command *command
     /* Each login makes a new token, for which a replay would create no session. */
     bool is_login = command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&
                     command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_LOGIN;
-    if (call->has_request_id && !is_login) {
+    /* The ID belongs to the switchover that follows the check. */
+    bool is_check = command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER &&
+                    command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
+    if (call->has_request_id && !is_login && !is_check) {
         derive_16(call, STORED_ID, 0, storage);
         command->request_id = (ProtobufCBinaryData){SR_REQUEST_ID_BYTES, storage};
         command->request_digest = digest_of(call, command);
+        command->is_canceled = call->cancels_request;
     }
 }
 

@@ -132,6 +132,8 @@ static void handle_key_rotate(struct sr_api *api, struct sr_call *call, Protobuf
     const char *kind = ((const Strongroom__V1__KeyRotateRequest *)message)->kind;
     if (strcmp(kind, "data") == 0) {
         start_rotation(api, call, SR_DATA_KEY);
+    } else if (strcmp(kind, "backup") == 0 && api->is_standby) {
+        sr_call_fail_api(call, SR_API_NOT_FROM_STANDBY);
     } else if (strcmp(kind, "backup") == 0) {
         start_rotation(api, call, SR_BACKUP_SECRET_KEY);
     } else {

@@ -28,14 +28,19 @@ static const struct sr_config *config_of(const struct sr_api *api)
     return api->env->config != NULL ? api->env->config : &none;
 }
 
+static const struct sr_policy *policy_of(const struct sr_api *api)
+{
+    return api->policy.version > 0 ? &api->policy.policy : &config_of(api)->policy;
+}
+
 bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,
                         Strongroom__Command *command)
 {
-    const struct sr_config *config = config_of(api);
+    const struct sr_policy *policy = policy_of(api);
     struct sr_call *call = pending->call;
     enum sr_api_error error =
         sr_subject_command_encrypt(api_state(api, &api_erasure_service), command,
-                                   config->erasure.subjects, config->erasure.subjects_count);
+                                   policy->erasure.subjects, policy->erasure.subjects_count);
 
     if (error == SR_API_SUBJECTS_UNKNOWN &&
         command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
@@ -64,7 +69,7 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     }
     /* Hiding writes a copy of the records. So does a cancellation, but that must stay possible. */
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE &&
-        config_of(api)->erasure.grace_period_ms > 0 && !api_accepts_puts(api)) {
+        policy_of(api)->erasure.grace_period_ms > 0 && !api_accepts_puts(api)) {
         sr_call_fail_api(call, SR_API_NO_SPACE);
         return;
     }
@@ -80,7 +85,7 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     (void)snprintf(user, sizeof(user), SR_REQUESTER_USER_PREFIX "%s", caller.user);
     erase.requester = call->actor[0] != 0 ? api_unconst(call->actor) : user;
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
-        erase.grace_period_ms = config_of(api)->erasure.grace_period_ms;
+        erase.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
         erase.checked_ms = sr_checked_clock(sr_clock_wall_ms()).latest_ms;
     }
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
@@ -104,15 +109,10 @@ static void handle_erasure_cancel(struct sr_api *api, struct sr_call *call,
     propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL);
 }
 
-/* The role root is not sufficient, since the requester can grant it. */
 static void handle_erasure_confirm(struct sr_api *api, struct sr_call *call,
                                    ProtobufCMessage *message)
 {
-    if (api_is_listed_admin(api, call)) {
-        propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM);
-    } else {
-        sr_call_fail_api(call, SR_API_SECOND_APPROVER);
-    }
+    propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM);
 }
 
 static void handle_record_wipe(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
@@ -193,7 +193,7 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     list_former(config_of(api)->backup, &holders, &response);
     response.holders = pointers;
     response.n_holders = response.state->epoch > 0 ? holders.count : 0;
-    response.grace_period_ms = config_of(api)->erasure.grace_period_ms;
+    response.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
     Strongroom__BackupCatalog *catalog = NULL;
     sr_check(sr_store_catalog(store, &catalog, NULL) == SR_OK);
     struct sr_readable_backups *readable =
@@ -230,16 +230,16 @@ static void query(struct sr_store *store, const Strongroom__ErasureState *state,
     struct sr_subjects *subjects = sr_store_subjects(store);
     struct sr_subject_cipher *cipher = sr_subject_cipher_new(subjects);
     struct sr_subject subject = sr_subject_named(cipher, name);
-    bool is_erased = sr_subjects_find(subjects, &subject, NULL) == SR_SUBJECT_ERASED;
+    uint32_t epoch = sr_subjects_last_erased_in(subjects, subject.id);
     /* The erasure may be newer than @state, or be one of those that it does not list. */
-    bool is_pending = state->key_epoch < sr_subjects_epoch(subjects) ||
-                      state->erasures - state->completed > state->n_pending;
+    bool is_pending =
+        epoch > state->key_epoch || (state->unlisted_epoch != 0 && epoch >= state->unlisted_epoch);
 
     sr_subject_cipher_free(cipher);
     for (size_t i = 0; i < state->n_pending; i++) {
         is_pending |= is_same(state->pending[i]->subject, name);
     }
-    ret->state = !is_erased   ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE
+    ret->state = epoch == 0   ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE
                  : is_pending ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING
                               : STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
     for (size_t i = 0; i < state->n_hidden; i++) {

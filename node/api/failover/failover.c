@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Authorizes and validates the calls of strongroom.v1.Failover, and reports the node's position.
+ * Authorizes the calls of strongroom.v1.Failover, runs them on a thread, and signs the node's
+ * status.
  */
 #include "node/api/failover/failover.h"
 
@@ -11,10 +12,13 @@
 #include "node/api/auth/auth.h"
 #include "node/api/cluster/cluster.h"
 #include "node/api/core/worker.h"
+#include "node/backup/scheduler.h"
 #include "node/config/config.h"
-#include "node/failover/source.h"
-#include "proto/lineage.h"
-#include "proto/promotion.pb-c.h"
+#include "node/datadir/lineage_file.h"
+#include "node/failover/acceptor.h"
+#include "node/net/certificates.h"
+#include "node/net/tls_signature.h"
+#include "proto/message.h"
 
 /* Uses only the local configuration, because a login needs a quorum. */
 static bool is_operator(const struct sr_api *api, const struct sr_call *call)
@@ -26,25 +30,6 @@ static bool is_operator(const struct sr_api *api, const struct sr_call *call)
         }
     }
     return false;
-}
-
-static bool fail_precondition(struct sr_call *call, const char *reason)
-{
-    char text[256];
-    (void)snprintf(text, sizeof(text), "strongroom: %s", reason);
-    sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
-    return false;
-}
-
-/* False: @call has failed. */
-static bool admit(struct sr_api *api, struct sr_call *call, uint64_t cluster_id)
-{
-    if (!is_operator(api, call)) {
-        sr_call_fail_api(call, SR_API_FAILOVER_DENIED);
-        return false;
-    }
-    return cluster_id == api->env->cluster_id ||
-           fail_precondition(call, "this node belongs to another cluster");
 }
 
 /* ---- Status ---- */
@@ -61,63 +46,128 @@ static uint32_t count_ready_voters(struct sr_api *api)
     return ready;
 }
 
-static void reply_status(struct sr_api *api, struct sr_call *call)
+/* Uses what the backup threads have last read, so that no target can delay a promotion. */
+static void describe_owner(const struct sr_api_env *env, char text[SR_OWNER_TEXT_BYTES],
+                           sr_failover_status *status)
 {
-    const struct sr_api_env *env = api->env;
-    Strongroom__V1__FailoverStatusResponse response =
-        STRONGROOM__V1__FAILOVER_STATUS_RESPONSE__INIT;
-    struct sr_consensus_info info;
-    struct sr_store_point point;
-    response.detached = atomic_load(env->is_detached); /* first: then the position is final */
-    sr_consensus_info(env->consensus, &info);
-    sr_store_point(env->store, &point);
-    sr_buf_close(&point.configuration);
-    response.membership = api_membership(api);
-    for (size_t i = 0; i < response.membership->n_members; i++) {
-        ProtobufCBinaryData *hash = &response.membership->members[i]->token_hash;
+    struct sr_backup_scheduler_view view = {0};
+    if (env->backup_status != NULL) {
+        env->backup_status(env->arg, &view);
+    }
+    for (unsigned i = 0; i < view.count; i++) {
+        const struct sr_owner_summary *owner = &view.targets[i].owner;
+        if (owner->cluster_id == env->cluster_id &&
+            owner->backed_up_revision > status->backed_up_revision) {
+            status->backed_up_revision = owner->backed_up_revision;
+        }
+        if (owner->heartbeat_ms > status->heartbeat_ms) {
+            status->owner = memcpy(text, owner->text, SR_OWNER_TEXT_BYTES);
+            status->owner_id = owner->cluster_id;
+            status->heartbeat_ms = owner->heartbeat_ms;
+            status->heartbeat_timeout_ms = owner->timeout_ms;
+        }
+    }
+}
+
+/* Sets what sr_failover_describe does not. The caller frees the membership. */
+static void begin_status(struct sr_api *api, Etcdserverpb__ResponseHeader *header,
+                         char owner[SR_OWNER_TEXT_BYTES], sr_failover_status *status)
+{
+    etcdserverpb__response_header__init(header);
+    header->cluster_id = api->env->cluster_id;
+    header->member_id = api->env->member_id;
+    strongroom__v1__failover_status_response__init(status);
+    status->header = header;
+    status->time_ms = sr_clock_wall_ms();
+    status->voters_ready = count_ready_voters(api);
+    describe_owner(api->env, owner, status);
+    status->membership = api_membership(api);
+    for (size_t i = 0; i < status->membership->n_members; i++) {
+        ProtobufCBinaryData *hash = &status->membership->members[i]->token_hash;
         if (hash->len > 0) {
             memset(hash->data, 0, hash->len);
         }
     }
-    response.lineage = api_unconst(env->lineage);
-    response.term = info.term;
-    response.last_index = info.last_index;
-    response.last_term = info.last_term;
-    response.applied_index = point.index;
-    response.applied_term = point.term;
-    response.leader = info.active_leader;
-    response.voters_ready = count_ready_voters(api);
-    api_reply(api, call, point.revision, &response.base);
-    strongroom__membership__free_unpacked(response.membership, NULL);
+}
+
+static void sign_status(const struct sr_api_env *env, sr_failover_status *status,
+                        struct sr_arena *arena)
+{
+    struct sr_statement statement = sr_statement_of_status(status);
+    struct sr_tls_bundle *bundle =
+        sr_tls_port_get(sr_certificates_port(env->certificates, SR_PORT_PEER));
+    status->signature =
+        sr_tls_sign(bundle, (struct sr_bytes){statement.digest, sizeof(statement.digest)}, arena);
+    status->signature->name = env->config->name; /* for nodes that do not know this member yet */
+    sr_tls_bundle_free(bundle);
+}
+
+static void reply_status(struct sr_api *api, struct sr_call *call)
+{
+    const struct sr_api_env *env = api->env;
+    Strongroom__V1__LineageFile *file = env->lineage_file(env->arg);
+    Etcdserverpb__ResponseHeader header;
+    char owner[SR_OWNER_TEXT_BYTES];
+    sr_failover_status status;
+    struct sr_consensus_info info;
+    struct sr_arena arena;
+    sr_arena_init(&arena, SIZE_MAX / 2);
+    sr_consensus_info(env->consensus, &info);
+    begin_status(api, &header, owner, &status);
+    sr_failover_describe(file, &info, env->store, &status);
+    sign_status(env, &status, &arena);
+    status.header = NULL; /* api_reply adds it */
+    api_reply(api, call, status.revision, &status.base);
+    strongroom__membership__free_unpacked(status.membership, NULL);
+    sr_lineage_file_free(file);
+    sr_arena_close(&arena);
 }
 
 static void handle_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
-    if (api_is_listed_admin(api, call) || admit(api, call, api->env->cluster_id)) {
+    if (api_is_listed_admin(api, call) || is_operator(api, call)) {
         reply_status(api, call);
+    } else {
+        sr_call_fail_api(call, SR_API_FAILOVER_DENIED);
     }
 }
 
-/* ---- Detach and Attach ---- */
+/* ---- Steps ---- */
 
-struct detach_worker {
+struct step_worker {
     struct api_worker worker;
     const struct sr_api_env *env;
-    bool is_detached;
-    char actor[256];
+    enum sr_failover_method method;
+    struct sr_buf request; /* packed */
+    struct sr_buf client;
+    char actor[SR_ACTOR_BYTES_MAX + 1];
+    Etcdserverpb__ResponseHeader header;
+    char owner[SR_OWNER_TEXT_BYTES];
+    sr_failover_status own;
     struct sr_err err; /* valid once the thread has exited */
 };
 
-static void run_detach(struct api_worker *worker)
+static void run_step(struct api_worker *worker)
 {
-    struct detach_worker *task = sr_container(worker, struct detach_worker, worker);
-    (void)task->env->detach(task->env->arg, task->is_detached, task->actor, &task->err);
+    struct step_worker *task = sr_container(worker, struct step_worker, worker);
+    struct sr_failover_call call = {.method = task->method,
+                                    .actor = task->actor,
+                                    .client = {task->client.size, task->client.data}};
+    struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    call.request = (const sr_failover_request *)sr_message_unpack(
+        &strongroom__v1__failover_request__descriptor, &arena, task->request.data,
+        task->request.size, &task->err);
+    if (call.request != NULL) {
+        (void)task->env->failover(task->env->arg, &call, &task->own, &task->err);
+    }
+    sr_arena_close(&arena);
 }
 
-static void poll_detach(struct sr_api *api, struct api_stream *stream)
+static void poll_step(struct sr_api *api, struct api_stream *stream)
 {
-    struct detach_worker *task = sr_container(stream, struct detach_worker, worker.stream);
+    struct step_worker *task = sr_container(stream, struct step_worker, worker.stream);
     if (!atomic_load(&task->worker.exited)) {
         return;
     }
@@ -126,142 +176,82 @@ static void poll_detach(struct sr_api *api, struct api_stream *stream)
     api_stream_cancel(api, stream);
     if (err.status == SR_OK) {
         reply_status(api, call);
-    } else {
-        sr_err_prefix(&err, "strongroom");
-        sr_call_fail(call, SR_GRPC_UNAVAILABLE, err.text);
+        return;
     }
+    sr_err_prefix(&err, "strongroom");
+    sr_call_fail(call,
+                 err.status == SR_KEY        ? SR_GRPC_PERMISSION_DENIED
+                 : err.status == SR_REJECTED ? SR_GRPC_FAILED_PRECONDITION
+                                             : SR_GRPC_UNAVAILABLE,
+                 err.text);
 }
 
-static void free_detach(struct api_worker *worker)
+static void free_step(struct api_worker *worker)
 {
-    sr_free(sr_container(worker, struct detach_worker, worker));
+    struct step_worker *task = sr_container(worker, struct step_worker, worker);
+    strongroom__membership__free_unpacked(task->own.membership, NULL);
+    sr_buf_close(&task->request);
+    sr_buf_close(&task->client);
+    sr_free(task);
 }
 
-static void start_detach(struct sr_api *api, struct sr_call *call, bool is_detached)
+static void start_step(struct sr_api *api, struct sr_call *call, enum sr_failover_method method,
+                       const ProtobufCMessage *request)
 {
     static const struct api_worker_kind kind = {
-        .stream = {.poll = poll_detach, .free = api_worker_cancel},
-        .name = "sr-detach",
-        .run = run_detach,
-        .free = free_detach};
-    struct detach_worker *task = sr_zalloc(sizeof(*task));
+        .stream = {.poll = poll_step, .free = api_worker_cancel},
+        .name = "sr-failover",
+        .run = run_step,
+        .free = free_step};
+    if (!is_operator(api, call)) {
+        sr_call_fail_api(call, SR_API_FAILOVER_DENIED);
+        return;
+    }
+    struct step_worker *task = sr_zalloc(sizeof(*task));
     task->env = api->env;
-    task->is_detached = is_detached;
+    task->method = method;
+    (void)protobuf_c_message_pack(
+        request, sr_buf_extend(&task->request, protobuf_c_message_get_packed_size(request)));
+    sr_buf_append(&task->client, call->client.data, call->client.size);
     (void)snprintf(task->actor, sizeof(task->actor), "%s", call->actor);
+    begin_status(api, &task->header, task->owner, &task->own);
     if (!api_worker_start(api, &task->worker, call, &kind)) {
-        sr_free(task);
+        free_step(&task->worker);
     }
-}
-
-/* Returns why this node must not detach, or NULL. */
-static const char *check_detach(struct sr_api *api, bool force)
-{
-    struct sr_consensus_info info;
-    sr_consensus_info(api->env->consensus, &info);
-    Strongroom__Membership *membership = api_membership(api);
-    const Strongroom__MemberInfo *own = api_membership_find(membership, api->env->member_id);
-    const Strongroom__MemberInfo *leader = api_membership_find(membership, info.active_leader);
-    const char *problem = NULL;
-    if (own == NULL || own->region[0] == 0 || !sr_membership_allows_promotion(membership)) {
-        problem = "this node is not a member with a region in a cluster with standbys";
-    } else if (leader != NULL && strcmp(leader->region, own->region) == 0) {
-        problem = "this region has a leader";
-    } else if (info.active_leader != 0 && !force) {
-        problem = "the primary region still has a quorum";
-    }
-    strongroom__membership__free_unpacked(membership, NULL);
-    return problem;
 }
 
 static void handle_detach(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    const Strongroom__V1__DetachRequest *request = (const Strongroom__V1__DetachRequest *)message;
-    if (!admit(api, call, request->cluster_id)) {
-        return;
-    }
-    const char *problem = check_detach(api, request->force);
-    if (problem == NULL) {
-        start_detach(api, call, true);
-    } else {
-        (void)fail_precondition(call, problem);
-    }
+    start_step(api, call, SR_FAILOVER_DETACH, message);
 }
 
-static void handle_attach(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+static void handle_decide(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    if (admit(api, call, ((const Strongroom__V1__AttachRequest *)message)->cluster_id)) {
-        start_detach(api, call, false);
-    }
-}
-
-/* ---- Promote ---- */
-
-static bool are_voters_valid(const Strongroom__V1__PromoteRequest *message, uint64_t self)
-{
-    bool is_valid =
-        message->n_voters > 0 && message->n_voters <= SR_MEMBERS_MAX && message->voters[0] == self;
-    for (size_t i = 0; is_valid && i < message->n_voters; i++) {
-        for (size_t k = 0; k < i; k++) {
-            is_valid =
-                is_valid && message->voters[i] != 0 && message->voters[i] != message->voters[k];
-        }
-    }
-    return is_valid;
-}
-
-static struct sr_promotion_request request_of(const struct sr_call *call, const char *region,
-                                              const Strongroom__V1__PromoteRequest *message)
-{
-    struct sr_promotion_request request = {
-        .cluster_id = api_generate_id(), .time_ms = sr_clock_wall_ms(), .force = message->force};
-    (void)snprintf(request.region, sizeof(request.region), "%s", region);
-    request.voter_count = message->n_voters;
-    for (size_t i = 0; i < request.voter_count; i++) {
-        request.voters[i] = message->voters[i];
-    }
-    (void)snprintf(request.actor, sizeof(request.actor), "%s", call->actor);
-    if (call->client.size > 0 && call->client.size <= sizeof(request.client)) {
-        memcpy(request.client, call->client.data, call->client.size);
-        request.client_size = call->client.size;
-    }
-    return request;
+    start_step(api, call, SR_FAILOVER_DECIDE, message);
 }
 
 static void handle_promote(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    const Strongroom__V1__PromoteRequest *promote = (const Strongroom__V1__PromoteRequest *)message;
-    if (!admit(api, call, promote->cluster_id)) {
-        return;
-    }
-    Strongroom__Membership *membership = api_membership(api);
-    const Strongroom__MemberInfo *own = api_membership_find(membership, api->env->member_id);
-    const char *problem = NULL;
-    if (own == NULL || own->region[0] == 0 || !are_voters_valid(promote, own->id)) {
-        problem = "the voters must be distinct members of a region, and this node the first";
-    } else {
-        struct sr_promotion_request request = request_of(call, own->region, promote);
-        problem = api->env->promote(api->env->arg, &request)
-                      ? NULL
-                      : "this node is not detached, or is already restarting";
-    }
-    strongroom__membership__free_unpacked(membership, NULL);
-    if (problem == NULL) {
-        reply_status(api, call);
-    } else {
-        (void)fail_precondition(call, problem);
-    }
+    start_step(api, call, SR_FAILOVER_PROMOTE, message);
+}
+
+static void handle_attach(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    start_step(api, call, SR_FAILOVER_ATTACH, message);
 }
 
 /* A quarantined node has a diverged state, so it takes no part. */
 static const struct api_method methods[] = {
     {"/strongroom.v1.Failover/Status", &strongroom__v1__failover_status_request__descriptor,
      handle_status, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
-    {"/strongroom.v1.Failover/Detach", &strongroom__v1__detach_request__descriptor, handle_detach,
+    {"/strongroom.v1.Failover/Detach", &strongroom__v1__failover_request__descriptor, handle_detach,
      .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
-    {"/strongroom.v1.Failover/Attach", &strongroom__v1__attach_request__descriptor, handle_attach,
-     .flags = OPEN | ON_ANY},
-    {"/strongroom.v1.Failover/Promote", &strongroom__v1__promote_request__descriptor,
+    {"/strongroom.v1.Failover/Decide", &strongroom__v1__failover_request__descriptor, handle_decide,
+     .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
+    {"/strongroom.v1.Failover/Promote", &strongroom__v1__failover_request__descriptor,
      handle_promote, .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
+    {"/strongroom.v1.Failover/Attach", &strongroom__v1__failover_request__descriptor, handle_attach,
+     .flags = OPEN | ON_LEARNER | BEFORE_PROMOTION},
     {0},
 };
 

@@ -12,6 +12,7 @@
 #include "proto/message.h"
 #include "proto/validate.h"
 #include "storage/state/kv/command_values.h"
+#include "storage/state/kv/range.h"
 
 /* ---- Writes ---- */
 
@@ -117,6 +118,7 @@ static int read_range(struct sr_api *api, struct api_pending *pending, struct sr
     }
     if (read->range == NULL) {
         read->range = sr_range_new(&read->request);
+        sr_range_set_page_bytes(read->range, pending->call->page_bytes);
     }
     int status = sr_range_step(read->range, view, SR_READ_BATCH_KEYS, &batch->error, &batch->err);
     batch->held_bytes =
@@ -256,7 +258,8 @@ static void handle_txn(struct sr_api *api, struct sr_call *call, ProtobufCMessag
 {
     Etcdserverpb__TxnRequest *request = (Etcdserverpb__TxnRequest *)message;
     bool has_space = !sr_txn_has_put(request) || api_accepts_puts(api);
-    enum sr_api_error error = has_space ? sr_validate_txn(request) : SR_API_NO_SPACE;
+    enum sr_api_error error =
+        has_space ? sr_validate_txn(request, api_txn_ops_max(api)) : SR_API_NO_SPACE;
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
         return;

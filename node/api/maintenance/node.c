@@ -38,8 +38,7 @@ static void handle_tls_status(struct sr_api *api, struct sr_call *call, Protobuf
     }
     response.ports = pointers;
     response.n_ports = SR_PORT_COUNT;
-    response.administrators = api_unconst(api->env->administrators);
-    response.n_administrators = api->env->administrator_count;
+    response.administrators = api_unconst(api_administrators(api, &response.n_administrators));
     api_reply(api, call, 0, &response.base);
     sr_arena_close(&arena);
 }
@@ -68,17 +67,15 @@ static size_t list_addresses(const Strongroom__Membership *membership, struct ad
 
 /* ---- Seal ---- */
 
-/* Uses only the local configuration: a compromised member can forge users and roles, and a login
- * needs a quorum. */
+/* Uses only the certificate and this node's copy of the policy, because a login needs a quorum. */
 static bool can_seal(const struct sr_api *api, const struct sr_call *call)
 {
-    const struct sr_config *config = api->env->config;
-    for (unsigned i = 0; i < config->cluster.sealers_count; i++) {
-        if (strcmp(config->cluster.sealers[i], call->actor) == 0) {
-            return true;
-        }
-    }
-    return config->cluster.sealers_count == 0 && api_is_listed_admin(api, call);
+    const struct sr_policy *policy =
+        api->policy.version > 0 ? &api->policy.policy : &api->env->config->policy;
+    return policy->cluster.sealers_count == 0
+               ? api_is_listed_admin(api, call)
+               : sr_policy_lists(policy->cluster.sealers, policy->cluster.sealers_count,
+                                 call->actor);
 }
 
 static void handle_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)

@@ -415,8 +415,8 @@ static int upload_keys(struct round *round, struct sr_err *err)
     status = status == SR_REJECTED ? superseded(round, err) : status;
     if (status == SR_OK) {
         /* An object of this name has the same keys. */
-        const struct sr_target_put_options options = {.replace = true,
-                                                      .single_request_bytes = file.size};
+        const struct sr_target_put_options options = {
+            .replace = true, .single_request_bytes = file.size, .withdraw = true};
         status = sr_target_put_bytes(round->key_target, round->desired.text, file.data, file.size,
                                      &options, err);
         status = status == SR_NOT_FOUND ? superseded(round, err)
@@ -575,4 +575,21 @@ void sr_key_uploader_step(struct sr_key_uploader *uploader)
         (void)sr_key_uploader_ensure(uploader, false, &err); /* it reports its own errors */
         uploader->due_ns = 0;
     }
+}
+
+int sr_subject_keys_check_listed(const struct sr_backup_context *context, struct sr_target *target,
+                                 struct sr_err *err)
+{
+    Strongroom__ErasureState *state = sr_store_erasure(context->store);
+    struct sr_subject_keys_list list = {0};
+    bool is_missing = state->key_epoch != 0;
+    int status = is_missing ? sr_subject_keys_list(target, state->lineage, &list, err) : SR_OK;
+    for (size_t i = 0; i < list.count; i++) {
+        is_missing = is_missing && list.names[i].cluster_id != context->cluster_id;
+    }
+    sr_free(list.names);
+    sr_erasure_free(state);
+    return status == SR_OK && is_missing
+               ? sr_err_set(err, SR_AGAIN, "this cluster's subject keys are not at the target yet")
+               : status;
 }

@@ -44,4 +44,9 @@ bool sr_key_uploader_is_stale(const struct sr_key_uploader *uploader, uint64_t i
  * and after a grace period on other members. */
 void sr_key_uploader_step(struct sr_key_uploader *uploader);
 
+/* Checks that @target, the location of the subject keys, lists an object of this cluster, if it has
+ * subject keys. SR_AGAIN: it does not. Other errors are the target's. */
+int sr_subject_keys_check_listed(const struct sr_backup_context *context, struct sr_target *target,
+                                 struct sr_err *err);
+
 #endif

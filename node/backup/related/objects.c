@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Counts and deletes the objects of a related cluster. The retention rules treat its full backups
- * as the oldest of this cluster's own. Its successor marker is never deleted.
+ * as the oldest of this cluster's own.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -186,7 +186,6 @@ static int delete_incrementals(struct deletion *deletion, struct sr_err *err)
     int status = SR_OK;
     sr_object_prefix(deletion->related->cluster_id, SR_ARCHIVE_INCREMENTAL, prefix);
     do {
-        sr_marker_step(deletion->task); /* the deletion can take hours */
         deletion->count = 0;
         status = sr_target_list(deletion->task->target, prefix, add_to_batch, deletion, err);
         status = status == SR_LIMIT ? SR_OK : status;

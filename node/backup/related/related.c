@@ -4,8 +4,7 @@
  *
  *   discover ──► count ──► adopted? ──► is it safe? ──► delete ──► count ──► report
  *
- * Safety is checked before every deletion, not only for the request, because the other cluster may
- * be running: this one may be a test restore of it.
+ * Only the owner of the target deletes anything (ownership.h).
  */
 #include "node/backup/related/related.h"
 
@@ -17,6 +16,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/backup/erasure/subject_keys.h"
+#include "storage/backup/owner.h"
 #include "storage/backup/restore/subject_keys.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/cluster/cluster.h"
@@ -30,9 +31,11 @@ int sr_related_open(struct sr_related_task *task, const struct sr_backup_context
     struct sr_target_config target = sr_config_target_of(context->config, config);
     *task = (struct sr_related_task){.context = context, .config = config};
     int status = sr_target_open(&target, &task->target, err);
-    return status == SR_OK
-               ? sr_config_open_subject_keys(context->config, config, &task->separate_target, err)
-               : status;
+    if (status == SR_OK) {
+        status = sr_config_open_subject_keys(context->config, config, &task->separate_target, err);
+        sr_owner_guard(task->target, task->separate_target, context->cluster_id);
+    }
+    return status;
 }
 
 void sr_related_cancel(struct sr_related_task *task)
@@ -63,6 +66,30 @@ static const Strongroom__BackupEntry *reliable_backup(const struct sr_related_ta
                : NULL;
 }
 
+/* SR_AGAIN: the target lacks a reliable backup, or @keys the subject keys. The catalog does not
+ * show that, as the related cluster may have deleted them while it owned the target. */
+static int check_restorable(const struct sr_related_task *task,
+                            const Strongroom__BackupCatalog *catalog, struct sr_target *keys,
+                            struct sr_err *err)
+{
+    const Strongroom__BackupEntry *entry = reliable_backup(task, catalog);
+    uint64_t prefix_id =
+        sr_backup_prefix_id(catalog, task->config->name, task->context->cluster_id);
+    int status = entry != NULL ? SR_OK : SR_NOT_FOUND;
+    for (size_t i = 0; i < 2 && status == SR_OK; i++) {
+        struct sr_target_object object;
+        char name[SR_OBJECT_NAME_BYTES_MAX];
+        sr_object_name(prefix_id, SR_ARCHIVE_FULL, entry->sequence, entry->revision,
+                       i == 0 ? SR_OBJECT_MANIFEST : SR_OBJECT_ARCHIVE, name);
+        status = sr_target_head(task->target, name, &object, err);
+    }
+    if (status == SR_NOT_FOUND) {
+        return sr_err_set(err, SR_AGAIN,
+                          "this cluster has no tested full backup at the target yet");
+    }
+    return status == SR_OK ? sr_subject_keys_check_listed(task->context, keys, err) : status;
+}
+
 /* @catalog must have a full backup at @target. */
 static const Strongroom__BackupEntry *oldest_backup(const Strongroom__BackupCatalog *catalog,
                                                     const char *target)
@@ -82,22 +109,15 @@ static int check_nothing_is_lost(const struct sr_related_task *task,
                                  const struct sr_related_survey *survey, struct sr_err *err)
 {
     const Strongroom__BackupEntry *oldest = oldest_backup(catalog, task->config->name);
-    if (survey->backups == 0 ||
-        (related->forced_ms != 0 && survey->newest_ms <= related->forced_ms)) {
+    if (survey->backups == 0 || related->forced) {
         return SR_OK;
-    }
-    if (survey->newest_ms > oldest->finished_ms) {
-        return sr_err_set(
-            err, SR_EXISTS,
-            "it has stored a backup after this cluster's first, so it may still be running");
     }
     if (!related->is_predecessor) {
         return sr_err_set(
             err, SR_EXISTS,
             "this cluster does not descend from it, and may lack writes in its backups");
     }
-    /* Every revision after this cluster's oldest backup is its own. After a restore with a small
-     * bump, such revisions can equal those of lost writes. */
+    /* Every revision after this cluster's oldest backup is its own. */
     bool is_lost = survey->newest_revision > oldest->revision;
     int status = is_lost ? SR_OK
                          : sr_backup_is_revision_lost(task->context->store, survey->newest_revision,
@@ -114,11 +134,12 @@ static int adopt(struct sr_related_task *task, const Strongroom__BackupCatalog *
                  const Strongroom__BackupRelated *related, struct sr_related_survey *survey,
                  struct sr_err *err)
 {
-    if (reliable_backup(task, catalog) == NULL) {
-        return sr_err_set(err, SR_AGAIN,
-                          "this cluster has no tested full backup at the target yet");
+    struct sr_target *keys = task->separate_target != NULL ? task->separate_target : task->target;
+    if (sr_owner_check(keys, task->context->cluster_id, err) != SR_OK) {
+        return err->status == SR_EXISTS ? SR_AGAIN : err->status; /* it may fall silent */
     }
-    int status = check_nothing_is_lost(task, catalog, related, survey, err);
+    int status = check_restorable(task, catalog, keys, err);
+    status = status == SR_OK ? check_nothing_is_lost(task, catalog, related, survey, err) : status;
     if (status != SR_OK) {
         return status;
     }
@@ -173,6 +194,7 @@ static bool review(struct sr_related_task *task, const Strongroom__BackupCatalog
     next.backups = is_counted && is_handled ? survey.backups : related->backups;
     next.handled = is_handled && related->adopted ? related->requests : 0;
     next.error = error;
+    next.owner_epoch = 0; /* not known here */
     sr_buf_close(&survey.full);
     bool has_news = status != SR_CLOSED && (is_counted || related->adopted);
     return has_news && report(task, &next) && is_handled;
@@ -187,14 +209,16 @@ static bool add(const struct sr_backup_context *context, const Strongroom__Backu
 {
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRelated related = STRONGROOM__BACKUP_RELATED__INIT;
+    const Strongroom__BackupRelated *known = sr_backup_related(catalog, target, cluster_id);
     if (cluster_id == 0 || cluster_id == context->cluster_id ||
-        catalog->n_related == SR_BACKUP_RELATED_MAX ||
-        sr_backup_related(catalog, target, cluster_id) != NULL) {
+        (known != NULL ? known->is_predecessor || !is_predecessor
+                       : catalog->n_related == SR_BACKUP_RELATED_MAX)) {
         return true;
     }
     related.target = target;
     related.cluster_id = cluster_id;
     related.is_predecessor = is_predecessor;
+    related.backups = known != NULL ? known->backups : 0;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_REPORT_RELATED;
     change.report_related = &related;
     enum sr_api_error error = context->env.change(context->env.arg, &change);
@@ -223,15 +247,19 @@ int sr_related_add_predecessors(const struct sr_backup_context *context,
                     : sr_err_set(err, SR_AGAIN, "failed to record the cluster's predecessors");
 }
 
-static void discover_at(const struct sr_related_task *task,
-                        const Strongroom__BackupCatalog *catalog, struct sr_target *target,
-                        uint64_t lineage)
+static void discover_at(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog,
+                        struct sr_target *target, uint64_t lineage)
 {
     struct sr_subject_keys_list list = {0};
     struct sr_err ignored = {0};
     bool is_added = sr_subject_keys_list_versions(target, lineage, &list, &ignored) == SR_OK ||
                     sr_subject_keys_list(target, lineage, &list, &ignored) == SR_OK;
     for (size_t i = 0; is_added && i < list.count; i++) {
+        const Strongroom__BackupRelated *known =
+            sr_backup_related(catalog, task->config->name, list.names[i].cluster_id);
+        if (known != NULL && known->adopted) {
+            task->review_ns = 0;
+        }
         is_added = (i > 0 && list.names[i].cluster_id == list.names[i - 1].cluster_id) ||
                    add(task->context, catalog, task->config->name, list.names[i].cluster_id, false);
     }
@@ -239,11 +267,13 @@ static void discover_at(const struct sr_related_task *task,
 }
 
 /* Finds other clusters with this one's subject keys, such as an abandoned restore. The uploader of
- * the keys reports an error while there are any. */
-static void discover(const struct sr_related_task *task, const Strongroom__BackupCatalog *catalog)
+ * the keys reports an error while there are any. It does not notice an upload of a former owner
+ * that was in flight during the takeover, and may have erased keys. */
+static void discover(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog)
 {
     Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
-    if (sr_erasure_target(state, task->config->name)->error[0] != 0) {
+    if (sr_erasure_target(state, task->config->name)->error[0] != 0 ||
+        (catalog->n_related > 0 && state->erasures > 0)) {
         discover_at(task, catalog, task->target, state->lineage);
         if (task->separate_target != NULL) {
             discover_at(task, catalog, task->separate_target, state->lineage);

@@ -3,7 +3,6 @@
  * Handles the objects of other clusters at one target (decision 0122), on a thread of its own, so
  * that neither a backup nor a proposal without a quorum delays it:
  *
- *   marker.c    stores this cluster's successor markers, and polls for that of a successor
  *   related.c   finds related clusters, and carries out `strongroom backup adopt`
  *   objects.c   counts and deletes their objects
  *
@@ -21,14 +20,11 @@ struct sr_related_task {
     struct sr_target *target;
     struct sr_target *separate_target; /* its subject_keys_url; NULL: it has none */
     /* When each step is due, by the monotonic clock. */
-    uint64_t marker_ns;
-    uint64_t store_ns;
     uint64_t discover_ns;
     uint64_t review_ns;
     uint64_t seen_requests; /* a change of these makes a step due at once */
     uint64_t seen_sequence;
     int64_t seen_problems;
-    char logged[SR_ERR_TEXT_MAX]; /* the last problem with a marker */
 };
 
 /* Opens the target without connecting. Errors are those of sr_target_open. Always close @task. */
@@ -37,8 +33,7 @@ int sr_related_open(struct sr_related_task *task, const struct sr_backup_context
 void sr_related_cancel(struct sr_related_task *task); /* any thread */
 void sr_related_close(struct sr_related_task *task);  /* accepts a zeroed or closed task */
 
-/* Each does what is due, and logs or reports its own errors. The first needs no leader. */
-void sr_marker_step(struct sr_related_task *task);
+/* Does what is due, and reports its own errors. */
 void sr_related_step(struct sr_related_task *task);
 
 /* Adds the clusters that this one descends from to the catalog, for @target. The job calls it

@@ -20,6 +20,7 @@
 #include "base/thread.h"
 #include "base/tree.h"
 #include "node/backup/restore_test/restore_tests_internal.h"
+#include "storage/backup/owner.h"
 #include "storage/encryption/archive_key.h"
 
 #define TICK_MS 500
@@ -212,7 +213,8 @@ static int read_keys(struct sr_restore_tests *tests, struct sr_err *err)
     tests->tester_key_count = 1; /* the cluster's key, from the catalog */
     for (unsigned i = 0; i < config->recovery_keys_count; i++) {
         struct sr_recovery_public key;
-        int status = sr_recovery_public_read(config->recovery_keys[i], &key, err);
+        int status = sr_recovery_public_parse(config->recovery_keys[i],
+                                              strlen(config->recovery_keys[i]), &key, err);
         if (status != SR_OK) {
             return status;
         }
@@ -237,6 +239,7 @@ static int open_jobs(struct sr_restore_tests *tests, struct sr_err *err)
             sr_err_prefix(err, "backup target %s", job->config->name);
             return status;
         }
+        sr_owner_guard(job->target, job->subject_keys, tests->options.cluster_id);
         tests->job_count++;
     }
     return SR_OK;

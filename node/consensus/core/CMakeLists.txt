@@ -4,6 +4,6 @@ strongroom_library(sr_consensus_core
         log_conflict.c election.c
         failover.c forward.c fsm.c group_commit.c heap.c leadership.c leases.c log_start.c log_samples.c members.c membership.c
         progress.c raft_decode.c raft_encode.c raft_io.c reads.c
-        retention.c rollback.c snapshot_metadata.c snapshots.c space.c task.c
-        unknown_outcome.c
+        retention.c rollback.c snapshot_metadata.c snapshots.c space.c standby_limits.c task.c
+        term_runs.c unknown_outcome.c
     LINK sr_raftlog sr_state PkgConfig::raft PkgConfig::libuv)

@@ -56,6 +56,13 @@ void sr_core_propose(struct sr_core *core, struct sr_proposal *proposal)
         sr_core_proposal_reject(core, proposal, SR_API_REQUEST_TOO_LARGE);
         return;
     }
+    /* The leader would reject it, together with the rest of its batch. */
+    struct sr_bytes packed = {proposal->command.data, proposal->command.size};
+    if (core->env.is_command != NULL && sr_core_role(core, core->options.self) == SR_ROLE_LEARNER &&
+        !core->env.is_command(core->env.arg, packed, core->options.self)) {
+        sr_core_proposal_reject(core, proposal, SR_API_NOT_FROM_STANDBY);
+        return;
+    }
     uint64_t now_ns = core->env.now_ns(core->env.arg);
     sr_group_commit_add(&core->batches.group_commit, 1, proposal->command.size, now_ns);
     proposal->deadline_ms = now_ns / 1000000u + SR_REQUEST_TIMEOUT_MS;
@@ -140,6 +147,7 @@ static void propose_one(struct sr_core *core)
                    bytes < SR_BATCH_FILL_BYTES ? bytes : 0); /* avoids copying as it grows */
     uint64_t wall_ms = core->options.store != NULL ? core->env.wall_ms(core->env.arg) : 0;
     sr_batch_begin(&entry, raft_current_term(&core->raft), sr_commit_clock(wall_ms));
+    sr_batch_set_run(&entry, core->rollback.run);
     if (batches->own_first) {
         add_own(core, batch, &entry);
     }

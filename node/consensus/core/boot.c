@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "node/consensus/core/internal.h"
 #include "node/consensus/core/log_start.h"
+#include "proto/batch.h"
 
 static void configuration_of(const struct sr_core_options *options,
                              struct raft_configuration *ret_conf)
@@ -119,6 +120,8 @@ static int read_entries(struct sr_core *core, const struct sr_raftlog_state *sta
         if (entry.type == RAFT_CHANGE && index > core->snapshots.index) {
             sr_core_changes_add(core, index, entry.data.data, entry.data.size);
         }
+        uint64_t run = sr_batch_run(entry.data.data, entry.data.size);
+        sr_term_runs_add(&core->term_runs, (struct sr_term_run){entry.term, run, index});
         term_before = entry.term;
     }
     sr_buf_close(&scratch);

@@ -178,6 +178,8 @@ static void send_batch(struct sr_core *core, struct sr_core_peer *peer, struct s
         .entries = entries,
         .n_entries = (unsigned)task->count,
     };
+    sr_term_runs_add(&core->term_runs,
+                     (struct sr_term_run){task->prev_term, task->prev_run, task->index - 1});
     append.n_entries = sr_core_sendable(core, peer, &append);
     peer->catch_up.prev = task->index - 1;
     peer->catch_up.last = task->index - 1 + append.n_entries;

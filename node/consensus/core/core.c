@@ -37,6 +37,13 @@ bool sr_core_send(struct sr_core *core, struct sr_core_peer *peer,
     return core->env.send(core->env.arg, peer->id, envelope, payload, payload_count);
 }
 
+void sr_core_broadcast(struct sr_core *core, const Strongroom__Envelope *envelope)
+{
+    for (size_t i = 0; i < core->peer_count; i++) {
+        sr_core_send(core, &core->peers[i], envelope, NULL, 0);
+    }
+}
+
 /* Reimplements a function that libraft does not export. Each trail record holds the last index of a
  * term. */
 uint64_t sr_core_term_of(const struct sr_core *core, uint64_t index)
@@ -234,6 +241,11 @@ void sr_core_receive(struct sr_core *core, uint64_t member, const struct sr_fram
         return;
     }
     update_time(core);
+    /* A detached node receives no reports of voters, but must still notice every leader. */
+    if (!core->options.is_detached && sr_core_is_standby(core, member) &&
+        !sr_core_standby_admits(core, peer, frame->envelope)) {
+        return;
+    }
     if (frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES ||
         frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_PROGRESS) {
         core->heard_leader = member;
@@ -352,6 +364,8 @@ void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info
         .last_index = core->log_last,
         .last_term = sr_core_term_of(core, core->log_last),
         .active_leader = active_leader(core),
+        .is_starting =
+            core->now_ms - core->silent_since_ms < 2 * (uint64_t)core->options.election_timeout_ms,
         .is_detached = core->options.is_detached && core->state != RAFT_LEADER &&
                        core->ops == NULL && core->applies.applied >= core->applies.seen,
         .commit_index = core->applies.seen,

@@ -60,6 +60,7 @@ struct sr_core_task {
     size_t bytes_max;   /* fetch: limit, exceeded by at most one entry; release: step size */
     struct sr_buf data; /* metadata: what to write; fetch: the concatenated payloads */
     uint64_t prev_term; /* fetch result: term of the entry before @index */
+    uint64_t prev_run;  /* and its sr_batch_run */
     struct sr_core_fetched *entries;
     size_t count;
     uint64_t member; /* this field and the next are private to the core */
@@ -91,8 +92,9 @@ struct sr_core_env {
                  const struct sr_bytes *payload, size_t payload_count);
     bool (*is_up)(void *arg, uint64_t member); /* consistent with sr_core_link */
     /* ---- state machine ---- */
-    /* Whether a command forwarded by another member is valid. NULL accepts all. */
-    bool (*is_command)(void *arg, struct sr_bytes packed);
+    /* Whether a forwarded command is valid. @learner: the member that proposes it, or 0 if that is
+     * a voter. NULL accepts all. */
+    bool (*is_command)(void *arg, struct sr_bytes packed, uint64_t learner);
     /* Applies a committed entry. Called for every index, in order; @type is as in raft.h. @data is
      * NULL for a barrier, and libraft's encoding for a configuration. It is valid only during the
      * call. */
@@ -119,6 +121,7 @@ struct sr_core_env {
 struct sr_core_member {
     uint64_t id;
     bool voter;
+    bool standby;
 };
 
 struct sr_core_options {
@@ -176,6 +179,7 @@ enum sr_core_guard {
     SR_GUARD_LEASES = 1 << 21,             /* a new leader restarts the TTL of all leases */
     SR_GUARD_LOST_VOTE = 1 << 19,          /* a voter receives its demotion only once committed */
     SR_GUARD_PROMOTION = 1 << 22,          /* two voters store a promotion before the learner */
+    SR_GUARD_TERM_RUNS = 1 << 23,          /* a second leader in a term is a log conflict */
 };
 
 /* Starts from the log. An empty log gets its first entry, unless this node is joining. SR_CORRUPT:
@@ -189,6 +193,9 @@ void sr_core_stop(struct sr_core *core);
 void sr_core_fail(struct sr_core *core, const struct sr_err *err);
 /* Sets whether all messages from peers are dropped, so that the log no longer changes. */
 void sr_core_detach(struct sr_core *core, bool is_detached);
+
+/* Sends @envelope to all connected members. */
+void sr_core_broadcast(struct sr_core *core, const Strongroom__Envelope *envelope);
 
 void sr_core_tick(struct sr_core *core);
 void sr_core_receive(struct sr_core *core, uint64_t member, const struct sr_frame *frame);

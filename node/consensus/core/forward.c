@@ -173,13 +173,14 @@ static bool lengths_are_valid(const Strongroom__Forward *forward, const struct s
 
 /* Validates forwarded commands. An invalid one must stay out of the log, where every member would
  * have to apply it. */
-static bool commands_are_valid(const struct sr_core *core, const Strongroom__Forward *forward,
-                               const struct sr_bytes *payload)
+static bool commands_are_valid(const struct sr_core *core, uint64_t member,
+                               const Strongroom__Forward *forward, const struct sr_bytes *payload)
 {
     struct sr_reader reader = sr_reader_of(payload->data, payload->size);
+    uint64_t learner = sr_core_is_voter(core, member) ? 0 : member;
     for (size_t i = 0; core->env.is_command != NULL && i < forward->n_lengths; i++) {
         struct sr_bytes packed = sr_read_bytes(&reader, forward->lengths[i]);
-        if (!core->env.is_command(core->env.arg, packed)) {
+        if (!core->env.is_command(core->env.arg, packed, learner)) {
             return false;
         }
     }
@@ -204,7 +205,8 @@ void sr_core_forward_received(struct sr_core *core, struct sr_core_peer *peer,
                      forward->term == raft_current_term(&core->raft);
     bool busy = batches->forwarded_count >= SR_CORE_FORWARDED_MAX ||
                 batches->forwarded_bytes + frame->payload.size > sr_budget(SR_BUDGET_PROPOSALS);
-    bool rejected = is_leader && !busy && !commands_are_valid(core, forward, &frame->payload);
+    bool rejected =
+        is_leader && !busy && !commands_are_valid(core, peer->id, forward, &frame->payload);
     if (rejected) {
         sr_count(&core->metrics->rejected_messages, 1);
     }

@@ -31,6 +31,7 @@ struct sr_consensus_info {
     bool is_unverified; /* the rollback check prevents it from campaigning */
     /* A member that has recently acted as the leader, even if this node ignores it; 0: none. */
     uint64_t active_leader;
+    bool is_starting; /* it has not listened for long enough to rule one out */
     bool is_detached; /* for a promotion; and it has written and applied all that it will */
     bool rolled_back; /* its log has lost entries */
 };

@@ -224,6 +224,8 @@ void sr_core_reads_handle_probe_reply(struct sr_core *core, struct sr_core_peer 
 void sr_core_proposal_done(struct sr_core *core, struct sr_proposal *proposal);
 void sr_core_leases_tick(struct sr_core *core);
 void sr_core_leases_promote(struct sr_core *core); /* this node became the leader */
+/* Whether a new leader should not serve the waiting reads yet, because some query leases. */
+bool sr_core_leases_delay_reads(struct sr_core *core);
 /* On the leader: resolves the lease queries of @read. */
 void sr_core_leases_resolve(struct sr_core *core, struct sr_read *read);
 /* On a follower: adds the lease queries of @read to the next round. False: the round is full. */
@@ -279,9 +281,9 @@ bool sr_core_commits_should_respond(const struct sr_core *core, struct sr_core_p
 void sr_core_commits_step(struct sr_core *core);
 
 /* log_conflict.c */
-/* Handles a conflict: entry @index is committed here, but @peer has it with another term, @term. */
-void sr_core_conflict_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t index,
-                            uint64_t term);
+/* Returns whether @entry of the leader @peer conflicts with this log, and handles that. */
+bool sr_core_conflict_detect(struct sr_core *core, struct sr_core_peer *peer,
+                             struct sr_term_run entry);
 void sr_core_conflict_tick(struct sr_core *core);
 bool sr_core_is_committed(const struct sr_core *core, uint64_t index);
 /* Returns the term of entry @index if it is committed here, or 0 if unknown. */
@@ -300,5 +302,15 @@ void sr_core_catch_up_result(struct sr_core *core, struct sr_core_peer *peer, ui
 void sr_core_catch_up_task_done(struct sr_core *core, struct sr_core_task *task);
 void sr_core_catch_up_step(struct sr_core *core);
 void sr_core_catch_up_stop(struct sr_core_peer *peer);
+
+/* ---- standby_limits.c ---- */
+
+/* Whether @member may be a standby: neither this node nor enough others know it as a voter. */
+bool sr_core_is_standby(const struct sr_core *core, uint64_t member);
+/* Whether to handle a message, or adopt a term, from such a @peer. Higher terms are rate-limited.
+ */
+bool sr_core_standby_admits(struct sr_core *core, struct sr_core_peer *peer,
+                            const Strongroom__Envelope *envelope);
+bool sr_core_standby_admits_term(struct sr_core *core, struct sr_core_peer *peer, uint64_t term);
 
 #endif

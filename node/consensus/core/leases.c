@@ -11,6 +11,10 @@
  * any other term the proposal has no effect (storage/state/lease/lease.c), and if it is already in
  * the log, the later leader's read index covers it. So a lease that is about to expire is never
  * reported as alive.
+ *
+ * A deposed leader can also have an expiry in its own log only, and commit it when it is elected
+ * again. An entry that is committed in the current term rules that out. Until there is one, the
+ * leader delays lease queries briefly, and then promises no time, so that renewals are retried.
  */
 #include <string.h>
 
@@ -79,9 +83,35 @@ void sr_core_leases_promote(struct sr_core *core)
     }
 }
 
+static bool has_committed_in_term(const struct sr_core *core)
+{
+    return sr_core_term_of(core, core->raft.commit_index) == core->observed_term;
+}
+
+bool sr_core_leases_delay_reads(struct sr_core *core)
+{
+    bool has_queries = false;
+    if (core->now_ms - core->progress.elected_ms >= core->options.election_timeout_ms ||
+        has_committed_in_term(core)) {
+        return false;
+    }
+    for (struct sr_msg *msg = core->reads.waiting.head; msg != NULL && !has_queries;
+         msg = msg->next) {
+        has_queries = sr_container(msg, struct sr_read, msg)->lease_count > 0;
+    }
+    for (size_t i = 0; i < core->peer_count; i++) {
+        const struct sr_buf *ids = core->peers[i].leases_waiting.ids;
+        has_queries |= core->peers[i].read_waiting && ids[0].size + ids[1].size > 0;
+    }
+    return has_queries;
+}
+
 static uint64_t query_lease(struct sr_core *core, int64_t id, bool renews)
 {
     struct sr_store *store = core->options.store;
+    if (!has_committed_in_term(core)) {
+        return 0;
+    }
     if (store == NULL) {
         return SR_LEASE_UNKNOWN;
     }

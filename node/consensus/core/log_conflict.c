@@ -9,6 +9,8 @@
  *      │                                     lost acknowledged writes and this is the last copy
  *      └─ too few responses               ─► retried on every tick; this node has no leader
  *
+ * An entry from a second leader of a term in this log is a conflict too (term_runs.h).
+ *
  * A member can report terms only for entries in memory. Those are the most recent ones, where a new
  * leader's messages start.
  */
@@ -72,25 +74,51 @@ static void resolve_conflict(struct sr_core *core)
     }
 }
 
-void sr_core_conflict_start(struct sr_core *core, struct sr_core_peer *peer, uint64_t index,
-                            uint64_t term)
+/* Returns what @entry contradicts in this log, or zeros. Uncommitted entries may be replaced. */
+static struct sr_core_conflict find_conflict(const struct sr_core *core, struct sr_term_run entry)
 {
-    sr_check(sr_core_is_committed(core, index)); /* uncommitted entries may be replaced */
+    const struct raft_trail *trail = &core->raft.trail;
+    struct sr_term_run ours = sr_term_runs_find(&core->term_runs, entry.term);
+    uint64_t term = sr_core_committed_term(core, entry.index);
+    if (term != 0 && term != entry.term) {
+        return (struct sr_core_conflict){.index = entry.index, .term = term};
+    }
+    if (entry.index < trail->snapshot.index && entry.term > trail->snapshot.term) {
+        return (struct sr_core_conflict){
+            .index = entry.index, .term = trail->snapshot.term, .is_compacted = true};
+    }
+    if (ours.run != 0 && entry.run != 0 && ours.run != entry.run &&
+        sr_core_guard_enabled(core, SR_GUARD_TERM_RUNS)) {
+        return (struct sr_core_conflict){.index = ours.index, .term = ours.term, .run = ours.run};
+    }
+    return (struct sr_core_conflict){0};
+}
+
+bool sr_core_conflict_detect(struct sr_core *core, struct sr_core_peer *peer,
+                             struct sr_term_run entry)
+{
+    struct sr_core_conflict conflict = find_conflict(core, entry);
+    if (conflict.index == 0) {
+        return false;
+    }
     sr_count(&core->metrics->log_conflicts, 1);
     sr_log(SR_LOG_ERROR, "consensus",
-           "log conflict: the leader contradicts a committed entry; one of the two logs is corrupt",
+           conflict.run != 0 ? "log conflict: a term has had two leaders; voters were rolled back"
+                             : "log conflict: the leader contradicts a committed entry; one of the "
+                               "two logs is corrupt",
            "member=%016" PRIx64 " index=%" PRIu64 " term=%" PRIu64 " leader_entry_term=%" PRIu64,
-           peer->id, index, sr_core_term_of(core, index), term);
+           peer->id, conflict.index, conflict.term, entry.term);
     if (core->conflict.index == 0) {
-        core->conflict = (struct sr_core_conflict){index, sr_core_term_of(core, index)};
+        core->conflict = conflict;
     }
     peer->has_conflict = true;
-    peer->reported_term = index == core->conflict.index ? term : ANOTHER_TERM;
+    peer->reported_term = ANOTHER_TERM;
     if (core->raft.state == RAFT_FOLLOWER &&
         core->raft.follower_state.current_leader.id == peer->id) {
         sr_core_election_clear_leader(core);
     }
     resolve_conflict(core);
+    return true;
 }
 
 void sr_core_conflict_tick(struct sr_core *core)
@@ -98,6 +126,7 @@ void sr_core_conflict_tick(struct sr_core *core)
     Strongroom__TermProbe probe = STRONGROOM__TERM_PROBE__INIT;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     probe.entry = core->conflict.index;
+    probe.run_of_term = core->conflict.term;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE;
     envelope.term_probe = &probe;
     for (size_t i = 0; i < core->peer_count && core->conflict.index != 0; i++) {
@@ -110,9 +139,12 @@ void sr_core_conflict_tick(struct sr_core *core)
 void sr_core_conflict_handle_reply(struct sr_core *core, struct sr_core_peer *peer,
                                    const Strongroom__TermProbeReply *reply)
 {
-    if (reply->entry == core->conflict.index && reply->entry_term != 0 &&
-        peer->reported_term == 0) {
-        peer->reported_term = reply->entry_term;
+    const struct sr_core_conflict *conflict = &core->conflict;
+    uint64_t theirs = conflict->run != 0 ? reply->run : reply->entry_term;
+    uint64_t ours = conflict->run != 0 ? conflict->run : conflict->term;
+    if (reply->entry == conflict->index && theirs != 0 && peer->reported_term == 0) {
+        bool agrees = conflict->is_compacted ? theirs <= ours : theirs == ours;
+        peer->reported_term = agrees ? conflict->term : ANOTHER_TERM;
         resolve_conflict(core);
     }
 }

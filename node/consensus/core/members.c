@@ -209,6 +209,7 @@ void sr_core_members_step(struct sr_core *core)
             peer->hinted = false; /* it may reconnect with a different log */
             peer->has_conflict = false;
             peer->reported_term = 0;
+            peer->rollback.voter_count = 0;
             sr_core_catch_up_stop(peer);
             sr_core_unknown_outcome_link_lost(core, peer->id);
             sr_core_reads_link_lost(core, peer->id);

@@ -94,9 +94,7 @@ static void broadcast(struct sr_core *core)
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_PROGRESS;
     envelope.progress = &message;
-    for (size_t i = 0; i < core->peer_count; i++) {
-        sr_core_send(core, &core->peers[i], &envelope, NULL, 0);
-    }
+    sr_core_broadcast(core, &envelope);
 }
 
 /* A new leader delays its report, or it would list members as down that are about to respond. */

@@ -21,6 +21,7 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
+#include "proto/batch.h"
 #include "proto/budgets.h"
 
 /* A follower drops new entries while its apply backlog exceeds this multiple of the limits. */
@@ -85,30 +86,22 @@ static const char *check_append(const struct sr_core *core,
     return sr_reader_left(&reader) == 0 ? NULL : "AppendEntries: trailing bytes in payload";
 }
 
-/* Whether entry @index is committed here with a term other than @term. */
-static bool conflicts_with_committed(const struct sr_core *core, uint64_t index, uint64_t term)
-{
-    uint64_t ours = index == 0 ? 0 : sr_core_term_of(core, index);
-    return sr_core_is_committed(core, index) && ours != 0 && ours != term;
-}
-
 static bool detect_conflict(struct sr_core *core, struct sr_core_peer *peer,
-                            const Strongroom__AppendEntries *message)
+                            const Strongroom__AppendEntries *message, struct sr_bytes payload)
 {
     if (message->term < raft_current_term(&core->raft) ||
         !sr_core_guard_enabled(core, SR_GUARD_COMMITTED)) {
         return false; /* libraft rejects a stale term before it examines the entries */
     }
-    uint64_t index = message->prev_log_index;
-    uint64_t term = message->prev_log_term;
-    bool found = conflicts_with_committed(core, index, term);
+    struct sr_reader reader = sr_reader_of(payload.data, payload.size);
+    struct sr_term_run entry = {message->prev_log_term, message->prev_log_run,
+                                message->prev_log_index};
+    bool found = sr_core_conflict_detect(core, peer, entry);
     for (size_t i = 0; i < message->n_entries && !found; i++) {
-        index++;
-        term = message->entries[i]->term;
-        found = conflicts_with_committed(core, index, term);
-    }
-    if (found) {
-        sr_core_conflict_start(core, peer, index, term);
+        struct sr_bytes data = sr_read_bytes(&reader, message->entries[i]->length);
+        entry = (struct sr_term_run){message->entries[i]->term, sr_batch_run(data.data, data.size),
+                                     entry.index + 1};
+        found = sr_core_conflict_detect(core, peer, entry);
     }
     return found;
 }
@@ -211,7 +204,7 @@ static void decode_append(struct sr_core *core, struct sr_core_peer *peer,
         sr_core_reject_message(core, peer, reason);
         return;
     }
-    if (core->rollback.is_waiting || detect_conflict(core, peer, message)) {
+    if (core->rollback.is_waiting || detect_conflict(core, peer, message, payload)) {
         return;
     }
     peer->append_term = message->term;

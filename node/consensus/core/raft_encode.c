@@ -31,6 +31,7 @@ static bool send_entries(struct sr_core *core, struct sr_core_peer *peer,
     message.term = append->term;
     message.prev_log_index = append->prev_log_index;
     message.prev_log_term = append->prev_log_term;
+    message.prev_log_run = sr_term_runs_find(&core->term_runs, append->prev_log_term).run;
     message.leader_commit = append->leader_commit;
     for (unsigned i = 0; i < count; i++) {
         const struct raft_entry *entry = &append->entries[i];

@@ -10,6 +10,7 @@
  */
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
+#include "proto/batch.h"
 
 static struct sr_core *core_of(const struct raft_io *io)
 {
@@ -134,6 +135,9 @@ static int io_append(struct raft_io *io, struct raft_io_append *request,
     request->cb = cb;
     core->log_last = op->last;
     for (unsigned i = 0; i < n; i++) {
+        uint64_t run = sr_batch_run(entries[i].buf.base, entries[i].buf.len);
+        sr_term_runs_add(&core->term_runs,
+                         (struct sr_term_run){entries[i].term, run, op->index + i});
         sr_log_samples_add(&core->samples, entries[i].buf.len);
         if (entries[i].type == RAFT_CHANGE) {
             sr_core_changes_add(core, op->index + i, entries[i].buf.base, entries[i].buf.len);
@@ -156,6 +160,7 @@ static int io_truncate(struct raft_io *io, raft_index index)
     core->persisted = core->persisted < index ? core->persisted : index - 1;
     core->log_last = index - 1;
     sr_log_samples_truncate(&core->samples, index);
+    sr_term_runs_truncate(&core->term_runs, index);
     sr_core_changes_truncate(core, index);
     struct sr_core_op *op = sr_zalloc(sizeof(*op));
     op->kind = SR_CORE_TRUNCATE;

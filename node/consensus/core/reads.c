@@ -268,6 +268,9 @@ static void leader_step(struct sr_core *core)
         abort_round(core);
         reject_peers(core);
     }
+    if (sr_core_leases_delay_reads(core)) {
+        return;
+    }
     respond_without_round(core);
     for (;;) {
         if (reads->is_in_flight && !has_quorum(core, NULL)) {
@@ -390,6 +393,7 @@ void sr_core_reads_handle_probe(struct sr_core *core, struct sr_core_peer *peer,
     reply.term = raft_current_term(&core->raft);
     reply.entry = probe->entry;
     reply.entry_term = sr_core_committed_term(core, probe->entry);
+    reply.run = sr_term_runs_find(&core->term_runs, probe->run_of_term).run;
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_TERM_PROBE_REPLY;
     envelope.term_probe_reply = &reply;

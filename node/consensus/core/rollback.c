@@ -230,6 +230,31 @@ static void handle_report(struct sr_core *core, struct sr_core_peer *peer,
     }
 }
 
+/* Whether the check depends on the report of @member, which may have been demoted since. */
+static bool is_awaited(const struct sr_core *core, uint64_t member)
+{
+    const struct sr_core_rollback *check = &core->rollback;
+    for (size_t i = 0; check->is_waiting && i < check->voter_count; i++) {
+        if (check->voters[i] == member) {
+            return true;
+        }
+    }
+    return check->finding.member == member;
+}
+
+/* A standby's evidence keeps this node from reusing a term, but cannot make it wait. */
+static void handle_standby_report(struct sr_core *core, struct sr_core_peer *peer,
+                                  const Strongroom__RollbackCheck *report)
+{
+    uint64_t term = report->term > report->stored_term ? report->term : report->stored_term;
+    if (report->echo_round == core->rollback.round &&
+        (detect_rollback(core, peer, report) || core->rollback.is_checking) &&
+        core->raft.state == RAFT_FOLLOWER && term > raft_current_term(&core->raft) &&
+        sr_core_standby_admits_term(core, peer, term)) {
+        sr_core_election_abstain(core, term);
+    }
+}
+
 void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
                                const Strongroom__RollbackCheck *report)
 {
@@ -240,10 +265,19 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
         sr_core_reject_message(core, peer, "rollback check: term or voters");
         return;
     }
+    sender->voter_count = report->n_voters;
+    for (size_t i = 0; i < report->n_voters; i++) {
+        sender->voters[i] = report->voters[i];
+    }
+    bool is_standby = sr_core_is_standby(core, peer->id) && !is_awaited(core, peer->id);
     if (sender->run != report->run) {
         sender->run = report->run;
         sender->stored_before = sender->stored;
         sender->has_reported = false;
+        sender->has_restarted = true;
+    }
+    if (sender->has_restarted && !is_standby) {
+        sender->has_restarted = false;
         /* As the leader, it may have committed an entry that it had not synced, on voters that
          * reported before they received it. */
         if (core->rollback.is_checking && !core->rollback.has_timed_out) {
@@ -256,7 +290,9 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
     }
     sender->is_rolled_back = report->rolled_back;
     sr_core_rollback_record(peer, report->term, report->applied_index);
-    if (report->echo_round == core->rollback.round && !sender->has_reported) {
+    if (is_standby) {
+        handle_standby_report(core, peer, report);
+    } else if (report->echo_round == core->rollback.round && !sender->has_reported) {
         sender->has_reported = true;
         handle_report(core, peer, report);
     } else if (report->echo_round == core->rollback.round && core->rollback.is_waiting) {

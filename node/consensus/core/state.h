@@ -12,6 +12,7 @@
 #include "node/consensus/core/group_commit.h"
 #include "node/consensus/core/list.h"
 #include "node/consensus/core/log_samples.h"
+#include "node/consensus/core/term_runs.h"
 #include "proto/limits.h"
 
 /* Limit on the leader's uncommitted entries. With two, one is written while the next is queued, and
@@ -196,10 +197,13 @@ struct sr_core_peer_rollback {
     uint64_t round;
     uint64_t report_ms; /* when its next report is due */
     bool has_reported;  /* in this node's round */
+    bool has_restarted; /* and no round has started for that yet */
     bool is_rolled_back;
     /* The highest term that it is known to have stored, and its synced log in that term. */
     struct sr_log_position stored;
     struct sr_log_position stored_before; /* the same, before its current run */
+    uint64_t voters[SR_CORE_VOTERS_MAX];  /* as it last reported */
+    size_t voter_count;
 };
 
 /* This node's rollback check: rollback.c. */
@@ -244,6 +248,9 @@ struct sr_core_peer {
     uint64_t accepted_index;
     uint64_t accepted_ms;
     bool was_commit_only; /* its last AppendEntries only advanced the commit index */
+    /* Of a standby (standby_limits.c). */
+    uint64_t next_term_ms; /* when it may raise this node's term again */
+    uint64_t next_warning_ms;
     /* On the leader. */
     uint64_t notified_commit; /* the commit index last sent to it */
     uint64_t awaited;         /* the last entry that its clients wait for */
@@ -317,10 +324,12 @@ struct sr_core_transfer_wait {
     uint64_t not_before_ms;
 };
 
-/* A committed entry that another member has in another term: log_conflict.c. */
+/* An entry that another member contradicts: log_conflict.c. */
 struct sr_core_conflict {
-    uint64_t index; /* 0: no conflict */
-    uint64_t term;  /* in the local log */
+    uint64_t index;    /* 0: no conflict */
+    uint64_t term;     /* in the local log */
+    uint64_t run;      /* likewise, if the conflict is a second leader in that term; otherwise 0 */
+    bool is_compacted; /* the entry is no longer in memory, and @term is an upper bound */
 };
 
 /* An election after the leader's process has exited: failover.c. */
@@ -371,6 +380,7 @@ struct sr_core {
     uint64_t term;      /* durable, like the vote */
     uint64_t voted_for;
     struct sr_log_samples samples;
+    struct sr_term_runs term_runs;
 
     /* Leadership as last observed. */
     enum raft_state state;

@@ -5,6 +5,7 @@
  */
 #include "base/alloc.h"
 #include "node/consensus/core/internal.h"
+#include "proto/batch.h"
 
 void sr_core_task_free(struct sr_core_task *task)
 {
@@ -41,6 +42,7 @@ static int fetch_entries(struct sr_core_task *task, struct sr_raftlog *log)
         status = sr_raftlog_read(log, task->index - 1, &scratch, &before, &task->err);
         if (status == SR_OK) {
             task->prev_term = before.term;
+            task->prev_run = sr_batch_run(before.data.data, before.data.size);
         }
     }
     if (status == SR_OK) {

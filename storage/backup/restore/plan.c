@@ -3,7 +3,7 @@
  * Chooses the archives of a restore: the newest full backup within the bound, then consecutive
  * incremental ones up to the bound.
  *
- *   list ──► full backups ──► choose one ──► incremental backups ──► correct clocks ──► steps
+ *   list ──► full backups ──► choose one ──► incremental backups ──► steps
  */
 #include "storage/backup/restore/plan.h"
 
@@ -13,20 +13,8 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "base/rfc3339.h"
 #include "storage/backup/restore/plan_internal.h"
 
-/* With a time bound: after this many incremental backups in a row with a later time, the bound has
- * been passed. */
-#define LOOK_AHEAD ((size_t)64)
-
-#define TEXT                                                                                       \
-    (char[SR_RFC3339_CHARS])                                                                       \
-    {                                                                                              \
-        0                                                                                          \
-    }
-
-/* The newest change in the archive, or else the time when the archive was complete. */
 uint64_t sr_plan_time(const struct sr_manifest *manifest)
 {
     const Strongroom__Manifest *body = manifest->body;
@@ -80,16 +68,11 @@ static bool is_done(const struct sr_planner *planner)
            (planner->options->time_ms == 0 || planner->reached_ms > planner->options->time_ms);
 }
 
-/* Whether to read on after @manifest. With a time bound, one later time is not enough to stop,
- * because its clock may have been fast. */
-static bool should_read_more(struct sr_planner *planner, const struct sr_manifest *manifest)
+static bool should_read_more(const struct sr_planner *planner, const struct sr_manifest *manifest)
 {
     const struct sr_restore_options *options = planner->options;
-    if (options->time_ms == 0) {
-        return options->revision == 0 || manifest->body->until_revision < options->revision;
-    }
-    planner->past_bound = sr_plan_time(manifest) > options->time_ms ? planner->past_bound + 1 : 0;
-    return planner->past_bound <= LOOK_AHEAD;
+    return (options->revision == 0 || manifest->body->until_revision < options->revision) &&
+           (options->time_ms == 0 || manifest->body->newest_change_ms <= options->time_ms);
 }
 
 /* Handles a @manifest by an unknown signer: skips it if the caller pinned a signer, or else
@@ -147,7 +130,7 @@ static int open_incrementals(struct sr_planner *planner, struct sr_err *err)
     int status = SR_OK;
     plan->incrementals = sr_calloc(planner->incremental_count + 1, sizeof(struct sr_manifest *));
     /* The audit log grows without revisions. */
-    int64_t covered = planner->from_revision - (sr_plan_base(plan)->body->audit_until > 0);
+    int64_t covered = plan->revision - (sr_plan_base(plan)->body->audit_until > 0);
     while (first < planner->incremental_count && planner->incrementals[first].revision <= covered) {
         first++;
     }
@@ -167,8 +150,7 @@ static int open_incrementals(struct sr_planner *planner, struct sr_err *err)
     return status;
 }
 
-/* Check the chain of the incremental backups after the full one. Those before it were read for
- * their times, and some of them may be gone. */
+/* Check the chain of the incremental backups after the full one. */
 static int check_incrementals(struct sr_planner *planner, struct sr_err *err)
 {
     const struct sr_plan *plan = planner->plan;
@@ -188,22 +170,11 @@ static int check_incrementals(struct sr_planner *planner, struct sr_err *err)
     return status;
 }
 
-/* Add one step. With a time bound, an archive from a wrong clock is used completely or not at
- * all. */
 static void add_step(struct sr_planner *planner, size_t at)
 {
     struct sr_plan *plan = planner->plan;
-    uint64_t until_ms = planner->options->time_ms;
-    const struct sr_plan_timestamp *timestamp = &planner->times[at];
-    bool is_later = until_ms != 0 && timestamp->latest_ms > until_ms;
-    if (is_later && timestamp->is_unreliable) {
-        planner->reached_ms = UINT64_MAX;
-        return;
-    }
-    if (timestamp->latest_ms > planner->reached_ms) { /* clocks are never quite the same */
-        planner->reached_ms = timestamp->latest_ms;
-    }
-    plan->last_until_ms = is_later ? until_ms - timestamp->skew_ms : 0;
+    uint64_t commit_ms = plan->incrementals[at]->body->newest_change_ms;
+    planner->reached_ms = commit_ms > planner->reached_ms ? commit_ms : planner->reached_ms;
     uint64_t audit_until = sr_plan_last(plan)->body->audit_until;
     if (plan->incrementals[at]->body->audit_since > audit_until) {
         sr_plan_warn(plan,
@@ -254,8 +225,6 @@ static int build_plan(struct sr_planner *planner, struct sr_err *err)
         status = open_incrementals(planner, err);
     }
     if (status == SR_OK) {
-        sr_plan_correct_clocks(planner);
-        sr_plan_revise_base(planner);
         status = check_incrementals(planner, err);
     }
     if (status == SR_OK) {
@@ -284,7 +253,6 @@ int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_o
     int status = build_plan(&planner, err);
     sr_buf_close(&planner.listed);
     sr_plan_signer_close(&planner);
-    sr_free(planner.times);
     *ret = planner.plan;
     return status;
 }
@@ -309,6 +277,7 @@ void sr_plan_free(struct sr_plan *plan)
     for (size_t i = 0; i < plan->warning_count; i++) {
         sr_free(plan->warnings[i]);
     }
+    sr_manifest_free(plan->opened);
     sr_free(plan->full);
     sr_free(plan->incrementals);
     sr_free(plan->steps);
@@ -329,7 +298,7 @@ bool sr_plan_stops_within(const struct sr_plan *plan)
 {
     const struct sr_manifest *last = sr_plan_last(plan);
     return (plan->until_revision != 0 && last->body->until_revision > plan->until_revision) ||
-           plan->last_until_ms != 0;
+           (plan->until_ms != 0 && last->body->newest_change_ms > plan->until_ms);
 }
 
 bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_recovery_public *key)

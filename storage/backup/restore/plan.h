@@ -28,6 +28,7 @@
 
 #include "base/err.h"
 #include "storage/backup/manifest.h"
+#include "storage/backup/owner_object.h"
 #include "storage/backup/parallel.h"
 
 /* The most clusters that a plan lists. There may be more under one prefix. */
@@ -42,15 +43,16 @@ struct sr_plan_exclusion {
 
 /* What to restore. Zero or NULL: unspecified. Strings are borrowed for the call. */
 struct sr_restore_options {
-    uint64_t cluster_id;       /* which cluster; 0: the only one, or the successor of all others */
-    const char *signed_by;     /* fingerprint of the required signer; manifests of others are
-                                * skipped */
-    const uint8_t *public_key; /* the same, as SR_SIGNING_BYTES */
-    const char *target;        /* the name of this target in the configuration of the cluster */
-    int64_t revision;          /* no later than this revision */
-    uint64_t time_ms;          /* no later than the state at this time */
-    int64_t revision_min;      /* this revision is known to be backed up; less is stale */
-    uint64_t sequence;         /* start with this full backup */
+    uint64_t cluster_id;          /* which cluster; 0: the owner, or the successor of all others */
+    const struct sr_owner *owner; /* of the target; NULL: unknown */
+    const char *signed_by;        /* fingerprint of the required signer; manifests of others are
+                                   * skipped */
+    const uint8_t *public_key;    /* the same, as SR_SIGNING_BYTES */
+    const char *target;           /* the name of this target in the configuration of the cluster */
+    int64_t revision;             /* no later than this revision */
+    uint64_t time_ms;             /* no later than the state at this time */
+    int64_t revision_min;         /* this revision is known to be backed up; less is stale */
+    uint64_t sequence;            /* start with this full backup */
     bool salvage;
     const struct sr_plan_exclusion *excluded; /* with salvage: treated as if they were not there */
     size_t excluded_count;
@@ -78,6 +80,8 @@ struct sr_plan {
     int64_t newest_revision;              /* the last revision that the target has */
     uint64_t newest_ms;                   /* when it was written; 0: unknown */
     char newest_keys[SR_TARGET_NAME_MAX]; /* subject_keys of its manifest */
+    const struct sr_manifest *newest;     /* the backup with the latest state, whatever the bound */
+    struct sr_manifest *opened;           /* owned; read only to find that one; may be NULL */
 
     /* The archives to restore: steps[0] is a full backup, then incremental ones, in order. They
      * point into the lists above. */
@@ -87,7 +91,6 @@ struct sr_plan {
     int64_t revision;       /* the last one that the steps reach; with a time bound: at most */
     int64_t until_revision; /* as requested */
     uint64_t until_ms;      /* likewise */
-    uint64_t last_until_ms; /* in the last step, stop at this time; 0: use all of it */
 
     /* Messages about what is missing, and what was skipped and why. */
     char *warnings[SR_PLAN_WARNINGS_MAX];
@@ -117,7 +120,7 @@ const struct sr_manifest *sr_plan_last(const struct sr_plan *plan);
  * reached. */
 bool sr_plan_stops_within(const struct sr_plan *plan);
 
-/* The latest time at which the content of an archive was written; 0: unknown. */
+/* The commit time of the last revision of an archive, or else when the archive was made. */
 uint64_t sr_plan_time(const struct sr_manifest *manifest);
 /* Whether @key decrypts the archive, according to @manifest. */
 bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_recovery_public *key);

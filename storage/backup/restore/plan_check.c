@@ -36,38 +36,34 @@ static int open_newest(struct sr_planner *planner, int64_t revision, struct sr_m
     return status;
 }
 
+static const struct sr_manifest *later_of(const struct sr_manifest *a, const struct sr_manifest *b)
+{
+    if (b == NULL || b->body->until_revision < a->body->until_revision) {
+        return a;
+    }
+    return b->body->until_revision > a->body->until_revision || b->body->index > a->body->index ? b
+                                                                                                : a;
+}
+
 int sr_plan_find_newest(struct sr_planner *planner, struct sr_err *err)
 {
     struct sr_plan *plan = planner->plan;
-    struct sr_manifest *newest = NULL;
     const struct sr_manifest *last = sr_plan_last(plan);
     if (plan->incremental_count > 0) {
         last = plan->incrementals[plan->incremental_count - 1];
     }
-    int status = open_newest(planner, last->body->until_revision, &newest, err);
-    last = newest != NULL ? newest : last;
+    /* Users change without a new revision, and a plan with a bound has not read such backups. */
+    bool has_bound = plan->until_revision != 0 || plan->until_ms != 0;
+    int status = open_newest(planner, last->body->until_revision - has_bound, &plan->opened, err);
+    last = later_of(last, plan->opened);
+    plan->newest = later_of(last, plan->full[plan->full_count - 1]);
     if (status == SR_OK && last->body->until_revision >= plan->newest_revision) {
         plan->newest_revision = last->body->until_revision;
         plan->newest_ms = sr_plan_time(last);
         (void)snprintf(plan->newest_keys, sizeof(plan->newest_keys), "%s",
                        last->body->subject_keys);
     }
-    sr_manifest_free(newest);
     return status;
-}
-
-/* Whether @plan includes all of a backup dated @time_ms. That time then counts as reached, even if
- * other backups show that the clock was fast, because `backup status` reports it without knowing of
- * backups whose claim was lost. */
-static bool has_backup_of(const struct sr_plan *plan, uint64_t time_ms)
-{
-    for (size_t i = 0; i < plan->full_count; i++) {
-        if (sr_plan_time(plan->full[i]) == time_ms &&
-            plan->full[i]->body->until_revision <= plan->revision) {
-            return true;
-        }
-    }
-    return sr_plan_time(sr_plan_last(plan)) == time_ms;
 }
 
 bool sr_plan_reaches_bound(const struct sr_planner *planner)
@@ -76,8 +72,7 @@ bool sr_plan_reaches_bound(const struct sr_planner *planner)
     if (options->time_ms == 0) {
         return options->revision != 0 && planner->plan->revision >= options->revision;
     }
-    return planner->reached_ms >= options->time_ms ||
-           has_backup_of(planner->plan, options->time_ms);
+    return planner->reached_ms >= options->time_ms;
 }
 
 static int check_age(const struct sr_planner *planner, struct sr_err *err)

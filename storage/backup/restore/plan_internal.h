@@ -7,7 +7,6 @@
  *   plan_list.c       lists the objects, and checks chains
  *   plan_manifests.c  fetches and opens manifests
  *   plan_signer.c     decides which signers to trust
- *   plan_clock.c      corrects the times in manifests
  *   plan_check.c      checks that the plan reaches the requested state
  */
 #ifndef SR_STORAGE_BACKUP_RESTORE_PLAN_INTERNAL_H
@@ -15,13 +14,6 @@
 
 #include "base/buf.h"
 #include "storage/backup/restore/plan.h"
-
-/* When the changes of an incremental backup were written. */
-struct sr_plan_timestamp {
-    uint64_t latest_ms; /* at the latest; UINT64_MAX: unknown */
-    uint64_t skew_ms;   /* how slow the clock was that recorded these times */
-    bool is_unreliable; /* the recorded times are meaningless */
-};
 
 /* The trust in a manifest's signer. */
 enum sr_plan_signer {
@@ -37,7 +29,6 @@ struct sr_planner {
     struct sr_plan *plan;
     struct sr_buf listed;         /* struct sr_object_parts for the manifests of all clusters */
     bool has_old_names;           /* the target has manifests that an earlier build named */
-    bool has_marker;              /* the listing has a successor marker */
     struct sr_object_parts *full; /* of the chosen cluster, by sequence; points into listed */
     size_t full_count;
     struct sr_object_parts *incrementals; /* likewise, by revision */
@@ -50,14 +41,11 @@ struct sr_planner {
     uint8_t last_key[SR_SIGNING_BYTES]; /* the newest of these keys */
     bool has_retired;                   /* there was a key before it */
     bool has_successor;                 /* the pinned signer has a successor */
-    struct sr_buf referenced;        /* SHA-256 that trusted manifests link to, still to be read */
-    struct sr_buf links;             /* later manifests, read only for their links */
-    bool is_linking;                 /* manifests are now read only for their links */
-    int64_t needed_revision;         /* the last backup that is needed ends here */
-    int64_t from_revision;           /* incremental backups after it are opened */
-    size_t past_bound;               /* with a time bound: this many in a row are later */
-    struct sr_plan_timestamp *times; /* of plan->incrementals */
-    uint64_t reached_ms;             /* by the steps so far; UINT64_MAX: the next is too late */
+    struct sr_buf referenced; /* SHA-256 that trusted manifests link to, still to be read */
+    struct sr_buf links;      /* later manifests, read only for their links */
+    bool is_linking;          /* manifests are now read only for their links */
+    int64_t needed_revision;  /* the last backup that is needed ends here */
+    uint64_t reached_ms;      /* the latest commit time in the steps so far */
 };
 
 void sr_plan_warn(struct sr_plan *plan, const char *format, ...)
@@ -76,13 +64,8 @@ int sr_plan_check_chains(struct sr_manifest **list, size_t count, struct sr_mani
 int sr_plan_chain(struct sr_planner *planner, struct sr_manifest **list, size_t count,
                   bool has_older, struct sr_err *err);
 
-/* plan_base.c: before incremental backups are read, and once their clocks are corrected. */
-
-/* Chooses by each full backup's own time. SR_NOT_FOUND: all are beyond the bound. */
+/* plan_base.c: chooses the full backup. SR_NOT_FOUND: all are beyond the bound. */
 int sr_plan_choose_base(struct sr_planner *planner, struct sr_err *err);
-/* With a time bound, chooses again by the times of the incremental backups. Adds a warning if no
- * full one is certain to be within the bound. */
-void sr_plan_revise_base(struct sr_planner *planner);
 
 /* A gap between incremental backups. */
 struct sr_plan_gap {
@@ -102,12 +85,6 @@ int sr_plan_check(struct sr_planner *planner, struct sr_plan_gap gap, struct sr_
 /* Return @status, unless an unreadable manifest explains the failure, or would have led further.
  * Then return the reason why it is unreadable. */
 int sr_plan_explain_unreadable(const struct sr_planner *planner, int status, struct sr_err *err);
-
-/* plan_clock.c: fills planner->times. Adds a warning if clocks ran backward. */
-void sr_plan_correct_clocks(struct sr_planner *planner);
-/* The latest time at which @full can have been made, by its own manifest and the incremental ones
- * around it. */
-uint64_t sr_plan_latest_ms(const struct sr_planner *planner, const struct sr_manifest *full);
 
 /* plan_signer.c */
 

@@ -13,9 +13,9 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/level.h"
+#include "storage/backup/owner_object.h"
 #include "storage/backup/restore/plan_internal.h"
 #include "storage/backup/signers.h"
-#include "storage/backup/successor.h"
 #include "storage/encryption/signed.h"
 
 /* One month with an incremental backup every five seconds has half a million. */
@@ -54,7 +54,6 @@ static int add_name(void *arg, const struct sr_target_object *object, struct sr_
     if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
         sr_buf_append(&planner->listed, &parts, sizeof(parts));
     }
-    planner->has_marker |= strstr(object->name, SR_SUCCESSOR_OBJECT) != NULL;
     planner->has_old_names |= fnmatch("*/snapshots/*.srm", object->name, 0) == 0;
     return SR_OK;
 }
@@ -160,8 +159,10 @@ static bool precedes(const struct sr_planner *planner, const struct sr_plan_clus
 }
 
 /* Finds the cluster that has succeeded all others through promotions; NULL: there is none. Only a
- * promotion continues a key rotation chain under another cluster ID, and it raises the revision. */
-static const struct sr_plan_cluster *find_successor(const struct sr_planner *planner)
+ * promotion continues a key rotation chain under another cluster ID, and it raises the revision. If
+ * @owner is set, no other cluster qualifies. */
+static const struct sr_plan_cluster *find_successor(const struct sr_planner *planner,
+                                                    const struct sr_plan_cluster *owner)
 {
     struct sr_plan *plan = planner->plan;
     const struct sr_plan_cluster *last = &plan->clusters[0];
@@ -174,7 +175,7 @@ static const struct sr_plan_cluster *find_successor(const struct sr_planner *pla
         last->full_backups > 0 && plan->cluster_count < SR_PLAN_CLUSTERS_MAX
             ? read_manifest(planner, end_of(planner, last) - 1)
             : NULL;
-    bool is_successor = newest != NULL;
+    bool is_successor = newest != NULL && (owner == NULL || owner == last);
     for (size_t i = 0; is_successor && i < plan->cluster_count; i++) {
         is_successor = &plan->clusters[i] == last ||
                        precedes(planner, &plan->clusters[i], newest, fingerprints[i]);
@@ -192,21 +193,37 @@ static const struct sr_plan_cluster *find_successor(const struct sr_planner *pla
     return is_successor ? last : NULL;
 }
 
-/* Warns if the chosen cluster has a successor marker. The marker only informs, so any key will do.
- */
-static void warn_of_marker(const struct sr_planner *planner)
+/* Returns the owner of the target, if it has a full backup there. */
+static const struct sr_plan_cluster *find_owner(const struct sr_planner *planner)
 {
-    struct sr_successor marker;
-    struct sr_err ignored = {0};
-    if (sr_successor_get(planner->target, planner->plan->cluster_id, &marker, &ignored) == SR_OK) {
-        sr_plan_warn(planner->plan,
-                     "a marker names cluster %016" PRIx64 " as the successor of cluster %016" PRIx64
-                     "%s: writes since that promotion are not in these backups",
-                     marker.cluster_id, planner->plan->cluster_id,
-                     planner->options->cluster_id == 0 ? ", but it has no full backup here yet"
-                                                       : "");
+    const struct sr_plan *plan = planner->plan;
+    const struct sr_owner *owner = planner->options->owner;
+    for (size_t i = 0; owner != NULL && owner->body != NULL && i < plan->cluster_count; i++) {
+        if (plan->clusters[i].id == owner->current.cluster_id &&
+            plan->clusters[i].full_backups > 0) {
+            return &plan->clusters[i];
+        }
     }
-    sr_successor_close(&marker);
+    return NULL;
+}
+
+/* The owner object only informs, so any key will do. The operator checks the backup's signer. */
+static void note_owner(const struct sr_planner *planner)
+{
+    struct sr_plan *plan = planner->plan;
+    const struct sr_owner *owner = planner->options->owner;
+    char text[SR_OWNER_TEXT_BYTES];
+    if (owner == NULL || owner->current.cluster_id == 0) {
+        return;
+    }
+    if (owner->current.cluster_id != plan->cluster_id) {
+        sr_plan_warn(plan, "%s owns the target%s: its writes are not in these backups",
+                     sr_owner_text(owner, text),
+                     planner->options->cluster_id == 0 ? ", but has no full backup here yet" : "");
+    } else if (plan->cluster_count > 1) {
+        sr_plan_warn(plan, "%s owns the target; --cluster selects another",
+                     sr_owner_text(owner, text));
+    }
 }
 
 static int choose_cluster(struct sr_planner *planner, const struct sr_plan_cluster **ret,
@@ -225,15 +242,15 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
     if (plan->cluster_count == 0) {
         return sr_err_set(err, SR_NOT_FOUND, "%s: there are no backups", title);
     }
-    *ret = plan->cluster_count == 1 ? &plan->clusters[0] : find_successor(planner);
+    const struct sr_plan_cluster *owner = find_owner(planner);
+    *ret = plan->cluster_count == 1 ? &plan->clusters[0] : find_successor(planner, owner);
+    *ret = *ret != NULL ? *ret : owner;
     if (*ret == NULL) {
         return sr_err_set(err, SR_INVALID, "%s: there are %zu clusters: specify which one", title,
                           plan->cluster_count);
     }
     plan->cluster_id = (*ret)->id;
-    if (planner->has_marker) {
-        warn_of_marker(planner);
-    }
+    note_owner(planner);
     return SR_OK;
 }
 

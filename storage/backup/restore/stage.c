@@ -130,8 +130,6 @@ static int stage_archives(struct staging *staging, struct sr_stage_result *resul
         if (staging->number > 0 && sr_staged_is_complete(staging->staged)) {
             break;
         }
-        sr_staged_until(staging->staged,
-                        staging->number + 1 == plan->step_count ? plan->last_until_ms : 0);
         status = put_step(staging, err);
     }
     if (status == SR_OK) {
@@ -147,7 +145,7 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     sr_check(stage->plan->step_count > 0);
     stage->staged.from_cluster_id = stage->plan->cluster_id;
     stage->staged.until_revision = stage->plan->until_revision;
-    stage->staged.until_ms = 0; /* set for the last step only */
+    stage->staged.until_ms = stage->plan->until_ms;
     stage->staged.stopping = stage->stopping;
     struct sr_buf keys = {0};
     int status = sr_subject_keys_for(stage->plan, &stage->subjects, stage->fetch->target,

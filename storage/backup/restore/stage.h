@@ -29,8 +29,8 @@ struct sr_stage {
                                             * called */
     const struct sr_archive_keyring *keys; /* recovery_private, or the cluster's secret */
     struct sr_subject_source subjects;     /* without a target: that of @fetch */
-    /* The caller sets writer, configuration, membership, revision_bump, and mark_compacted. The old
-     * cluster's ID and the bounds come from the plan. */
+    /* The caller sets writer, configuration, membership, skips_revisions, and mark_compacted. The
+     * old cluster's ID and the bounds come from the plan. */
     struct sr_staged_options staged;
     const atomic_bool *stopping; /* NULL: never */
     /* Called periodically: @bytes of step @number (from 0) are staged. Optional. */

@@ -16,7 +16,9 @@
 #include "base/check.h"
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/mvcc/lease/lease_keys.h"
 #include "storage/snapshot/pipeline.h"
+#include "storage/state/policy/policy_state.h"
 
 /* Entries of a transaction. The index buffer holds as many headers while it fills, and as many
  * while it flushes. Fewer than on a node, to save memory. */
@@ -32,8 +34,7 @@ static int check_options(const struct sr_staged_options *options, struct sr_err 
         return sr_err_set(err, SR_INVALID, "invalid configuration of %zu bytes",
                           options->configuration.size);
     }
-    if (options->until_revision < 0 || options->revision_bump < 0 ||
-        options->revision_bump > INT64_MAX / 2) {
+    if (options->until_revision < 0) {
         return sr_err_set(err, SR_INVALID, "invalid revision");
     }
     return SR_OK;
@@ -89,18 +90,15 @@ void sr_staged_close(struct sr_staged *staged)
     sr_buf_close(&staged->membership);
     sr_buf_wipe(&staged->audit_state);
     sr_buf_wipe(&staged->users);
+    sr_buf_wipe(&staged->policy);
     sr_buf_wipe(&staged->next_users);
+    sr_buf_wipe(&staged->next_policy);
     sr_free(staged);
 }
 
 int64_t sr_staged_revision(const struct sr_staged *staged)
 {
     return staged->state.revision;
-}
-
-void sr_staged_until(struct sr_staged *staged, uint64_t until_ms)
-{
-    staged->options.until_ms = until_ms;
 }
 
 bool sr_staged_is_complete(const struct sr_staged *staged)
@@ -137,9 +135,9 @@ static int check_continuity(const struct sr_staged *staged, const struct sr_arch
                           "it has revision %lld, but only %lld is requested: use an earlier one",
                           (long long)header->revision, (long long)bound);
     }
-    if (header->revision >= INT64_MAX - staged->options.revision_bump) {
-        return sr_err_set(err, SR_REJECTED, "revision %lld would overflow with a bump of %lld",
-                          (long long)header->revision, (long long)staged->options.revision_bump);
+    if (header->revision >= INT64_MAX / 2) {
+        return sr_err_set(err, SR_REJECTED, "revision %lld is too large",
+                          (long long)header->revision);
     }
     if (!full && header->since > reached) {
         return sr_err_set(err, SR_REJECTED,
@@ -162,7 +160,6 @@ int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *he
     staged->phase = header->kind == SR_ARCHIVE_FULL ? SR_STAGED_FULL : SR_STAGED_INCREMENTAL;
     staged->base = staged->state.revision;
     staged->added = false;
-    staged->marker = (struct sr_time_marker){0};
     return SR_OK;
 }
 
@@ -298,7 +295,23 @@ int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_sour
 
 /* ---- Finish ---- */
 
-/* The header of the final state, with the bump. */
+/* Removes the access that has ended after the restored point. */
+static int narrow_users(struct sr_staged *staged, struct sr_err *err)
+{
+    if (staged->is_narrowed || staged->options.newest_users.size == 0) {
+        return SR_OK;
+    }
+    struct sr_bytes old = staged->users.size > 0
+                              ? (struct sr_bytes){staged->users.data, staged->users.size}
+                              : staged->writer->point.system_records[SR_SYSTEM_USERS].packed;
+    struct sr_buf users = {0};
+    int status = sr_users_narrow(old, staged->options.newest_users, &users, &staged->narrowed, err);
+    sr_buf_wipe(&staged->users);
+    staged->users = users;
+    staged->is_narrowed = true;
+    return status;
+}
+
 static void build_final_header(const struct sr_staged *staged, struct sr_snapshot_header *ret)
 {
     *ret = staged->writer->point;
@@ -311,15 +324,26 @@ static void build_final_header(const struct sr_staged *staged, struct sr_snapsho
         ret->system_records[SR_SYSTEM_USERS].packed =
             (struct sr_bytes){staged->users.data, staged->users.size};
     }
+    if (staged->options.drops_policy) {
+        ret->system_records[SR_SYSTEM_POLICY].packed = sr_policy_state_empty();
+    } else if (staged->options.newest_policy.size > 0) {
+        ret->system_records[SR_SYSTEM_POLICY].packed = staged->options.newest_policy;
+    } else if (staged->policy.size > 0) {
+        ret->system_records[SR_SYSTEM_POLICY].packed =
+            (struct sr_bytes){staged->policy.data, staged->policy.size};
+    }
     ret->state.leases_granted = staged->writer->store->apply.leases_granted;
     ret->lease_count = sr_lease_count(staged->writer->store);
-    ret->state.revision += staged->options.revision_bump;
+    if (staged->options.skips_revisions) {
+        ret->state.revision = sr_first_revision(&staged->state.timeline, staged->state.revision,
+                                                staged->options.origin.time_ms);
+    }
     if (staged->options.compact_revision > ret->state.compact_revision) {
         ret->state.compact_revision = staged->options.compact_revision;
     }
     if (staged->options.mark_compacted) {
         ret->state.compact_revision = ret->state.revision;
-    } else if (staged->options.revision_bump > 0) {
+    } else if (staged->options.skips_revisions) {
         sr_timeline_add_gap(&ret->state.timeline,
                             (struct sr_gap){staged->state.revision, ret->state.revision},
                             &ret->state.compact_revision);
@@ -348,6 +372,29 @@ static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
     return status == SR_OK ? sr_store_drain_index_buffer(writer->store, err) : status;
 }
 
+/* The expiry of a larger lease would exceed the cost of one command (decision 0125). */
+static int check_leases(struct sr_store *store, struct sr_err *err)
+{
+    size_t count = 0;
+    int64_t *ids = sr_leases_list(store, 0, &count);
+    struct sr_view *view = NULL;
+    int status = sr_view_open(store, &view, err);
+
+    for (size_t i = 0; status == SR_OK && i < count; i++) {
+        struct sr_lease_summary *lease = NULL;
+        status = sr_lease_summarize(view, ids[i], &lease, err);
+        if (status == SR_OK && lease->weight > SR_LEASE_WEIGHT_MAX) {
+            status = sr_err_set(
+                err, SR_LIMIT,
+                "lease %llx has too many keys: move some to other leases, and take a new snapshot",
+                (unsigned long long)ids[i]);
+        }
+    }
+    sr_view_close(view);
+    sr_free(ids);
+    return status;
+}
+
 static int finish_state(struct sr_staged *staged, struct sr_err *err)
 {
     int status = flush_final_state(staged, err);
@@ -370,9 +417,10 @@ static void fill_result(const struct sr_staged *staged, struct sr_staged_result 
                                      .final_revision = sr_store_revision(staged->writer->store),
                                      .erased = staged->erased,
                                      .keyless = staged->keyless,
+                                     .narrowed = staged->narrowed,
                                      .index = state->applied_index,
                                      .term = state->term,
-                                     .time_ms = staged->time_ms,
+                                     .time_ms = state->timeline.commit_ms,
                                      .versions = staged->versions,
                                      .requests = sr_requests_count(staged->writer->store),
                                      .state_hash_is_original = staged->original};
@@ -389,9 +437,13 @@ int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, str
     if (staged->phase != SR_STAGED_READY) {
         return sr_err_set(err, SR_AGAIN, "stage an archive: it is incomplete");
     }
-    status = finish_state(staged, err);
+    status = narrow_users(staged, err);
+    status = status == SR_OK ? finish_state(staged, err) : status;
     if (status == SR_NO_SPACE) {
         return sr_err_prefix(err, "stage an archive");
+    }
+    if (status == SR_OK && staged->options.limits_leases) {
+        status = check_leases(staged->writer->store, err);
     }
     if (status == SR_OK) {
         status = sr_staged_import_subjects(staged, err);

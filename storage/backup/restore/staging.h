@@ -20,6 +20,7 @@
 
 #include "storage/backup/archive.h"
 #include "storage/state/audit/audit_offline.h"
+#include "storage/state/auth/users_narrow.h"
 
 struct sr_staged;
 
@@ -30,14 +31,16 @@ struct sr_staged_options {
     struct sr_bytes membership;               /* packed; empty: the leader creates it */
     int64_t until_revision;                   /* stop at this revision; 0: no bound */
     uint64_t until_ms;                        /* stop at the state of this time; 0: no bound */
-    /* Added to the last revision. Clients may have seen later revisions that were lost with the old
-     * cluster. The bump keeps them from mistaking a new revision for one of those. */
-    int64_t revision_bump;
+    bool skips_revisions;                     /* continue at sr_first_revision for origin.time_ms */
+    bool drops_policy;                        /* the new cluster takes its initial policy instead */
+    bool limits_leases; /* finish fails with SR_LIMIT if a lease exceeds SR_LEASE_WEIGHT_MAX */
     /* Mark the new state as compacted at its last revision. Then clients that watch from an earlier
      * revision get an error, and throw their caches away. */
     bool mark_compacted;
     int64_t compact_revision; /* the new state is compacted here at least; -1, 0: it need not be */
     struct sr_bytes subject_keys;  /* decrypted (subject_keys.h); borrowed; may be empty */
+    struct sr_bytes newest_users;  /* as from sr_newest_users_fetch; borrowed; may be empty */
+    struct sr_bytes newest_policy; /* likewise; it replaces that of the restored point */
     bool drops_keyless;            /* as in struct sr_subject_source */
     struct sr_audit_origin origin; /* for the audit entries of deleted records; zeros: none */
     /* Set it from any thread to make finish return SR_CLOSED soon. May be NULL. */
@@ -46,8 +49,6 @@ struct sr_staged_options {
 
 int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **ret,
                    struct sr_err *err);
-/* Set another time bound for the archives that follow; 0: none. */
-void sr_staged_until(struct sr_staged *staged, uint64_t until_ms);
 /* Starts the next archive. SR_REJECTED: it does not fit, and nothing has changed. */
 int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *header,
                     struct sr_err *err);
@@ -66,14 +67,15 @@ bool sr_staged_is_complete(const struct sr_staged *staged);
 struct sr_staged_result {
     int64_t revision; /* the last one of the old cluster that was restored */
     int64_t compact_revision;
-    int64_t final_revision; /* with the bump */
+    int64_t final_revision; /* the first of the new cluster */
     uint64_t index;         /* of the state: the new cluster's log starts after it */
     uint64_t term;
-    uint64_t time_ms; /* of the last time marker at or before it; 0: none */
+    uint64_t time_ms; /* the commit time of revision; 0: nothing was ever written */
     uint64_t versions;
     uint64_t requests;
     uint64_t erased;  /* records that were deleted, since their subjects are erased */
     uint64_t keyless; /* likewise, since their keys are lost */
+    struct sr_users_narrowed narrowed; /* by options.newest_users */
     uint8_t state_hash[32];
     bool state_hash_is_original; /* the old cluster had the same hash at this revision */
 };

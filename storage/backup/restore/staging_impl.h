@@ -35,19 +35,21 @@ struct sr_staged {
     uint32_t next_sub;     /* with state.revision: the next version to take */
     bool has_encrypted;    /* incremental backups had encrypted values of subjects */
     bool original;         /* state.hash is that of the old cluster */
+    bool is_narrowed;      /* users has only the access that options.newest_users still gives */
     uint64_t versions;
     uint64_t requests;
-    uint64_t time_ms;
-    struct sr_buf audit_state;    /* empty: that of the full backup */
-    struct sr_buf users;          /* likewise */
-    struct sr_buf next_users;     /* at the end of the current archive */
-    uint64_t erased, keyless;     /* as in struct sr_staged_result */
-    EVP_CIPHER_CTX *sum;          /* over all versions, as they were put */
-    EVP_CIPHER_CTX *readback_sum; /* likewise, as they are read back */
+    struct sr_buf audit_state;         /* empty: that of the full backup */
+    struct sr_buf users;               /* likewise */
+    struct sr_buf policy;              /* likewise */
+    struct sr_buf next_users;          /* at the end of the current archive */
+    struct sr_buf next_policy;         /* likewise */
+    uint64_t erased, keyless;          /* as in struct sr_staged_result */
+    struct sr_users_narrowed narrowed; /* likewise */
+    EVP_CIPHER_CTX *sum;               /* over all versions, as they were put */
+    EVP_CIPHER_CTX *readback_sum;      /* likewise, as they are read back */
 
     /* The incremental backup that is being put. */
     struct sr_incremental_info incremental;
-    struct sr_time_marker marker;
     bool imports_audit; /* its audit entries continue the staged ones */
     int64_t base;       /* the last revision before this archive */
     bool stopped;       /* the bound is reached; never reset */

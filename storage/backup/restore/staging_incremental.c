@@ -98,10 +98,17 @@ static bool is_staged(const struct sr_staged *staged, const struct sr_version *v
            (version->mod_revision == staged->state.revision && version->sub < staged->next_sub);
 }
 
+/* Commit times never decrease, and all versions of a revision have the same one. */
+static bool is_beyond_bound(const struct sr_staged_options *options,
+                            const struct sr_version *version)
+{
+    return (options->until_revision > 0 && version->mod_revision > options->until_revision) ||
+           (options->until_ms > 0 && version->sub == 0 && version->time_ms > options->until_ms);
+}
+
 static int put_versions(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(data.data, data.size);
-    int64_t bound = staged->options.until_revision;
     struct sr_snapshot_version version = {0};
     int status = SR_OK;
 
@@ -112,7 +119,7 @@ static int put_versions(struct sr_staged *staged, struct sr_bytes data, struct s
         if (status != SR_OK || is_staged(staged, &version.version)) {
             continue;
         }
-        if (bound > 0 && version.version.mod_revision > bound) {
+        if (is_beyond_bound(&staged->options, &version.version)) {
             staged->stopped = true;
         }
         if (staged->stopped) {
@@ -206,33 +213,6 @@ static int put_audit(struct sr_staged *staged, struct sr_bytes data, struct sr_e
 
 /* ---- Chunks ---- */
 
-static void advance_marker(struct sr_staged *staged)
-{
-    if (staged->marker.revision > 0 && staged->marker.revision <= staged->state.revision) {
-        staged->time_ms = staged->marker.time_ms;
-    }
-}
-
-static int put_marker(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
-{
-    uint64_t bound = staged->options.until_ms;
-    struct sr_time_marker marker;
-    int status = sr_time_marker_unpack(data, &marker, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
-    advance_marker(staged);
-    /* Staged data cannot be undone, so a marker that only covers that does not stop the restore. */
-    if (bound > 0 && marker.time_ms > bound && marker.revision > staged->base) {
-        staged->stopped = true;
-    }
-    if (!staged->stopped) {
-        staged->marker = marker;
-    }
-    return SR_OK;
-}
-
 int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
                               struct sr_err *err)
 {
@@ -247,12 +227,11 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
         begin_audit(staged, &header);
         sr_buf_wipe(&staged->next_users);
         sr_buf_append(&staged->next_users, header.users_record.data, header.users_record.size);
+        sr_buf_clear(&staged->next_policy);
+        sr_buf_append(&staged->next_policy, header.policy_record.data, header.policy_record.size);
         break;
     case SR_SNAPSHOT_AUDIT:
         status = put_audit(staged, chunk->data, err);
-        break;
-    case SR_INCREMENTAL_MARKER:
-        status = put_marker(staged, chunk->data, err);
         break;
     case SR_SNAPSHOT_LEASES:
         status = put_leases(staged, chunk->data, err);
@@ -270,7 +249,7 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
 }
 
 /* All changes are there, so take over the state at their end. It includes operations that leave no
- * version, such as compactions and changes of users. */
+ * version, such as compactions and changes of users or the policy. */
 static void apply_end_state(struct sr_staged *staged)
 {
     const struct sr_incremental_info *incremental = &staged->incremental;
@@ -278,6 +257,8 @@ static void apply_end_state(struct sr_staged *staged)
 
     sr_buf_wipe(&staged->users);
     sr_buf_append(&staged->users, staged->next_users.data, staged->next_users.size);
+    sr_buf_clear(&staged->policy);
+    sr_buf_append(&staged->policy, staged->next_policy.data, staged->next_policy.size);
     state->applied_index = incremental->index;
     state->term = incremental->term;
     if (incremental->compact_revision > state->compact_revision) {
@@ -296,7 +277,6 @@ int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err)
     if (status != SR_OK) {
         return status;
     }
-    advance_marker(staged);
     if (staged->added && !staged->stopped) {
         apply_end_state(staged);
     }

@@ -76,9 +76,9 @@ void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *na
     }
 }
 
-int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
-                          const struct sr_subject_keys_name *needed, const char *fingerprint,
-                          struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err)
+static int fetch_newest(const struct sr_subject_source *source, struct sr_target *target,
+                        const struct sr_subject_keys_name *needed, const char *fingerprint,
+                        struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err)
 {
     struct sr_subject_keys_list list = {0};
     int status = SR_NOT_FOUND;
@@ -114,6 +114,26 @@ int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_targ
     }
     sr_free(list.names);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "subject keys");
+}
+
+int sr_subject_keys_fetch(const struct sr_subject_source *source, struct sr_target *target,
+                          const struct sr_subject_keys_name *needed, const char *fingerprint,
+                          struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err)
+{
+    int status = fetch_newest(source, target, needed, fingerprint, keyring, ret, err);
+    if (status != SR_NOT_FOUND || source->owner_id == 0 || source->owner_id == needed->cluster_id) {
+        return status;
+    }
+    /* The signer of a promoted owner succeeds @fingerprint. That of a restored one does not. */
+    struct sr_subject_keys_name inherited = *needed;
+    struct sr_err cause = {0};
+    inherited.cluster_id = source->owner_id;
+    status = fetch_newest(source, target, &inherited, fingerprint, keyring, ret, &cause);
+    if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
+        return SR_NOT_FOUND;
+    }
+    *err = cause;
+    return status;
 }
 
 int sr_subject_keys_for(const struct sr_plan *plan, const struct sr_subject_source *source,

@@ -41,7 +41,7 @@ struct sr_bytes *sr_lease_names_sort(const struct sr_lease_names *names, size_t 
 
 /* ---- Apply thread ---- */
 
-/* As sr_lease_summary_of, but the weight is known. @view is the writer's. Fails only if the store
+/* As sr_lease_summary_of, but the weight is known. @view must be current. Fails only if the store
  * fails. */
 int sr_lease_summarize(struct sr_view *view, int64_t id, struct sr_lease_summary **ret,
                        struct sr_err *err);

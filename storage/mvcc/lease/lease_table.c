@@ -69,6 +69,7 @@ void sr_lease_pack(const struct sr_lease *lease, uint8_t out[SR_LEASE_BYTES])
     sr_put_u64(out, (uint64_t)lease->id);
     sr_put_u64(out + 8, (uint64_t)lease->ttl);
     sr_put_u64(out + 16, (uint64_t)lease->revision);
+    sr_put_u64(out + 24, lease->grantor);
 }
 
 int sr_lease_unpack(const uint8_t in[SR_LEASE_BYTES], uint64_t number, struct sr_lease *ret,
@@ -77,7 +78,8 @@ int sr_lease_unpack(const uint8_t in[SR_LEASE_BYTES], uint64_t number, struct sr
     *ret = (struct sr_lease){.id = (int64_t)sr_get_u64(in),
                              .ttl = (int64_t)sr_get_u64(in + 8),
                              .number = number,
-                             .revision = (int64_t)sr_get_u64(in + 16)};
+                             .revision = (int64_t)sr_get_u64(in + 16),
+                             .grantor = sr_get_u64(in + 24)};
     if (ret->id == 0 || ret->ttl < 1 || ret->ttl > SR_LEASE_TTL_MAX || ret->revision < 1) {
         return sr_err_set(err, SR_CORRUPT, "lease %llu is invalid", (unsigned long long)number);
     }

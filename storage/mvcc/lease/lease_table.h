@@ -34,7 +34,7 @@ int sr_leases_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtab
 void sr_leases_written(struct sr_store *store);
 void sr_lease_changes_free(struct sr_lease_change *list); /* accepts NULL */
 
-#define SR_LEASE_BYTES 24 /* packed, without its number */
+#define SR_LEASE_BYTES 32 /* packed, without its number */
 void sr_lease_pack(const struct sr_lease *lease, uint8_t out[SR_LEASE_BYTES]);
 /* SR_CORRUPT if a field is out of range. */
 int sr_lease_unpack(const uint8_t in[SR_LEASE_BYTES], uint64_t number, struct sr_lease *ret,

@@ -7,7 +7,7 @@
  * All leases are in memory; changes stay in a memtable's list until flushed. Attached keys are not
  * kept in memory but looked up in LMDB and the memtables (lease_keys.h).
  *
- *    lease     number u64 -> encrypted: id, TTL, revision u64 each
+ *    lease     number u64 -> encrypted: id, TTL, revision, grantor u64 each
  *    attached  id u64, encrypted name -> nothing
  *    meta      "leases" -> encrypted: number of leases ever granted u64
  *
@@ -28,6 +28,7 @@ struct sr_lease {
     int64_t ttl;      /* seconds, as granted */
     uint64_t number;  /* grant sequence number, from 1; unlike an ID, never reused */
     int64_t revision; /* of the store when it was granted */
+    uint64_t grantor; /* identifies who may use it while it has no keys; 0: anyone */
 };
 
 /* ---- Apply thread ---- */

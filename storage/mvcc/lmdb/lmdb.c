@@ -81,9 +81,15 @@ int sr_lmdb_failed(int code, const char *what, struct sr_err *err)
     switch (code) {
     case MDB_MAP_FULL:
         return sr_err_set(err, SR_NO_SPACE, "%s: %s", what, mdb_strerror(code));
+    case MDB_PANIC:
+        /* A meta page was not written. Any cause but a shortage has already failed the store. */
+        (void)sr_err_set(err, SR_IO, "%s: %s", what, mdb_strerror(code));
+        if (err != NULL) {
+            err->is_shortage = true;
+        }
+        return SR_IO;
     case MDB_CORRUPTED:
     case MDB_PAGE_NOTFOUND:
-    case MDB_PANIC:
     case MDB_INVALID:
     case MDB_CURSOR_FULL:
     case MDB_KEYEXIST:

@@ -30,6 +30,11 @@
 #define BUSY_CALLS           8
 #define CALLS_PER_PERCENT    25
 #define WITHOUT_ROLE_DIVISOR 64
+/* Replicating, logging, and flushing a byte takes other threads about BYTE_NS_MAX. They work in
+ * parallel, which delays few calls, so all of it is charged only while the others make many. */
+#define BYTE_NS_MIN       2
+#define BYTE_NS_MAX       12
+#define CALLS_PER_BYTE_NS 16
 /* An identity with this many delayed calls gets half as many through as the others, if they make at
  * least FLOODED_CALLS between refreshes. */
 #define FLOOD_CALLS   512
@@ -233,6 +238,11 @@ static int64_t earned_percent(int64_t other_calls)
                ? EARNED_PERCENT_MAX -
                      (EARNED_PERCENT_MAX - EARNED_PERCENT_BUSY) * other_calls / BUSY_CALLS
                : larger(EARNED_PERCENT_BUSY - other_calls / CALLS_PER_PERCENT, EARNED_PERCENT_MIN);
+}
+
+int64_t sr_share_byte_ns(const struct sr_share *share)
+{
+    return smaller(BYTE_NS_MIN + share->demand / CALLS_PER_BYTE_NS, BYTE_NS_MAX);
 }
 
 static void limit_rates(struct sr_share *share, const struct activity *all, int64_t elapsed_ns)

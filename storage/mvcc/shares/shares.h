@@ -68,7 +68,7 @@ struct sr_share {
     _Atomic int64_t time_ns[2];    /* apply time and loop time */
     _Atomic int64_t expiring_keys; /* less what earlier refreshes have allowed */
     uint64_t activity;             /* a bit for each of the last refreshes: it was active */
-    int64_t demand;                /* the recent peak of the others' calls between refreshes */
+    _Atomic int64_t demand;        /* the recent peak of the others' calls between refreshes */
     _Atomic int64_t expiries;      /* admitted, and not yet applied */
     int64_t expiries_waited_ns;
     /* For the API: the calls that wait for this share. */
@@ -140,5 +140,8 @@ void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t
 struct sr_shares *sr_store_shares(const struct sr_store *store);
 /* Measures the resources of @store, including what is not flushed yet. */
 struct sr_space sr_store_space(struct sr_store *store);
+
+/* Returns the apply time that @share is charged for each byte that it writes. Any thread. */
+int64_t sr_share_byte_ns(const struct sr_share *share);
 
 #endif

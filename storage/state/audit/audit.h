@@ -24,10 +24,6 @@ void sr_audit_state_free(Strongroom__V1__AuditState *state); /* accepts NULL */
  * last expired entry, also if it is empty. */
 struct sr_audit_span sr_store_audit_moved(struct sr_store *store);
 
-/* Whether @policy records all that @requested does, and keeps it as long. */
-bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,
-                              const Strongroom__V1__AuditPolicy *requested);
-
 /* Appends a signed checkpoint of this node's copy to @out, or nothing if the log is empty.
  * SR_NOT_FOUND: the cluster has no signing key yet, or the audit state changed concurrently.
  * SR_REJECTED, SR_LIMIT: retry. Any other error means that the store has failed. */
@@ -40,7 +36,7 @@ int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_
 int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
                                uint64_t until_max, struct sr_buf *out, struct sr_err *err);
 
-/* Refreshes the store's metrics. @requested is the policy in this node's configuration. */
-void sr_audit_update_metrics(struct sr_store *store, const Strongroom__V1__AuditPolicy *requested);
+/* Refreshes the store's metrics. */
+void sr_audit_update_metrics(struct sr_store *store);
 
 #endif

@@ -165,7 +165,8 @@ static bool is_rejected_early(enum sr_api_error error)
 {
     return error == SR_API_PERMISSION_DENIED || error == SR_API_USER_EMPTY ||
            error == SR_API_INVALID_TOKEN || error == SR_API_REQUEST_ID_REUSED ||
-           error == SR_API_NO_SPACE || error == SR_API_CORRUPT || error == SR_API_TOO_MANY_REQUESTS;
+           error == SR_API_REQUEST_CANCELED || error == SR_API_NO_SPACE ||
+           error == SR_API_CORRUPT || error == SR_API_TOO_MANY_REQUESTS;
 }
 
 static void fill_from_command(struct sr_audit_description *description,

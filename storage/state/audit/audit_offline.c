@@ -34,17 +34,13 @@ int sr_store_flush_offline(struct sr_store *store, struct sr_err *err)
     return sr_store_flush(store, err);
 }
 
-int sr_store_skip_offline(struct sr_store *store, int64_t count, struct sr_err *err)
+int sr_store_skip_offline(struct sr_store *store, uint64_t time_ms, struct sr_err *err)
 {
     struct sr_state *state = &store->apply;
-    if (count >= INT64_MAX / 2 - state->revision) {
-        return sr_err_set(err, SR_INVALID,
-                          "revision %" PRId64 " would overflow with a bump of %" PRId64,
-                          state->revision, count);
-    }
-    sr_timeline_add_gap(&state->timeline, (struct sr_gap){state->revision, state->revision + count},
-                        &state->compact_revision);
-    state->revision += count;
+    struct sr_gap gap = {state->revision,
+                         sr_first_revision(&state->timeline, state->revision, time_ms)};
+    sr_timeline_add_gap(&state->timeline, gap, &state->compact_revision);
+    state->revision = gap.until;
     return sr_store_flush_offline(store, err);
 }
 

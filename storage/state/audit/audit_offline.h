@@ -21,9 +21,9 @@ struct sr_audit_origin {
 
 /* Flushes changes that were made without advancing the applied index. Fails as sr_store_flush. */
 int sr_store_flush_offline(struct sr_store *store, struct sr_err *err);
-/* Skips @count > 0 revisions, which then count as compacted (decision 0089), and flushes.
- * SR_INVALID: the revision would overflow. */
-int sr_store_skip_offline(struct sr_store *store, int64_t count, struct sr_err *err);
+/* Skips to the first revision of a cluster that is created at @time_ms, and flushes. The skipped
+ * revisions count as compacted (decision 0089). */
+int sr_store_skip_offline(struct sr_store *store, uint64_t time_ms, struct sr_err *err);
 
 /* Record that @origin wrote all keys, and flush the store. Does nothing if that is recorded
  * already. Fails as sr_store_flush does. */

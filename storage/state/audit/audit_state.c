@@ -126,56 +126,32 @@ int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr
 
 /* ---- The policy ---- */
 
-static bool has_prefix(const Strongroom__V1__AuditPolicy *policy, const char *prefix)
+static bool is_same_policy(const Strongroom__V1__AuditPolicy *a,
+                           const Strongroom__V1__AuditPolicy *b)
 {
-    for (size_t i = 0; i < policy->n_read_prefixes; i++) {
-        if (strncmp(prefix, policy->read_prefixes[i], strlen(policy->read_prefixes[i])) == 0) {
-            return true;
-        }
+    bool is_same = a->enabled == b->enabled && a->retention_ms == b->retention_ms &&
+                   a->n_read_prefixes == b->n_read_prefixes;
+    for (size_t i = 0; is_same && i < a->n_read_prefixes; i++) {
+        is_same = strcmp(a->read_prefixes[i], b->read_prefixes[i]) == 0;
     }
-    return false;
+    return is_same;
 }
 
-bool sr_audit_policy_includes(const Strongroom__V1__AuditPolicy *policy,
-                              const Strongroom__V1__AuditPolicy *requested)
-{
-    bool includes = policy->enabled && policy->retention_ms >= requested->retention_ms;
-    for (size_t i = 0; includes && i < requested->n_read_prefixes; i++) {
-        includes = has_prefix(policy, requested->read_prefixes[i]);
-    }
-    return includes || !requested->enabled;
-}
-
-void sr_audit_update_metrics(struct sr_store *store, const Strongroom__V1__AuditPolicy *requested)
+void sr_audit_update_metrics(struct sr_store *store)
 {
     Strongroom__V1__AuditState *state = sr_store_audit(store);
     sr_gauge_set(&store->metrics.audit_entries, (int64_t)sr_store_audit_span(store).head.number);
     sr_gauge_set(&store->metrics.audit_enabled, state->policy->enabled);
-    sr_gauge_set(&store->metrics.audit_policy_incomplete,
-                 !sr_audit_policy_includes(state->policy, requested));
     sr_audit_state_free(state);
 }
 
-/* Merges @more into @policy, which has capacity for the maximum number of prefixes. Returns false
- * if a limit is exceeded. */
-static bool merge(Strongroom__V1__AuditPolicy *policy, const Strongroom__V1__AuditPolicy *more)
+static bool is_within_limits(const Strongroom__V1__AuditPolicy *policy)
 {
-    if (!more->enabled) {
-        return true;
+    bool fits = policy->n_read_prefixes <= SR_AUDIT_READS_MAX;
+    for (size_t i = 0; fits && i < policy->n_read_prefixes; i++) {
+        fits = strlen(policy->read_prefixes[i]) <= SR_AUDIT_PREFIX_BYTES_MAX;
     }
-    policy->enabled = true;
-    policy->retention_ms =
-        more->retention_ms > policy->retention_ms ? more->retention_ms : policy->retention_ms;
-    for (size_t i = 0; i < more->n_read_prefixes; i++) {
-        if (policy->n_read_prefixes == SR_AUDIT_POLICY_READS_MAX ||
-            strlen(more->read_prefixes[i]) > SR_AUDIT_PREFIX_BYTES_MAX) {
-            return false;
-        }
-        if (!has_prefix(policy, more->read_prefixes[i])) {
-            policy->read_prefixes[policy->n_read_prefixes++] = more->read_prefixes[i];
-        }
-    }
-    return true;
+    return fits;
 }
 
 /* From this, a reader knows what was recorded before the entry (decision 0132). */
@@ -190,19 +166,16 @@ static void describe_previous(struct sr_audit_context *audit,
 }
 
 static int set_policy(struct sr_store *store, Strongroom__V1__AuditState next,
-                      const Strongroom__V1__AuditPolicy *requested, bool extends,
-                      enum sr_api_error *ret_error, struct sr_err *err)
+                      const Strongroom__V1__AuditPolicy *requested, enum sr_api_error *ret_error,
+                      struct sr_err *err)
 {
     struct sr_audit_context *audit = &store->apply_context->audit;
-    char *reads[SR_AUDIT_POLICY_READS_MAX];
     Strongroom__V1__AuditPolicy policy = STRONGROOM__V1__AUDIT_POLICY__INIT;
-    policy.read_prefixes = reads;
-    if ((extends && !merge(&policy, next.policy)) || !merge(&policy, requested)) {
+    policy = requested->enabled ? *requested : policy;
+    if (!is_within_limits(&policy)) {
         *ret_error = SR_API_REQUEST_TOO_LARGE;
     }
-    audit->skip_entry =
-        *ret_error != SR_API_NONE || (sr_audit_policy_includes(next.policy, &policy) &&
-                                      sr_audit_policy_includes(&policy, next.policy));
+    audit->skip_entry = *ret_error != SR_API_NONE || is_same_policy(next.policy, &policy);
     if (audit->skip_entry) {
         return SR_OK;
     }
@@ -375,13 +348,13 @@ int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *
     } else if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE) {
         status = apply_prune_record(store, state, command->move, true, err);
     } else {
-        bool extends = command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
         Strongroom__V1__AuditState next = *state;
         if (next.salt_key.len == 0 && command->random.len == SR_AUDIT_SALT_KEY_BYTES) {
             next.salt_key = command->random;
         }
-        status = set_policy(store, next, extends ? command->extend : command->replace, extends,
-                            ret_error, err);
+        status = set_policy(store, next, command->replace, ret_error, err);
+        sr_audit_detail(&store->apply_context->audit.description, "max_staleness_ms", "%llu",
+                        (unsigned long long)command->max_staleness_ms);
     }
     sr_audit_state_free(state);
     return status;

@@ -140,6 +140,7 @@ static bool is_for_administrators(const Strongroom__Command *command)
            command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_COMPACTION ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY ||
            (command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH &&
             command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_UNLOCK);
 }

@@ -105,6 +105,9 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState
         login->token_sha256.len != SR_SESSION_TOKEN_BYTES) {
         return SR_API_AUTHENTICATION_FAILED; /* the password has changed since it was checked */
     }
+    if (users->users[at]->hash[0] == 0) {
+        return SR_API_AUTHENTICATION_FAILED; /* forged by a member: the user has no password */
+    }
     if (is_locked(record, users->policy, login->user, wall_ms)) {
         return SR_API_AUTHENTICATION_FAILED; /* by failures that its node had not applied yet */
     }

@@ -607,7 +607,6 @@ static enum sr_api_error apply_complete(struct catalog_builder *builder,
         builder->catalog.n_entry == SR_BACKUP_ENTRIES_MAX) {
         return SR_API_BACKUP_CATALOG_FULL;
     }
-    sr_backup_compare_clocks(&builder->catalog, builder->claim.kind, completion);
     if (builder->claim.kind == SR_ARCHIVE_FULL) {
         add_entry(builder, completion);
     }

@@ -17,11 +17,6 @@
 /* Orders claims and chains by target, then by kind. */
 int sr_backup_compare(const char *target, uint32_t kind, const char *other, uint32_t other_kind);
 
-/* Records a clock conflict if the times in @completion, a backup of @kind, contradict earlier
- * backups. @catalog must not yet contain @completion. */
-void sr_backup_compare_clocks(Strongroom__BackupCatalog *catalog, uint32_t kind,
-                              const Strongroom__BackupComplete *completion);
-
 /* Whether @catalog is valid. An invalid catalog in a file or snapshot indicates corruption. */
 bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog);
 

@@ -195,6 +195,7 @@ static enum sr_api_error execute(const Strongroom__BackupCatalog *catalog,
         return sr_backup_set_secret_time(catalog, command->set_secret_time, ret_packed);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_REPORT_RELATED:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_CONFIRM_KEY:
         return sr_backup_execute_related(catalog, command, ret_packed);
     default:

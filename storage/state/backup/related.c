@@ -62,6 +62,19 @@ static Strongroom__BackupRelated *edit_related(struct next *next, char *target, 
 
 /* ---- Commands ---- */
 
+/* A request covers neither a later ownership of the target nor the backups that come with it. */
+static void record_owner(Strongroom__BackupRelated *related,
+                         const Strongroom__BackupRelated *report)
+{
+    if (report->owner_epoch != related->owner_epoch) {
+        related->owner_epoch = report->owner_epoch;
+        related->error = related->adopted ? report->error : no_text;
+        related->handled = related->requests;
+        related->adopted = related->forced = related->was_live = false;
+    }
+    related->was_live = related->was_live || report->was_live;
+}
+
 static enum sr_api_error apply_report(struct next *next, const Strongroom__BackupRelated *report)
 {
     const Strongroom__BackupChain *chain =
@@ -78,6 +91,9 @@ static enum sr_api_error apply_report(struct next *next, const Strongroom__Backu
     related->backups = report->backups;
     related->newest_ms =
         report->newest_ms > related->newest_ms ? report->newest_ms : related->newest_ms;
+    if (report->owner_epoch != 0) {
+        record_owner(related, report);
+    }
     /* A report about an earlier request has no bearing on the current one. */
     if (related->adopted && report->requests == related->requests) {
         bool is_handled = report->handled == related->requests;
@@ -99,7 +115,8 @@ static enum sr_api_error apply_adopt(struct next *next, const Strongroom__Backup
                 related->requests++;
                 related->adopted = true;
                 related->retire = adopt->retire;
-                related->forced_ms = adopt->forced_ms != 0 ? adopt->forced_ms : related->forced_ms;
+                related->forced = related->forced || adopt->forced;
+                related->take_over = adopt->take_over;
                 related->error = no_text;
             }
         }
@@ -108,6 +125,23 @@ static enum sr_api_error apply_adopt(struct next *next, const Strongroom__Backup
         }
     }
     return adopt->n_cluster_id > 0 ? SR_API_NONE : SR_API_BACKUP_INVALID;
+}
+
+/* An adoption that has ended meanwhile is not revived. */
+static enum sr_api_error apply_retire(struct next *next, const Strongroom__BackupAdopt *retire)
+{
+    enum sr_api_error error = SR_API_BACKUP_NOT_FOUND;
+    for (size_t i = 0; i < retire->n_cluster_id; i++) {
+        for (size_t k = 0; k < next->catalog.n_related; k++) {
+            Strongroom__BackupRelated *related = &next->related[k];
+            if (related->cluster_id == retire->cluster_id[i] && related->adopted) {
+                related->requests++;
+                related->retire = true;
+                error = SR_API_NONE;
+            }
+        }
+    }
+    return error;
 }
 
 static enum sr_api_error apply_confirm(struct next *next, ProtobufCBinaryData key)
@@ -129,6 +163,8 @@ enum sr_api_error sr_backup_execute_related(const Strongroom__BackupCatalog *cat
     enum sr_api_error error =
         command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT
             ? apply_adopt(&next, command->adopt)
+        : command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE
+            ? apply_retire(&next, command->retire)
         : command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_CONFIRM_KEY
             ? apply_confirm(&next, command->confirm_key)
             : apply_report(&next, command->report_related);
@@ -182,7 +218,6 @@ void sr_backup_execute_promotion(const Strongroom__BackupCatalog *catalog,
     next.catalog.chain = pointers;
     next.catalog.n_claim = 0;
     next.catalog.n_entry = 0;
-    next.catalog.clock_conflict_revision = 0;
     next.catalog.awaits_rotation = true;
     next_pack(&next, ret_packed);
 }

@@ -19,9 +19,9 @@ const Strongroom__BackupRelated *sr_backup_related(const Strongroom__BackupCatal
                                                    const char *target, uint64_t cluster_id);
 /* Lists the public keys, in @catalog, that only current members of the cluster have, and of which a
  * standby may have no newer one. Returns their number. */
-size_t sr_backup_marker_keys(const Strongroom__BackupCatalog *catalog,
-                             const Strongroom__Membership *membership,
-                             const uint8_t *ret[1 + SR_BACKUP_RETIRED_KEYS_MAX]);
+size_t sr_backup_successor_keys(const Strongroom__BackupCatalog *catalog,
+                                const Strongroom__Membership *membership,
+                                const uint8_t *ret[1 + SR_BACKUP_RETIRED_KEYS_MAX]);
 /* Any thread. Whether @store has applied the promotion, if any, that created the cluster
  * @cluster_id. Until then its catalog describes the objects of the predecessor. */
 bool sr_backup_is_current(struct sr_store *store, uint64_t cluster_id);
@@ -31,7 +31,7 @@ int sr_backup_is_revision_lost(struct sr_store *store, int64_t revision, bool *r
                                struct sr_err *err);
 
 /* Apply. Both append the packed next catalog to @ret_packed, as sr_backup_execute does. @command is
- * an adopt, a report_related, or a confirm_key. */
+ * an adopt, a retire, a report_related, or a confirm_key. */
 enum sr_api_error sr_backup_execute_related(const Strongroom__BackupCatalog *catalog,
                                             const Strongroom__BackupChange *command,
                                             struct sr_buf *ret_packed);

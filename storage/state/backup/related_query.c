@@ -21,9 +21,9 @@ const Strongroom__BackupRelated *sr_backup_related(const Strongroom__BackupCatal
     return NULL;
 }
 
-size_t sr_backup_marker_keys(const Strongroom__BackupCatalog *catalog,
-                             const Strongroom__Membership *membership,
-                             const uint8_t *ret[1 + SR_BACKUP_RETIRED_KEYS_MAX])
+size_t sr_backup_successor_keys(const Strongroom__BackupCatalog *catalog,
+                                const Strongroom__Membership *membership,
+                                const uint8_t *ret[1 + SR_BACKUP_RETIRED_KEYS_MAX])
 {
     size_t removed = membership->n_removed;
     if (catalog->epoch == 0 || catalog->awaits_rotation ||

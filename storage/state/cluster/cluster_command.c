@@ -12,6 +12,7 @@
 #include "proto/api_error.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/limits.h"
+#include "proto/lineage.h"
 #include "proto/member.h"
 #include "proto/rpc.pb-c.h"
 
@@ -27,6 +28,8 @@ struct membership_builder {
     Strongroom__MemberInfo member; /* the new version of the member that changes */
     Strongroom__MemberInfo switched[SR_MEMBERS_MAX]; /* those of a switchover */
     Strongroom__AlarmInfo alarm;
+    Strongroom__Rehearsal rehearsal;
+    uint64_t dismissed[SR_DISMISSED_MAX];
     uint64_t index;
     bool changed;
 };
@@ -542,6 +545,31 @@ static enum sr_api_error apply_claim(struct membership_builder *builder,
     return error;
 }
 
+static enum sr_api_error apply_rehearsal_serving(struct membership_builder *builder,
+                                                 uint64_t time_ms)
+{
+    const Strongroom__Rehearsal *rehearsal = builder->membership.rehearsal;
+    if (rehearsal != NULL && rehearsal->serving_ms == 0) {
+        builder->rehearsal = *rehearsal;
+        builder->rehearsal.serving_ms = time_ms;
+        builder->membership.rehearsal = &builder->rehearsal;
+        builder->changed = true;
+    }
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_dismiss(struct membership_builder *builder, uint64_t cluster_id)
+{
+    Strongroom__Membership *next = &builder->membership;
+    if (!sr_is_dismissed(next->dismissed, next->n_dismissed, cluster_id)) {
+        next->n_dismissed =
+            sr_dismiss(next->dismissed, next->n_dismissed, cluster_id, builder->dismissed);
+        next->dismissed = builder->dismissed;
+        builder->changed = true;
+    }
+    return SR_API_NONE;
+}
+
 /* ---- Dispatch ---- */
 
 static enum sr_api_error apply_to_builder(struct membership_builder *builder,
@@ -568,6 +596,10 @@ static enum sr_api_error apply_to_builder(struct membership_builder *builder,
         return raise_alarm(builder, command->raise);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:
         return clear_alarm(builder, command->clear);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_REHEARSAL_SERVING:
+        return apply_rehearsal_serving(builder, command->rehearsal_serving);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_DISMISS:
+        return apply_dismiss(builder, command->dismiss);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING:
         /* Acquiring the lock again starts a new epoch, so that a delayed release has no effect. */
         builder->changed = builder->membership.restarting != 0 || command->restarting != 0;

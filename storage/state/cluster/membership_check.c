@@ -66,7 +66,8 @@ bool sr_membership_is_valid(const Strongroom__Membership *membership)
     size_t voters = 0;
     if (membership->epoch == 0 || membership->n_members > SR_MEMBERS_MAX ||
         membership->n_removed > SR_REMOVED_MAX || membership->n_alarms > SR_ALARMS_MAX ||
-        membership->n_leaving > SR_MEMBERS_MAX || !sr_lineage_is_valid(membership->lineage)) {
+        membership->n_leaving > SR_MEMBERS_MAX || membership->n_dismissed > SR_DISMISSED_MAX ||
+        !sr_lineage_is_valid(membership->lineage)) {
         return false;
     }
     for (size_t i = 0; i < membership->n_members; i++) {

@@ -26,6 +26,7 @@ struct builder {
     Strongroom__Lineage lineage;
     Strongroom__Promotion *promotions[SR_PROMOTIONS_MAX];
     Strongroom__Promotion promotion;
+    Strongroom__Rehearsal rehearsal;
     uint64_t others[SR_MEMBERS_MAX];
 };
 
@@ -101,6 +102,24 @@ static void build_members(struct builder *builder, const Strongroom__Membership 
     next->removed = builder->removed + (removed - next->n_removed);
 }
 
+/* A descendant of a rehearsal is one too, even if this log lacks that promotion. */
+static void build_rehearsal(struct builder *builder, const Strongroom__Membership *before)
+{
+    const Strongroom__Promotion *promotion = &builder->promotion;
+    Strongroom__Rehearsal *rehearsal = &builder->rehearsal;
+    bool is_rehearsal = before->rehearsal != NULL;
+    for (size_t i = 0; i < builder->lineage.n_promotions; i++) {
+        is_rehearsal = is_rehearsal || builder->promotions[i]->rehearsal;
+    }
+    strongroom__rehearsal__init(rehearsal);
+    rehearsal->is_promotion = true;
+    rehearsal->from_cluster_id = promotion->from_cluster_id;
+    rehearsal->revision = promotion->revision;
+    rehearsal->revision_time_ms = promotion->revision_time_ms;
+    rehearsal->started_ms = promotion->rehearsal ? promotion->started_ms : promotion->time_ms;
+    builder->membership.rehearsal = is_rehearsal ? rehearsal : NULL;
+}
+
 static void build(struct builder *builder, const struct sr_state *state,
                   const Strongroom__Membership *before, const Strongroom__Lineage *lineage)
 {
@@ -113,6 +132,7 @@ static void build(struct builder *builder, const struct sr_state *state,
     sr_promotion_complete(&builder->promotion, before, state->revision, state->timeline.commit_ms,
                           builder->others);
     build_members(builder, before);
+    build_rehearsal(builder, before);
     next->alarms = builder->alarms;
     for (size_t i = 0; i < before->n_alarms; i++) {
         uint64_t id = before->alarms[i]->member_id;
@@ -132,7 +152,7 @@ static void skip_revisions(struct sr_state *state, const Strongroom__Lineage *ap
         const Strongroom__Promotion *promotion = lineage->promotions[i];
         if (promotion->term > sr_lineage_term(applied)) {
             gap.until = promotion->revision > gap.until ? promotion->revision : gap.until;
-            gap.until += SR_PROMOTION_REVISION_BUMP;
+            gap.until = sr_first_revision(&state->timeline, gap.until, promotion->time_ms);
         }
     }
     state->revision = gap.until;

@@ -11,9 +11,6 @@
 #include "storage/mvcc/state_hash.h"
 #include "storage/mvcc/store.h"
 
-/* How far a promotion advances the revision. */
-#define SR_PROMOTION_REVISION_BUMP INT64_C(1000000000)
-
 /* Sets the fields of @promotion that depend on the state after its last_index: the revision, its
  * time, and the other members, which are stored in @others. Pure. */
 void sr_promotion_complete(Strongroom__Promotion *promotion, const Strongroom__Membership *before,

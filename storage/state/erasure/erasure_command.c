@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Applies commands to the erasure state. Each works on a builder, and touches keys only once it can
- * no longer be rejected. Patterns can only be added, so that no node's configuration can disable
- * the protection.
+ * no longer be rejected. Patterns can only be added, because values depend on them.
  */
 #include <string.h>
 
@@ -16,6 +15,7 @@
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/key_copies.h"
 #include "storage/state/kv/response.h"
+#include "storage/state/policy/policy_state.h"
 
 /* The next erasure state. It borrows from the current one and from the command. */
 struct erasure_builder {
@@ -245,6 +245,14 @@ static int check_limits(struct step *step, struct sr_err *err)
     return charge(step, true, err);
 }
 
+/* The node that received the request may have had an older policy. */
+static uint64_t grace_period_of(const struct step *step)
+{
+    const struct sr_policy *policy = sr_policy_current(step->change.store);
+    uint64_t min_ms = policy != NULL ? policy->erasure.grace_period_ms : 0;
+    return step->command->grace_period_ms > min_ms ? step->command->grace_period_ms : min_ms;
+}
+
 static int hide(struct step *step, struct sr_err *err)
 {
     Strongroom__ErasureState *state = &step->builder->state;
@@ -261,7 +269,7 @@ static int hide(struct step *step, struct sr_err *err)
     request->subject = step->command->subject;
     request->time_ms = step->wall_ms;
     request->requester = step->command->requester;
-    request->grace_period_ms = step->command->grace_period_ms;
+    request->grace_period_ms = grace_period_of(step);
     request->due_ms = step->command->checked_ms + request->grace_period_ms;
     for (size_t i = state->n_hidden++; i > step->position; i--) {
         state->hidden[i] = state->hidden[i - 1];
@@ -356,6 +364,8 @@ static int destroy(struct step *step, struct sr_err *err)
     state->key_epoch++;
     if (can_list(state, entry)) {
         builder->pending[state->n_pending++] = entry;
+    } else if (state->unlisted_epoch == 0) {
+        state->unlisted_epoch = state->key_epoch;
     }
     reply_with(step, RESPONSE_ERASURE, &entry->base);
     return SR_OK;
@@ -363,18 +373,11 @@ static int destroy(struct step *step, struct sr_err *err)
 
 /* ---- Commands ---- */
 
-/* A user without a certificate is no second person, because an administrator can create it. */
-static bool may_be_same_person(const char *requester, const char *approver)
-{
-    return strcmp(requester, approver) == 0 ||
-           strncmp(requester, SR_REQUESTER_USER_PREFIX, strlen(SR_REQUESTER_USER_PREFIX)) == 0;
-}
-
 static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, struct sr_err *err)
 {
     Strongroom__HiddenSubject *hidden = step->hidden;
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
-        return step->command->grace_period_ms > 0 ? hide(step, err) : destroy(step, err);
+        return grace_period_of(step) > 0 ? hide(step, err) : destroy(step, err);
     }
     if (hidden == NULL) {
         step->error = SR_API_SUBJECT_NOT_HIDDEN;
@@ -386,8 +389,9 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
         remove_hidden(step);
         return emit_events(step, hidden, err);
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) {
-        bool is_same = may_be_same_person(hidden->requester, step->command->requester);
-        step->error = is_same ? SR_API_SECOND_APPROVER : SR_API_NONE;
+        bool is_second =
+            sr_policy_may_confirm(step->change.store, hidden->requester, step->command->requester);
+        step->error = is_second ? SR_API_NONE : SR_API_SECOND_APPROVER;
     } else if (sr_grace_period_left_ms(hidden) > 0) {
         step->error = SR_API_ERASURE_INVALID; /* it was canceled and requested again meanwhile */
     }
@@ -621,12 +625,18 @@ static enum sr_api_error complete(struct erasure_builder *builder, uint64_t numb
     if (number <= state->completed || number > builder->holders.completed) {
         return SR_API_ERASURE_INVALID;
     }
+    uint64_t unlisted = number - state->completed;
     state->completed = number;
     state->completed_ms = wall_ms;
     while (state->n_pending > 0 && state->pending[0]->number <= number) {
         state->pending++;
         state->n_pending--;
+        unlisted--;
     }
+    /* Each erasure has started an epoch of its own. */
+    state->unlisted_epoch = state->erasures - number > state->n_pending
+                                ? state->unlisted_epoch + (uint32_t)unlisted
+                                : 0;
     return SR_API_NONE;
 }
 

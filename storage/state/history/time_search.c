@@ -75,6 +75,27 @@ int sr_time_search_step(struct sr_time_search *search, struct sr_view *view, siz
     return status;
 }
 
+uint64_t sr_commit_time_of(struct sr_store *store, int64_t revision)
+{
+    struct sr_work work = {.left = SIZE_MAX};
+    struct sr_view *view = NULL;
+    struct sr_version version;
+    struct sr_err err = {0};
+    bool is_found = sr_view_open(store, &view, &err) == SR_OK &&
+                    probe(view, revision, &work, &version, &err) == SR_OK &&
+                    version.mod_revision == revision;
+
+    sr_view_close(view);
+    return is_found ? version.time_ms : 0;
+}
+
+bool sr_history_lacks(struct sr_store *store, int64_t revision, uint64_t commit_ms)
+{
+    uint64_t own_ms = sr_commit_time_of(store, revision);
+    return revision > sr_store_revision(store) ||
+           (own_ms != 0 && commit_ms != 0 && own_ms != commit_ms);
+}
+
 int64_t sr_revision_before(const struct sr_view *view, int64_t count)
 {
     const struct sr_gap *gaps = view->state.timeline.gaps;

@@ -20,6 +20,12 @@ struct sr_time_search {
  * compacted. Any other error means that the store has failed. */
 int sr_time_search_step(struct sr_time_search *search, struct sr_view *view, size_t work_max,
                         struct sr_err *err);
+/* Returns the commit time of @revision, or 0 if the store does not have it or cannot be read. Any
+ * thread; blocks on the disk. */
+uint64_t sr_commit_time_of(struct sr_store *store, int64_t revision);
+/* Whether it is certain that the history of @store has no @revision that was committed at
+ * @commit_ms (0: unknown). False if that revision is compacted. Any thread; blocks on the disk. */
+bool sr_history_lacks(struct sr_store *store, int64_t revision, uint64_t commit_ms);
 /* Returns the revision that precedes that of @view by @count, not counting those that a restore or
  * a promotion has skipped. It is below 1 if there are not that many. */
 int64_t sr_revision_before(const struct sr_view *view, int64_t count);

@@ -203,9 +203,8 @@ int sr_cost_range(struct sr_cost *cost, const Etcdserverpb__RangeRequest *reques
 void sr_cost_lease(struct sr_cost *cost, const struct sr_lease_summary *lease,
                    enum sr_lease_use use)
 {
-    /* A lease that was imported from etcd may be larger, and must expire too. */
-    size_t weight = lease->weight < SR_LEASE_WEIGHT_MAX ? lease->weight : SR_LEASE_WEIGHT_MAX;
-    sr_work_spend(&cost->work, weight * (use == SR_LEASE_REVOKE ? REVOKE : AUTHORIZE));
+    sr_work_spend(&cost->work,
+                  (size_t)lease->weight * (use == SR_LEASE_REVOKE ? REVOKE : AUTHORIZE));
 }
 
 int sr_cost_subject(struct sr_cost *cost, const struct sr_interval *keys, bool rewrites,

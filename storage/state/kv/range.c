@@ -53,6 +53,9 @@ struct sr_range {
     int64_t header_revision;
     int64_t count;                  /* candidates */
     int64_t matched;                /* those that pass the filters */
+    int64_t packed;                 /* those that are in the response */
+    int64_t limit;                  /* the request's, or `packed` once the page is full */
+    size_t page_bytes;              /* 0: no limit */
     struct sr_buf last;             /* last key scanned; the next batch starts after it */
     struct sr_range_sorter *sorter; /* NULL: key order */
     struct sr_key_counter *counter; /* in PHASE_COUNT */
@@ -83,6 +86,11 @@ struct sr_range *sr_range_new_chunked(const Etcdserverpb__RangeRequest *request)
     range->chunk_keys_max = FIRST_CHUNK_KEYS;
     range->begin = sr_response_begin(&range->own, SR_RESPONSE_BYTES(STREAM_RESPONSE));
     return range;
+}
+
+void sr_range_set_page_bytes(struct sr_range *range, size_t bytes)
+{
+    range->page_bytes = bytes;
 }
 
 struct sr_buf *sr_range_chunk(struct sr_range *range)
@@ -148,6 +156,8 @@ static int start(struct sr_range *range, struct sr_view *view, enum sr_api_error
 {
     const Etcdserverpb__RangeRequest *request = range->request;
     range->phase = PHASE_SCAN;
+    range->packed = 0;
+    range->limit = request->limit > 0 ? request->limit : INT64_MAX;
     range->sorter = sr_range_sorter_new(request);
     if (range->fixed) {
         return SR_OK;
@@ -222,6 +232,10 @@ static int pack_one(struct sr_range *range, struct sr_view *view, struct sr_byte
     if (with_value) {
         sr_work_spend_value(work, version);
     }
+    range->packed++;
+    if (range->page_bytes > 0 && range->body->size + size >= range->page_bytes) {
+        range->limit = range->packed;
+    }
     return sr_response_key_value(range->body, SR_RESPONSE_BYTES(RESPONSE_KVS), view, key, version,
                                  with_value, err);
 }
@@ -249,7 +263,7 @@ static int add_candidate(struct sr_range *range, struct sr_view *view, struct sr
         return status == SR_LIMIT ? reject_range(SR_API_RESPONSE_TOO_LARGE, ret_error, err)
                                   : status;
     }
-    if (request->limit > 0 && range->matched > request->limit) {
+    if (range->matched > range->limit) {
         return SR_OK;
     }
     return pack_one(range, view, key, version, work, ret_error, err);
@@ -266,8 +280,8 @@ bool sr_interval_is_empty(const struct sr_interval *interval)
 static bool needs_only_count(const struct sr_range *range, const struct sr_view *view)
 {
     const Etcdserverpb__RangeRequest *request = range->request;
-    return (request->count_only || (request->limit > 0 && range->matched > request->limit)) &&
-           range->sorter == NULL && !sr_view_is_writer(view);
+    return (request->count_only || range->matched > range->limit) && range->sorter == NULL &&
+           !sr_view_is_writer(view);
 }
 
 static int scan_batch(struct sr_range *range, struct sr_view *view, struct sr_work *work,
@@ -338,7 +352,7 @@ static int fill(struct sr_range *range, struct sr_view *view, struct sr_work *wo
 {
     struct sr_bytes key;
     while (work->left > 0) {
-        if (!sr_range_sorter_next(range->sorter, &key)) {
+        if (range->packed == range->limit || !sr_range_sorter_next(range->sorter, &key)) {
             range->phase = PHASE_DONE;
             return SR_OK;
         }
@@ -365,7 +379,7 @@ static int fill(struct sr_range *range, struct sr_view *view, struct sr_work *wo
 static void finish_range(struct sr_range *range)
 {
     const Etcdserverpb__RangeRequest *request = range->request;
-    bool more = !request->count_only && request->limit > 0 && range->matched > request->limit;
+    bool more = !request->count_only && range->matched > range->limit;
     sr_response_number(range->body, SR_RESPONSE_NUMBER(RESPONSE_MORE), more);
     sr_response_number(range->body, SR_RESPONSE_NUMBER(RESPONSE_COUNT), range->count);
 }

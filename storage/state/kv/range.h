@@ -12,6 +12,9 @@
  * meanwhile. Do not call sr_range_pack for this range. */
 struct sr_range *sr_range_new_at(const Etcdserverpb__RangeRequest *request, int64_t revision,
                                  struct sr_buf *body, size_t bytes_max);
+/* Ends the response, as its limit would, after the record with which it reaches @bytes (0: never).
+ * Call it before the first step. */
+void sr_range_set_page_bytes(struct sr_range *range, size_t bytes);
 /* As sr_range_step, but @work may be shared with other ranges. */
 int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_work *work,
                       enum sr_api_error *ret_error, struct sr_err *err);

@@ -23,13 +23,15 @@ static int hash_lease(struct sr_change *change, const struct sr_lease *lease, bo
 }
 
 static int grant(struct sr_change *change, const Etcdserverpb__LeaseGrantRequest *request,
-                 struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+                 uint64_t grantor, struct sr_reply *reply, enum sr_api_error *ret_error,
+                 struct sr_err *err)
 {
     struct sr_store *store = change->store;
     struct sr_lease lease = {.id = request->id,
                              .ttl =
                                  request->ttl > SR_LEASE_TTL_MIN ? request->ttl : SR_LEASE_TTL_MIN,
-                             .revision = store->apply.revision};
+                             .revision = store->apply.revision,
+                             .grantor = grantor};
     struct sr_lease other;
     if (lease.ttl > SR_LEASE_TTL_MAX) {
         *ret_error = SR_API_LEASE_TTL_TOO_LARGE;
@@ -118,12 +120,13 @@ static int revoke_lease(struct sr_change *change, const struct sr_lease *lease,
 }
 
 int sr_lease_apply(struct sr_change *change, const Strongroom__LeaseChange *command, uint64_t term,
-                   struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+                   uint64_t grantor, struct sr_reply *reply, enum sr_api_error *ret_error,
+                   struct sr_err *err)
 {
     struct sr_store *store = change->store;
     struct sr_lease lease;
     if (command->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_GRANT) {
-        return grant(change, command->grant, reply, ret_error, err);
+        return grant(change, command->grant, grantor, reply, ret_error, err);
     }
     if (command->change_case == STRONGROOM__LEASE_CHANGE__CHANGE_REVOKE) {
         if (!sr_lease_find(store, command->revoke->id, &lease)) {

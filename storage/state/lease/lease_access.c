@@ -2,7 +2,8 @@
  *
  * Authorizes operations on leases that have other users' keys. Revoking a lease deletes its keys,
  * so it needs write permission on all of them. So does attaching a key: that key would expire with
- * the others, and could prevent their owner from revoking the lease.
+ * the others, and could prevent their owner from revoking the lease. For the same reason, a lease
+ * without keys belongs to the user who granted it.
  *
  * A lease remembers the last caller that passed this check, so that its puts do not visit the keys
  * again. A restart forgets that, so the charge is the same either way: once in each log entry.
@@ -10,7 +11,9 @@
 #include "storage/state/lease/lease_access.h"
 
 #include "base/alloc.h"
+#include "base/check.h"
 #include "base/siphash.h"
+#include "storage/encryption/curves.h"
 #include "storage/mvcc/lease/lease_keys.h"
 
 struct access_check {
@@ -31,6 +34,32 @@ bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_acces
     }
     sr_free(keys);
     return permitted;
+}
+
+/* Not even root may write all keys if a rule requires attribution and the call lacks it. */
+static bool may_write_all(struct sr_access *access, const Strongroom__Caller *caller)
+{
+    return sr_access_permits(access, caller, SR_RIGHT_WRITE, SR_SMALLEST_KEY, SR_NO_END);
+}
+
+uint64_t sr_lease_grantor(struct sr_access *access, const Strongroom__Caller *caller)
+{
+    uint8_t digest[SR_SHA256_BYTES];
+    Strongroom__Caller attributed = *caller;
+    attributed.is_attributed = true;
+    if (may_write_all(access, &attributed)) {
+        return 0;
+    }
+    sr_check(sr_sha256(sr_bytes_of(caller->user), digest, NULL) == SR_OK);
+    return sr_get_u64(digest) | 1;
+}
+
+static bool is_granted_by_other(const struct access_check *check, int64_t id)
+{
+    struct sr_lease lease;
+    sr_check(sr_lease_find(check->cost->view->store, id, &lease));
+    uint64_t caller = sr_lease_grantor(check->access, check->caller);
+    return lease.grantor != 0 && caller != 0 && lease.grantor != caller;
 }
 
 /* Returns a nonzero keyed hash of all that the caller's permissions depend on. */
@@ -57,7 +86,6 @@ static int check_keys(struct access_check *check, int64_t id, struct sr_err *err
 
 static int check_lease(struct access_check *check, int64_t id, struct sr_err *err)
 {
-    static const struct sr_bytes zero = {(const uint8_t *)"", 1};
     struct sr_cost *cost = check->cost;
     struct sr_lease_summary *lease = NULL;
     int status = check->is_denied || cost->work.left == 0
@@ -66,9 +94,12 @@ static int check_lease(struct access_check *check, int64_t id, struct sr_err *er
     if (status != SR_OK || lease == NULL) {
         return status;
     }
-    /* Not even root may write all keys if a rule requires attribution and the call lacks it. */
-    if (sr_access_permits(check->access, check->caller, SR_RIGHT_WRITE, zero, zero)) {
+    if (may_write_all(check->access, check->caller)) {
         lease->writer = 0; /* it may attach a key that the last writer may not write */
+        return SR_OK;
+    }
+    if (lease->weight == 0 && is_granted_by_other(check, id)) {
+        check->is_denied = true;
         return SR_OK;
     }
     uint64_t writer = fingerprint_of(check);

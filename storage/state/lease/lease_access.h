@@ -17,6 +17,9 @@ struct sr_lease_names;
 int sr_lease_access(struct sr_cost *cost, struct sr_access *access,
                     const Strongroom__Command *command, enum sr_api_error *ret_error,
                     struct sr_err *err);
+/* Returns sr_lease.grantor for a lease that @caller grants while authentication is enabled. It is 0
+ * for a user who may write all keys, so that an administrator can grant leases for others. */
+uint64_t sr_lease_grantor(struct sr_access *access, const Strongroom__Caller *caller);
 bool sr_lease_keys_permitted(const struct sr_lease_names *names, struct sr_access *access,
                              const Strongroom__Caller *caller, enum sr_right right);
 

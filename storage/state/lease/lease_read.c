@@ -61,8 +61,11 @@ void sr_lease_read_pack(const struct sr_lease_read *read, struct sr_buf *body)
     int64_t ttl = -1;
     sr_response_number(body, SR_RESPONSE_NUMBER(RESPONSE_ID), read->search.lease);
     if (read->lease.id != 0) {
-        ttl = read->remaining_ms == SR_LEASE_UNKNOWN ? read->lease.ttl
-                                                     : (int64_t)(read->remaining_ms / 1000);
+        /* Some time has always passed, so etcd, which rounds down, never reports the full TTL. */
+        ttl = read->lease.ttl - 1;
+        if (read->remaining_ms / 1000 < (uint64_t)ttl) {
+            ttl = (int64_t)(read->remaining_ms / 1000);
+        }
     }
     sr_response_number(body, SR_RESPONSE_NUMBER(RESPONSE_TTL), ttl);
     sr_response_number(body, SR_RESPONSE_NUMBER(RESPONSE_GRANTED_TTL), read->lease.ttl);

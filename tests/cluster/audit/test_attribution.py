@@ -19,13 +19,12 @@ STATED = ("--on-behalf-of", 'dr "x" purpose=y', "--purpose", "direct-care")
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    """One node. The client root is an administrator; app has the role care, and siem the role audit."""
+def run_cluster(tmp_path_factory):
+    """One node. The clients root and officer are administrators; app has the role care, and siem the role audit."""
     made = Cluster(tmp_path_factory.mktemp("attribution"), 1)
     try:
-        made.nodes[0].administrators, made.nodes[0].grace_period_ms = ["root"], None
-        for name in ("root", "siem"):
+        made.nodes[0].administrators, made.nodes[0].grace_period_ms = ["root", "officer"], None
+        for name in ("root", "officer", "siem"):
             made.pki.client(name)
         audited.configure(made.nodes)
         start_with_subjects(made)
@@ -37,6 +36,16 @@ def cluster(tmp_path_factory):
         yield made
     finally:
         made.close()
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    yield from run_cluster(tmp_path_factory)
+
+
+@pytest.fixture
+def own_cluster(tmp_path_factory):
+    yield from run_cluster(tmp_path_factory)
 
 
 def admin(cluster, line):
@@ -78,8 +87,18 @@ def test_the_end_user_is_recorded_next_to_the_caller(cluster):
     send(node, put, metadata=[("traceparent", "x" * 300), ("grpc-metadata-correlation-id", "order 7")])
     assert [len(search(cluster, "--correlation-id", wanted)) for wanted in (TRACE, "order 7")] == [1, 1]
     for metadata in ([("on-behalf-of", "x" * 256)], [("purpose", "a"), ("purpose", "b")]):
-        assert "255 printable" in rejection(node, put, metadata=metadata)
-    assert "255 printable" in failure(cluster, "get", KEY, "--purpose", "two\nlines")
+        assert "255 bytes" in rejection(node, put, metadata=metadata)
+    assert "255 bytes" in failure(cluster, "get", KEY, "--purpose", "two\nlines")
+
+
+def test_names_in_any_script(cluster):
+    for name in ("Zoë", "李雷", "علی\u200cرضا", "𠮷田", "é" * 127):
+        cluster.strongroom("put", "p/named", "", "--on-behalf-of", name)
+        assert [entry["on_behalf_of"] for entry in search(cluster, "--on-behalf-of", name)] == [name]
+    assert 'on_behalf_of="Zoë"' in admin(cluster, "audit search --key p/named --writes").stdout
+    for text in (b"\xeb", b"\xc0\xaf", b"\xed\xa0\x80", b"\xf4\x90\x80\x80", b"a\0", b" a", "a\u202eb".encode(),
+                 "\x85".encode(), "é".encode() * 128):
+        assert "UTF-8" in rejection(cluster.nodes[0], messages.PutRequest(key=b"p"), metadata=[("on-behalf-of-bin", text)])
 
 
 def test_a_role_can_require_the_end_user(cluster, tmp_path):
@@ -104,8 +123,8 @@ def test_a_role_can_require_the_end_user(cluster, tmp_path):
     cluster.strongroom("lease", "revoke", lease)
 
 
-def test_administrators_need_the_end_user_too(cluster):
-    node = cluster.nodes[0]
+def test_administrators_need_the_end_user_too(own_cluster):
+    cluster, node = own_cluster, own_cluster.nodes[0]
     stated = [("on-behalf-of", "dr-x"), ("purpose", "article-17")]
     subject = field(1, "person/5/") + field(2, "article 17")
     calls = [("strongroom.v1.Erasure/" + method, subject) for method in ("Erase", "Query", "Cancel")]
@@ -121,12 +140,8 @@ def test_administrators_need_the_end_user_too(cluster):
 
     for line in ("role add export", "user grant-role root export", "role require-attribution export person/5/a"):
         admin(cluster, line)
-    for administrators in ([], ["root"]):
-        node.stop()
-        node.administrators = administrators
-        node.write_config()
-        node.start()
-        wait_for(lambda: cluster.strongroom("put", "p", "1", check=False).returncode == 0, "the node")
+    for administrators in (["root", "officer"], None):
+        cluster.apply_policy({"cluster.administrators": administrators})
         assert [path for path, request in calls if "requires the metadata" not in call(path, request)] == []
         assert [call(path, request, stated) for path, request in calls] == [""] * len(calls)
     assert "requires the metadata" in call("strongroom.v1.Erasure/Confirm", subject)
@@ -166,7 +181,7 @@ def test_an_application_can_erase_the_subjects_of_its_role(cluster):
 
 def test_the_role_audit_follows_the_log_exactly_once(cluster, tmp_path):
     assert "administrator" in failure(cluster, "audit", "search")
-    assert "administrator" in failure(cluster, "audit", "apply-policy", client="siem")
+    assert "administrator" in failure(cluster, "pending", "cancel", "1", client="siem")
     assert "denied" in failure(cluster, "get", KEY, client="siem")
     cursor, seen = tmp_path / "cursor", []
     command = [STRONGROOM, "audit", "search", "--follow", "--cursor", cursor, "--json"]

@@ -207,42 +207,32 @@ def test_a_full_disk_rejects_audited_reads_but_allows_freeing_space(audited):
     audited.etcdctl("del", "person/ann-smith")
     audited.etcdctl("compact", str(audited.revision()))
     assert search(audited, "--operation", "compaction")[0]["outcome"] == "ok"
-    audited.strongroom("audit", "apply-policy")
     wait_for(lambda: status(audited)["log"]["first"] > 1, "pruning")
 
 
-def test_differing_node_policies_are_merged_and_entries_are_pruned(cluster, tmp_path):
-    first, second, third = cluster.nodes
+def test_the_policy_starts_and_ends_auditing_and_entries_are_pruned(cluster, tmp_path):
+    first = cluster.nodes[0]
     early = tmp_path / "early"
-
-    def restart(node, **section):
-        assert node.stop() == 0
-        node.audit = section
-        node.write_config()
-        node.start()
-        cluster.wait_ready()
 
     assert "audit.enabled" in Command(cluster).fails(1, "audit", "verify")
     with first.channel() as channel:
         unrecorded = call(channel, "Watch/Watch", watching(b"a/1"))
         next(unrecorded)
-        restart(second, enabled=True, read_prefixes=["a/"])
+        cluster.apply_policy({"audit.enabled": True, "audit.read_prefixes": ["a/"]})
         with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
             next(unrecorded)
-    restart(third, enabled=True, read_prefixes=["b/"], retention="2s")
-    wait_for(lambda: status(cluster)["policy"]["read_prefixes"] == ["a/", "b/"], "both prefixes")
-    restart(second)
-    assert status(cluster)["policy"] == {"enabled": True, "read_prefixes": ["a/", "b/"], "retention_ms": 2192 * 86400000}
-    assert len(search(cluster, "--operation", "audit.extend")) == 2
+    assert status(cluster)["policy"] == {"enabled": True, "read_prefixes": ["a/"], "retention_ms": 2192 * 86400000}
 
+    wait_for(lambda: status(cluster)["log"], "the signing key")
     head = cli_json(cluster, "audit", "export", early)[0]
-    assert cli_json(cluster, "audit", "apply-policy", nodes=[third])[0]["policy"]["read_prefixes"] == ["b/"]
+    cluster.apply_policy({"audit.read_prefixes": ["b/"], "audit.retention": "2s"})
+    assert status(cluster)["policy"]["read_prefixes"] == ["b/"]
     wait_for(lambda: status(cluster)["log"]["first"] > head["last"], "pruning")
-    restart(third)
-    cluster.strongroom("audit", "apply-policy")
+    cluster.apply_policy({"audit": None})
     cluster.put("b/1", "no entry")
-    assert search(cluster)[-1].items() >= {"operation": "audit.replace", "certificate": "app",
-                                           "detail": 'enabled=0 was_enabled=1 was_authenticated=0 was_read_prefix="b/"'}.items()
+    assert search(cluster)[-1]["operation"] == "policy.apply"
+    assert search(cluster)[-2].items() >= {"operation": "audit.replace", "certificate": "app",
+                                           "detail": 'enabled=0 was_enabled=1 was_authenticated=0 was_read_prefix="b/" max_staleness_ms=15000'}.items()
     assert Report(cluster, "--since", "1d").results("log", "have expired") == ["unknown"]
     signer = verify(cluster)[2]["signed_by"]
     cluster.strongroom("audit", "export", tmp_path / "export")
@@ -296,11 +286,11 @@ def test_the_report_lists_denied_key_and_policy_changes(tmp_path):
         configure(cluster.nodes)
         cluster.start()
         cluster.pki.client("outsider")
-        for method in "Encryption/Rewrap", "Encryption/Rotate", "Audit/ApplyPolicy":
+        for method in "Encryption/Rewrap", "Encryption/Rotate", "Policy/Apply":
             with cluster.channel(cluster.nodes[0].client_port, "outsider") as channel, \
                     pytest.raises(grpc.RpcError, match="PERMISSION_DENIED"):
                 next(call(channel, f"strongroom.v1.{method}", m.RangeRequest()))
         report = Report(cluster)
         for title, expected in (("Key rotations, including denied requests", {"keys.rewrap", "keys.rotate"}),
-                                ("Replacements of the policy", {"audit.replace"})):
+                                ("Changes of the policy, and pending actions", {"policy.apply"})):
             assert {row["operation"] for row in report[title] if row["certificate"] == "outsider"} == expected

@@ -153,7 +153,6 @@ def test_a_move_waits_for_every_target_and_segments_expire(deployment):
     configure(cluster.nodes, budget_bytes=1 << 30, retention="1s")
     cluster.untrack(leader)
     cluster.strongroom("cluster", "reload", "--endpoints-only")
-    cluster.strongroom("audit", "apply-policy")
     wait_for(lambda: not segments(deployment.target) and not segments(deployment.second), "the segments to expire")
     cluster.strongroom("backup", "verify", *deployment.source)
     wait_for(lambda: status(cluster)["log"]["moved"] == 0, "the status to show no moved entries")
@@ -198,6 +197,7 @@ def intact(moved):
     wait_for(lambda: moved.cluster.strongroom("audit", "verify", check=False).returncode == 0, "a check that passes")
     moved.cluster.strongroom("backup", "verify", *moved.source)
     Report(moved.cluster, "--since", now()).expect("log", "ok", "No moved entry was missing")
+    assert "audit entries" not in moved.cluster.status()
     return moved
 
 
@@ -224,6 +224,8 @@ def test_lost_segments_are_reported_and_skipped(intact, which, corrupt):
         check_now(intact)
     wait_for(lambda: gauge(intact, "audit_missing_entries") == len(lost) and gap in intact.nodes[0].log(), "the node to notice")
     assert "missing or corrupt at target far" in audit(cluster, "verify", code=1).stderr
+    assert "missing or corrupt at target far" in audit(cluster, "status").stderr
+    assert f"{len(lost)} moved audit entries are missing or corrupt at target far" in cluster.status()
     Report(cluster, "--since", now()).expect("log", "attention", f"{len(lost)} moved entries are missing")
 
 

@@ -75,7 +75,6 @@ def test_the_audit_log_survives_faults_and_a_restore(deployment, record_property
     cluster.strongroom("backup", "verify", "--from", deployment.url, "--recovery-key", deployment.key)
     restored = deployment.restore()
     assert restored.returncode == 0, restored.stderr
-    cluster.nodes[0].audit = None  # the policy is restored too
     chaos.check(cluster, deployment.start())
     assert "foreign" in sr.fails(1, "audit", "verify", export, "--nodes")
     assert len(verify(cluster, export, "--nodes", "--signed-by", signer, "--manifests", deployment.target)) == 2

@@ -26,7 +26,7 @@ from harness.audit.report import Report, report_after_days, wait_report
 from harness.audit.report_cluster import deployment  # noqa: F401
 from harness.audit.report_cluster import RECORD, VALUE, add_users, as_ann
 from harness.backup.restore import BackedUpCluster
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, free_port, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster, free_port, wait_for
 from harness.command import cli_json
 from harness.erasure import cluster as erasing
 from harness.initialized import stack  # noqa: F401
@@ -73,7 +73,7 @@ def test_disks_and_backups_need_the_reported_keys(deployment, report):
     assert len(rows) == 6
     for node in deployment.nodes:
         assert rows[node.name, "master"]["source"] == "encryption.master_key.file" and search.data_keys(node)
-        assert rows[node.name, "recovery"]["source"] == str(deployment.path / "recovery.pub")
+        assert rows[node.name, "recovery"]["source"] == "policy"
         report.expect("encryption", "ok", f"master key of {node.name} is on its machine")
     assert len({row["fingerprint"] for row in rows.values()}) == 4
     assert report.code == 0
@@ -88,7 +88,8 @@ def test_the_reported_audit_log_heads_verify(deployment, report):
         audited.verify(deployment.cluster, "--anchor", row["head"], "--signed-by", row["signed_by"])
     [policy] = report["Policy"]
     assert policy["reads_recorded_below"] == ["person/"] and policy["kept_for_days"] // 365 == 6
-    assert "person/" in report["Additions to the policy"][0]["detail"] and not report["Replacements of the policy"]
+    assert "person/" in report["Changes of the audit policy"][0]["detail"]
+    assert [row["operation"] for row in report["Changes of the policy, and pending actions"]] == ["policy.init"]
 
 
 def test_record_accesses_and_failed_logins_are_listed(deployment, report):
@@ -183,9 +184,8 @@ def test_the_reported_tls_settings_match_the_ports(deployment, report):
                     assert reported["subject"] == real.subject.rfc4514_string()
                     assert reported["issuer"] == real.issuer.rfc4514_string()
                     assert reported["expires"] == real.not_valid_after.isoformat() + "Z"
-    [row] = report["Revocation lists"]
     real = x509.load_pem_x509_crl(deployment.cluster.pki.read("ca.crl"))
-    assert (row["revoked"], row["expires"]) == (len(real), real.next_update.isoformat() + "Z")
+    assert [(row["revoked"], row["expires"]) for row in report["Revocation lists"]] == [(len(real), real.next_update.isoformat() + "Z")] * 3
 
 
 def test_the_command_of_each_table_reproduces_it(deployment, report):
@@ -319,10 +319,8 @@ def test_time_without_authentication_or_auditing_needs_attention(one_node):
 
     later = audited.now()
     reload(node, {"audit": {"enabled": False}})
-    one_node.strongroom("audit", "apply-policy")
     open_briefly()
     reload(node, {})
-    one_node.strongroom("audit", "apply-policy")
     blind, clean = (Report(one_node, "--record", "person/1", "--since", *words) for words in ([later], [start, "--until", end]))
     for section_id in ("log", "record", "keys", "logins", "access"):
         blind.expect(section_id, "attention", "Auditing was disabled from")
@@ -348,3 +346,37 @@ def test_an_exposed_master_key_and_failing_or_unknown_targets_are_reported(tmp_p
         node.backup["targets"] = [{"name": "new", "url": f"file://{tmp_path}/new"}]
         reload(node, {}, check=False)
         assert Report(cluster).results("restores", "has the target far, but") == ["unknown"]
+
+
+def test_a_standby_that_is_down_or_has_no_leader(tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 1, standbys=2)) as cluster:
+        voter, first, second = cluster.nodes
+        cluster.start()
+        second.kill()
+        down = f"Standby {second.name} is down"
+        wait_report(cluster, "standbys", down, "--timeout", "1", nodes=[voter]).expect("standbys", "attention", down)
+        voter.kill()
+        alone = wait_report(cluster, "standbys", "no contact with a leader", "--timeout", "1", nodes=[first])
+        alone.expect("standbys", "unknown", "no contact with a leader")
+
+
+@pytest.mark.parametrize("voters, standbys, section_id, text", [(3, 0, "zones", "loses its quorum"), (1, 1, "standbys", "is lagging")])
+def test_a_member_that_is_up_but_far_behind_needs_attention(tmp_path, voters, standbys, section_id, text):
+    with contextlib.closing(Cluster(tmp_path, voters, standbys=standbys)) as cluster:
+        cluster.storage.update(log_retention_bytes=0, log_segment_bytes=1 << 20)
+        for node in cluster.nodes:
+            configure(node, {"raft.snapshot_bytes_per_second": 1 << 20})
+        cluster.start()
+        leader = cluster.wait_leader()
+        behind = next(node for node in cluster.nodes if node is not leader)
+        wait_for(lambda: Report(cluster).sections[section_id]["result"] == "ok", "all members to be up")
+        behind.kill()
+        cluster.wait_member(behind.name, up=False)
+        for _ in range(60):  # more than the leader keeps in its log, and a minute of transfer
+            erasing.put(leader, b"large", os.urandom(1 << 20))
+        if standbys:
+            for seconds_behind in (15, 30):
+                wait_for(lambda least=seconds_behind: cluster.members()["members"][behind.name]["lag_ms"] > least * 1000, "the lag to grow")
+        behind.start()
+        cluster.wait_member(behind.name, up=True, caught_up=False)
+        wait_report(cluster, section_id, text, "--timeout", "1", nodes=[leader]).expect(section_id, "attention", text)

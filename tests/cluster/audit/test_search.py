@@ -3,6 +3,7 @@
 
 import contextlib
 import re
+import time
 
 import grpc
 import pytest
@@ -36,12 +37,14 @@ def operations(cluster, *words):
 
 
 def test_filters_that_cannot_match_are_rejected(audited):
-    for name in ("read", "get", "", "kv.range", "put.", "put,", "put.key", "auth.log", "audit.event", "auth.uses",
+    for name in ("read", "get", "kv.range", "put.", "put,", "put.key", "auth.log", "audit.event", "auth.uses",
                  "backup.claim", "auth.authenticate", "cluster.member_add", "range,get"):
         expect(audited, 2, "unknown operation", "--operation", name)
+    expect(audited, 0, "use --prefix", "--key", "person/1/", "--writes")
     expect(audited, 2, "add --denied", "--operation", "lock")
     for option in ("--user", "--on-behalf-of", "--purpose", "--correlation-id", "--operation"):
         expect(audited, 2, "only once", option, "put", option, "txn")
+        expect(audited, 2, "is empty", option, "")
     expect(audited, 2, "later than", "--since", "1d", "--until", "2d")
     expect(audited, 2, "7d", "--since", "7")
 
@@ -124,10 +127,11 @@ def test_reads_that_were_not_audited_at_the_time(audited):
     assert cli_json(audited, "export", "--subject", "ward/")[-1]["audit"] == "partial"
 
     def set_prefixes(*prefixes):
-        reload(audited.nodes[0], {"audit.read_prefixes": ["person/", *prefixes]})
-        audited.strongroom("audit", "apply-policy")
+        reload(audited.nodes[0], {"audit.read_prefixes": ["person/", *prefixes], "auth.max_staleness": "2s"})
+    reload(audited.nodes[0], {"auth.max_staleness": "2s"})  # a node that is cut off follows the previous policy
     odd = 'x" was_read_prefix="bill/'
     set_prefixes("ward/", odd)
+    time.sleep(2)
     period = ("--since", now(), "--until", now())
     expect(audited, INCOMPLETE, "not audited", "--key", "ward/1")
     Report(audited, "--record", "ward/1").expect("record", "attention", "its readers are unknown")
@@ -149,7 +153,6 @@ def test_the_time_before_auditing_started(one_node):
     one_node.start()
     one_node.put("a", "b")
     reload(one_node.nodes[0], {"audit.enabled": True})
-    one_node.strongroom("audit", "apply-policy")
     expect(one_node, INCOMPLETE, "Auditing was disabled until", "--key", "a", "--writes")
     expect(one_node, 0, "", "--key", "a", "--writes", "--since", now())
 
@@ -170,3 +173,21 @@ def test_a_wrong_clock_does_not_hide_an_entry(one_node):
     assert operations(one_node, "--writes", "--key", "last", *period) == ["put"]
     assert operations(one_node, "--writes", "--key", "last", "--since", now()) == []
     Report(one_node, *period).expect("log", "unknown", "clock was wrong")
+
+
+def test_a_node_that_may_have_missed_a_prefix_serves_no_reads(tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 1, standbys=1, auth={"max_staleness": "1h"})) as cluster:
+        voter, standby = cluster.nodes
+        configure(cluster.nodes)
+        cluster.start()
+        cluster.put("ward/1", "x")
+        cluster.wait_caught_up()
+        standby.stop()
+        reload(voter, {"audit.read_prefixes": ["ward/"]})
+        done = cluster.strongroom("audit", "search", "--key", "ward/1", "--since", now(), nodes=[voter], check=False)
+        assert done.returncode == INCOMPLETE and "not audited" in done.stderr
+        voter.kill()
+        standby.start()
+        wait_for(standby.status, "the standby to start")
+        with standby.channel() as channel, pytest.raises(grpc.RpcError, match="auth.max_staleness"):
+            call(channel, m.RangeRequest(key=b"ward/1", serializable=True))

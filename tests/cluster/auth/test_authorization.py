@@ -105,6 +105,7 @@ def denial_of(method, response):
 
 def test_grpc_authorization_matrix(with_auth):
     _, clients = with_auth
+    clients["root"].call("etcdserverpb.Lease/LeaseGrant", field(1, 120) + field(2, 9))  # for any user
     wrong = []
     for method, request, allowed in METHODS:
         for name, client in clients.items():
@@ -119,6 +120,7 @@ def test_grpc_authorization_matrix(with_auth):
 
 def test_json_authorization_matrix(with_auth):
     cluster, clients = with_auth
+    clients["root"].call("etcdserverpb.Lease/LeaseGrant", field(1, 120) + field(2, 9))  # for any user
     types = {name.lower(): kind for name, kind in vars(messages).items()}
     rows = [(path, types[kind.replace("_", "")].FromString(request), allowed)
             for method, request, allowed in METHODS for path, path_method, kind in PATHS if path_method == method]

@@ -15,7 +15,6 @@ from harness.audit.report import Report
 from harness.auth.tls import can_call, connect, is_served
 from harness.cluster import STRONGROOM, Cluster, wait_for
 from harness.faults import inject as faults
-from harness.runbook import Runbook
 
 DAY_S = 86400
 VALID_DAYS = 825  # the default validity of `strongroom cert`
@@ -45,7 +44,7 @@ def days_left(node, port, certificate="own"):
 
 
 def renew(cluster, name, *, key_delay_s=0):
-    """Replaces a certificate and its key in place, as the runbook does. The key can follow after a delay."""
+    """Replaces a certificate and its key in place. The key can follow after a delay."""
     fresh = cluster.dir / f"fresh-{name}"
     fresh.mkdir()
     for file in ("ca.crt", "ca.key"):
@@ -80,8 +79,8 @@ def test_certificates_that_expire_soon_are_reported(with_clocks):
     status, page = admin(node, "/readyz?verbose")
     assert status == 200 and "[!]the certificate of the client port expires in 19 days\n" in page
     wait_for(lambda: "the certificate of the peer port expires in 19 days" in node.log(), "a warning")
-    assert "the certificate of the client port expires in 19 days" in with_clocks.strongroom("status").stdout
-    assert any("peer port" in warning for warning in with_clocks.members()["warnings"])
+    assert "the certificate of the client port expires in 19 days" in with_clocks.status()
+    assert {("certificate_expiring", f"n{i}/peer/own") for i in (1, 2, 3)} <= set(with_clocks.findings([node]))
     with_clocks.go_to(VALID_DAYS - 14.1)
     assert Report(with_clocks, env=node.environment).sections["tls"]["result"] == "ok"  # by the node's clock
     with_clocks.go_to(VALID_DAYS - 13.9)
@@ -132,11 +131,7 @@ def test_recovery_after_all_certificates_have_expired(with_clocks):
     restarted.start()  # a restart does not help
     wait_for(lambda: "certificate has expired" in restarted.log(), "the node to log the reason")
     assert not any(can_call(node) for node in with_clocks.nodes)
-    for node in with_clocks.nodes:
-        Runbook(with_clocks, "certificates", node, NAME=node.name, ADDRESS="127.0.0.1",
-                DAYS=RENEWED_DAYS, PKI=with_clocks.pki.dir, CERTIFICATE=with_clocks.pki.path(f"{node.name}.crt"),
-                PRIVATE_KEY=with_clocks.pki.path(f"{node.name}.key")).run()
-    renew(with_clocks, "app")
+    with_clocks.strongroom("cert", "renew", "--dir", with_clocks.pki.dir, "--days", str(RENEWED_DAYS))
     with_clocks.wait_ready()
     assert with_clocks.get("before") == "1"
     with_clocks.still_serves()

@@ -74,11 +74,11 @@ def test_profiles(sr, tmp_path):
     pki, live, dead = sr.cluster.pki, sr.cluster.endpoints(), "127.0.0.1:1"
     sr("profile", "set", "staging", "--endpoints", live, "--cacert", os.path.relpath(pki.path("ca.crt")), **bare)
     sr("profile", "set", "staging", "--cert", pki.path("app.crt"), "--key", pki.path("app.key"), **bare)
-    sr("status", **bare)  # the only profile is the current one
+    sr("member", "list", **bare)  # the only profile is the current one
     sr("profile", "set", "second", "--endpoints", dead, **bare)
-    sr("status", **bare)
+    sr("member", "list", **bare)
     sr("profile", "delete", "second", **bare)
-    sr("status", STRONGROOM_PROFILE="staging", **bare)
+    sr("member", "list", STRONGROOM_PROFILE="staging", **bare)
     sr.fails(3, "profile", "use", "other", **bare)
     sr("profile", "use", "staging", **bare)
     assert sr("profile", "list", **bare).decode().split()[3:] == ["staging", "yes", live]

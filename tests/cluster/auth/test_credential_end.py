@@ -12,7 +12,6 @@ from harness.audit import cluster as audited
 from harness.auth.users import setup_users
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.erasure.cluster import call, method, send
-from harness.settings import reload
 
 STALE_READ = m.RangeRequest(key=b"care/a", serializable=True)
 
@@ -109,17 +108,38 @@ def test_a_node_that_is_cut_off_stops_serving_users(tmp_path):
         cluster.wait_ready()
         for node in others:
             node.kill()
-        for node in voter, standby:
-            assert stale_read(node) == "ok"
-            reload(node, {"auth.max_staleness": "1s"})
-            wait_for(lambda node=node: "auth.max_staleness" in stale_read(node), "stale reads to fail")
-            with node.channel(client="writer") as channel:
-                begin(channel, "etcdserverpb.Maintenance/Status", m.StatusRequest()).result()
+        assert stale_read(voter) == stale_read(standby) == "ok"
         voter.stop()
-        voter.write_config()
         voter.start()  # it does not know how old its state is
         wait_for(voter.status, "the node to start")
         assert "auth.max_staleness" in stale_read(voter)
         for node in others:
             node.start()
         wait_for(lambda: stale_read(voter) == stale_read(standby) == "ok", "stale reads to resume")
+
+        cluster.apply_policy({"auth.max_staleness": "1s"})
+        for node in others:
+            node.kill()
+        for node in voter, standby:
+            wait_for(lambda node=node: "auth.max_staleness" in stale_read(node), "stale reads to fail")
+            with node.channel(client="writer") as channel:
+                begin(channel, "etcdserverpb.Maintenance/Status", m.StatusRequest()).result()
+
+
+def test_a_lease_without_keys_belongs_to_its_grantor(one_node, writer):
+    def revoke(channel, lease):
+        begin(channel, "etcdserverpb.Lease/LeaseRevoke", m.LeaseRevokeRequest(ID=lease)).result()
+    [node] = one_node.nodes
+    one_node.pki.client("reader")
+    one_node.etcdctl("role", "grant-permission", "reader", "write", "jobs/", "--prefix")
+    node.stop()
+    node.start()
+    one_node.wait_ready()
+    with node.channel(client="reader") as other, node.channel(client="root") as root:
+        with pytest.raises(grpc.RpcError, match="permission denied"):
+            call(other, m.PutRequest(key=b"jobs/a", lease=2))
+        with pytest.raises(grpc.RpcError, match="permission denied"):
+            revoke(other, 2)
+        revoke(root, 2)
+        begin(root, "etcdserverpb.Lease/LeaseGrant", m.LeaseGrantRequest(ID=3, TTL=600)).result()
+        call(other, m.PutRequest(key=b"jobs/a", lease=3))

@@ -15,13 +15,14 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
+from harness.audit.report import Report
 from harness.auth.methods import SERVED, field
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, Pki, wait_for
 from harness.settings import configure, reload
 
 SETTINGS = {"client.tls.client_certificates": "optional", "auth.required": True, "audit.enabled": True,
             "cluster.administrators": ["root"], "client.max_connections": 20, "memory_limit_bytes": 256 << 20,
-            "audit.read_prefixes": ["care/"], "erasure.subjects": ["person/*/"]}
+            "audit.read_prefixes": ["care/"], "erasure.subjects": ["person/*/"], "erasure.grace_period": "7d"}
 DATA_FRAME, HEADERS_FRAME, SETTINGS_FRAME, PING_FRAME, END_HEADERS = 0, 1, 4, 6, 4
 
 
@@ -104,7 +105,7 @@ def test_a_password_gives_the_permissions_of_its_user(node):
     assert "permission denied" in etcdctl("put", "billing/1", "x")
     assert "keepalived" in etcdctl("lease", "keep-alive", "--once", etcdctl("lease", "grant", "600").split()[1])
     assert "nurse" in node.cluster.strongroom("audit", "search", "--operation", "put", client="root").stdout
-    assert "a password and no certificate" in node.cluster.strongroom("audit", "report", client="root", check=False).stdout
+    Report(node.cluster, client="root").expect("tls", "attention", "a password and no certificate")
     with channel(node) as client:
         request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=b"care/1", start_revision=1))
         watch = rpc_pb2_grpc.WatchStub(client).Watch(iter([request]), timeout=WAIT_TIMEOUT_S,

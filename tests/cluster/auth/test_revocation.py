@@ -78,10 +78,28 @@ def test_an_expired_revocation_list(node, expired):
         assert bool(connect(good, port)) == (expired == "warn") and not connect(lost, port)
     assert is_served(before)
     if expired == "warn":
-        assert "revocation list of the peer port has expired" in cluster.strongroom("status").stdout
+        assert "revocation list of the peer port has expired" in cluster.status()
         page = Report(cluster, env=node.environment)
         for port in ("client", "peer", "admin"):
             page.expect("tls", "attention", f"A revocation list of n1 {port} has expired.")
+
+
+def test_the_report_names_a_member_that_lacks_a_revocation(cluster):
+    current, outdated, without = cluster.nodes
+    lists = {}
+    for name in ("lost", "stolen"):
+        cluster.pki.client(name)
+        cluster.pki.make("revoke", cluster.pki.path(f"{name}.crt"))
+        lists[name] = shutil.copy(cluster.pki.path("ca.crl"), cluster.dir / f"{name}.crl")
+    reload(current, {"client.tls.crl": lists["stolen"]})
+    reload(outdated, {"client.tls.crl": lists["lost"]})
+    report = Report(cluster)
+    for node in (outdated, without):
+        assert connect(cluster.tls_context("stolen", alpn=()), node.client_port)
+        report.expect("tls", "attention", f"The client port of {node.name} accepts certificates that {current.name} rejects")
+        reload(node, {"client.tls.crl": lists["stolen"]})
+    report.expect_no("tls", f"port of {current.name}")
+    assert Report(cluster).sections["tls"]["result"] == "ok"
 
 
 def test_a_revoked_member_has_no_link_in_either_direction(cluster):

@@ -151,7 +151,8 @@ def test_erasures_fill_neither_the_database_nor_the_list_of_hidden_subjects(one_
 
 
 def test_subjects_and_watchers_have_shares(one_node):
-    care, jobs = start(one_node, TINY)
+    at_once = {"erasure.grace_period": "0"}  # lifting the shares weakens the policy
+    care, jobs = start(one_node, {**TINY, **at_once})
     jobs.exhaust("subjects", lambda i: jobs.call("KV/Txn", messages.TxnRequest(success=[
         {"request_put": {"key": b"jobs/%d/k" % (100 * i + j)}} for j in range(100)])), 200)
     assert jobs.is_served()  # for the subjects that it has
@@ -161,7 +162,7 @@ def test_subjects_and_watchers_have_shares(one_node):
         assert care.is_served()
         stream.cancel()
         wait_for(jobs.is_served, "the watchers to be freed")
-    reload(jobs.node, {**SETTINGS, "client.share_percent": 0}, client="root")
+    reload(jobs.node, {**SETTINGS, **at_once, "client.share_percent": 0}, client="root")
     wait_for(lambda: not jobs.put("new/k"), "the limits to end")
 
 

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import time
 
+from harness import search
 from harness.backup.local import backup_cluster  # noqa: F401
 from harness.backup.local import DAY_MS
 from harness.cluster import STRONGROOM, wait_for
@@ -108,10 +109,7 @@ def test_incremental_backups_are_made_and_reported(backup_cluster):
     wait_for(is_backed_up, "all changes to be backed up")
     complete, unfinished = backups.objects("incremental")
     assert complete and not unfinished
-    for path in backups.target.rglob("*"):
-        if path.is_file():
-            data = path.read_bytes()
-            assert b"planted" not in data and b"first" not in data
+    assert not search.in_directory(backups.target, {"value": b"planted", "key": b"first"})
     for node in cluster.nodes:
         def target_status(node=node):
             return json.loads(backups.page(node, "status"))["backup"]["targets"][0]
@@ -189,7 +187,7 @@ def test_an_unconfigured_target_can_be_removed_from_the_catalog(backup_cluster):
     cluster.start()
     backups.wait_full_backups(1)
     assert "not found in the backup catalog" in remove_target("near").stderr
-    assert "far is still in the configuration" in remove_target("far").stderr
+    assert "far is still in the policy" in remove_target("far").stderr
     for node in cluster.nodes:
         assert node.stop() == 0
     backups.section["targets"][0]["name"] = "new"
@@ -226,6 +224,7 @@ def test_a_recreated_cluster_preserves_the_backups_of_the_lost_one(backup_cluste
     lost, = {path.relative_to(backups.target).parts[0] for path in stored_files(backups)}
     for node in cluster.nodes:
         shutil.rmtree(node.data_dir)
+    shutil.rmtree(backups.target / "owner")
     cluster.bootstrap()
     shutil.copytree(backups.target / lost, backups.target / cluster.nodes[0].stored_cluster_id())
     before = stored_files(backups)

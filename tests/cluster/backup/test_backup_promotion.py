@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests backups, erasure, and moved audit entries across a promotion, and fencing by its marker (decision 0122)."""
+"""Tests backups, erasure, and moved audit entries across a promotion, and fencing through the target (decision 0135)."""
 
 import json
 import os
@@ -69,11 +69,9 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     new = f"{standby.status().header.cluster_id:016x}"
     assert new != old and found["retired_fingerprints"] == [old_signer]
     assert len(list((deployment.target / new).glob("full/*.srm"))) == 1
-    marker = deployment.target / old / "successor.srs"
-    wait_for(marker.exists, "the marker")
-    assert {name: digest for name, digest in listing(deployment.target / old).items() if name != marker.name} == stored
+    assert listing(deployment.target / old) == stored
 
-    # The adoption waits for a restore test, and keeps the marker and the audit segments.
+    # The adoption waits for a restore test, and keeps the audit segments.
     before = deployment.path / "before"
     shutil.copytree(deployment.target / old, before / old)
     verified = cluster.strongroom("backup", "verify", *source, "--recovery-key", deployment.key).stdout
@@ -85,7 +83,7 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     wait_complete(standby, 1)
     left = Investigator(deployment.key).read_target(deployment.target)
     assert not left.decrypts(b"person/1/") and left.decrypts(b"person/2/")
-    assert list(listing(deployment.target / old)) == [marker.name]
+    assert not listing(deployment.target / old)
     entries = audited.search(cluster, *source, "--recovery-key", deployment.key)
     assert [entry["entry"] for entry in entries] == list(range(1, len(entries) + 1))
     assert audited.verify(cluster, *source, "--recovery-key", deployment.key)[0]["first"] == 1
@@ -93,13 +91,13 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
     # An old member that reaches neither a quorum nor the new cluster stops for good.
     standby.kill()
     n3.start()
-    assert n3.wait_exit() == EXIT_SUPERSEDED and "found a successor marker" in n3.log()
+    assert n3.wait_exit() == EXIT_SUPERSEDED and "a successor owns the target" in n3.log()
     assert n3.run_once().returncode == EXIT_SUPERSEDED
 
     # Without a backup of the successor, the predecessor is used. A cluster that only claims to be one is not.
     planned = cluster.strongroom("backup", "restore", "--dry-run", "--from", f"file://{before}", "--keys-from",
                                  deployment.url, "--drop-keyless").stdout
-    assert f"names cluster {new} as the successor of cluster {old}, but it has no full backup here yet" in planned
+    assert f"cluster {new} (" in planned and "owns the target, but has no full backup here yet" in planned
     shutil.copytree(deployment.target / new, before / ("f" * 16))
     assert "--cluster ID is required" in cluster.strongroom("backup", "restore", "--dry-run", "--from",
                                                             f"file://{before}", check=False).stderr
@@ -118,7 +116,7 @@ def catalog(node):
 
 
 @pytest.mark.parametrize("deployment", [1], indirect=True)
-def test_the_marker_stops_a_running_cluster_that_has_rotated_its_secret_since(deployment):
+def test_the_owner_object_stops_a_running_cluster_that_has_rotated_its_secret_since(deployment):
     cluster, (primary, standby) = deployment.cluster, deployment.nodes
     cluster.start()
     deployment.wait_backed_up()
@@ -136,7 +134,7 @@ def test_the_marker_stops_a_running_cluster_that_has_rotated_its_secret_since(de
     standby.start()
     wait_for(standby.status, "the standby to start")
     promote(cluster, "--force", "--i-know-they-are-gone")
-    assert primary.wait_exit() == EXIT_SUPERSEDED and "found a successor marker" in primary.log()
+    assert primary.wait_exit() == EXIT_SUPERSEDED and "a successor owns the target" in primary.log()
 
     # A recovered cluster knows both as predecessors, but has no lineage that an old member could follow.
     [promotion] = step(standby, "Status").membership.lineage.promotions

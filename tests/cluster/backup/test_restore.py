@@ -15,13 +15,14 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import wait_blocked, wait_unready
+from harness.audit import cluster as audited
+from harness.audit.cluster import now
 from harness.backup.restore import BackedUpCluster, listing, write
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import findings
 from harness.consistency import everything, wait_equal
+from harness.erasure import cluster as erasing
 from harness.erasure.cluster import restore_new_cluster
-
-BUMP = 1000000000
 
 
 @pytest.fixture
@@ -62,14 +63,15 @@ def test_a_cluster_is_restored_from_its_backups(backed_up):
     assert not node.data_dir.exists()
 
     made = findings(backed_up.restore("--to", node.dir / "for-a-program", "-o", "json"))["created"]
-    assert (made["restored_revision"], made["revision"]) == (revision, revision + BUMP)
+    assert made["restored_revision"] == revision < made["revision"]
 
     result = backed_up.restore("--signed-by", fingerprint, "--known", str(revision))
     assert result.returncode == 0, result.stderr
     assert f"created {node.data_dir}: member" in result.stdout
     assert f"revision {revision}, written at" in result.stdout
     assert "matches the manifest" in result.stdout
-    assert f"at revision {revision + BUMP}, with the history that the backup has" in result.stdout
+    start = int(re.search(r"at revision (\d+), with the history that the backup has", result.stdout)[1])
+    assert made["revision"] + 1000 < start < 2**53, "a repeated restore skips the revisions of the first"
     assert not node.data_dir.with_name(node.data_dir.name + ".restoring").exists()
     assert listing(backed_up.target) == stored
 
@@ -78,12 +80,12 @@ def test_a_cluster_is_restored_from_its_backups(backed_up):
 
     backed_up.start()
     after = everything(node)
-    assert after == (revision + BUMP, before[1])
+    assert after == (start, before[1])
     with node.channel() as channel:
         assert rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=WAIT_TIMEOUT_S).kvs
     assert "has been compacted" in read_at(node, revision + 1)
     cluster.put("after", "1")
-    assert everything(node)[0] == revision + BUMP + 1
+    assert everything(node)[0] == start + 1
 
     # Other nodes can join the restored cluster.
     cluster.wait_caught_up()
@@ -119,7 +121,7 @@ def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicat
     cluster = backed_up.cluster
     for node in others:
         node.start()
-        wait_unready(node, "waiting for all initial members", first.name)
+        wait_unready(node, "owns the backup target far")
     first.start()
     for node in others:
         cluster.strongroom("member", "wait", node.name, nodes=[first])
@@ -139,16 +141,19 @@ def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicat
 def test_a_restore_stops_at_the_requested_revision_or_time(backed_up):
     cluster = backed_up.cluster
     node = cluster.nodes[0]
+    backed_up.wait_backed_up()
+    away = backed_up.target.rename(backed_up.path / "unmounted")
     write(cluster, 0, 30)
-    first = backed_up.wait_backed_up()
-    time.sleep(2.5)  # time markers are written once per second
-    moment = time.time()
-    time.sleep(2.5)
+    first = everything(node)[0]
+    when = now()
     write(cluster, 30, 30)
+    for one in cluster.nodes:
+        one.stop()
+    away.rename(backed_up.target)
+    cluster.start()
     last = backed_up.wait_backed_up()
     wait_equal(cluster.nodes)
     backed_up.end()
-    when = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
 
     result = backed_up.restore("--at", str(last + 1))
     assert result.returncode == 1
@@ -165,15 +170,14 @@ def test_a_restore_stops_at_the_requested_revision_or_time(backed_up):
 
     revisions = {}
     for name, at, parallel in (("revision", str(first + 7), "1"), ("time", when, "32")):
-        result = backed_up.restore("--at", at, "--to", backed_up.path / name, "--bump", "0",
+        result = backed_up.restore("--at", at, "--to", backed_up.path / name,
                                    "--parallel", parallel)
         assert result.returncode == 0, result.stderr
-        revisions[name] = int(re.search(r"continues    at revision (\d+)\n", result.stdout).group(1))
+        revisions[name] = int(re.search(r"revision (\d+), written at", result.stdout).group(1))
     assert revisions == {"revision": first + 7, "time": first}
     node.data_dir = backed_up.path / "revision"
     backed_up.start()
-    revision, records = everything(node)
-    assert revision == first + 7
+    _, records = everything(node)
     assert sorted(key for key, *_ in records) == sorted(
         [f"k/{i}".encode() for i in range(1, 30)] + [f"k/{30 + i}".encode() for i in range(7)])
 
@@ -213,7 +217,7 @@ def test_an_interrupted_restore_resumes(backed_up):
         assert result.returncode == 0, result.stderr
     assert not work.exists()
     backed_up.start()
-    assert everything(node) == (revision + BUMP, before[1])
+    assert everything(node)[1] == before[1] and everything(node)[0] > revision
 
 
 def test_invalid_input_is_rejected_and_nothing_is_created(backed_up):
@@ -256,6 +260,8 @@ def test_invalid_input_is_rejected_and_nothing_is_created(backed_up):
     (backed_up.target / "00000000000000aa/full").mkdir(parents=True)
     for path in archive.parent.iterdir():
         shutil.copy(path, backed_up.target / "00000000000000aa/full" / path.name)
+    assert "owns the target; --cluster selects another" in backed_up.restore("--dry-run").stdout
+    shutil.rmtree(backed_up.target / "owner")
     assert_rejected("there are 2 clusters: specify which one")
     assert_rejected("foreign: it belongs to cluster", "--cluster", "00000000000000aa")
     shutil.rmtree(backed_up.target / "00000000000000aa")
@@ -335,3 +341,65 @@ def test_changes_of_users_after_the_full_backup_are_restored(tmp_path):
             assert restore_new_cluster(deployment, *options).returncode == 0
             deployment.start()
             assert cluster.etcdctl("user", "list").stdout.split() == [user]
+
+
+def access(cluster):
+    """Returns the roles of each user, and the permissions and rules of each role."""
+    def lines(*words):
+        return sorted(" ".join(line.split()) for line in cluster.strongroom(*words).stdout.splitlines())
+    return {f"{kind} {name}": lines(kind, "get", name) for kind in ("user", "role") for name in lines(kind, "list") if name != "root"}
+
+
+@pytest.mark.parametrize("newest", ["full", "incremental", "without a revision"])
+def test_a_restore_to_an_earlier_point_revives_no_access(tmp_path, newest):
+    deployment = BackedUpCluster(tmp_path, 1)
+    with contextlib.closing(deployment.cluster) as cluster:
+        def run(*lines, password="first"):
+            for line in lines:
+                cluster.strongroom(*line.split(), env={"STRONGROOM_NEW_PASSWORD": password} if line.endswith("ann") else {})
+
+        def can_log_in(password):
+            return cluster.strongroom("put", "k/1", "x", "--user", "ann", check=False, env={"STRONGROOM_PASSWORD": password}).returncode == 0
+
+        audited.configure(cluster.nodes)
+        erasing.start_with_subjects(cluster)
+        run("user add root --no-password", "user grant-role root root", "user add app --no-password", "user grant-role app root",
+            "user add ann", "user add leaver --no-password", "role add care", "role add billing", "role add obsolete",
+            *(f"user grant-role ann {role}" for role in ("care", "billing", "obsolete")),
+            *(f"role grant-permission care readwrite {prefix} --prefix" for prefix in ("k/", "narrowed/", "revoked/")),
+            "role grant-permission care erase person/ --prefix", "auth enable")
+        write(cluster, 0, 2)
+        point, before = deployment.wait_backed_up(), access(cluster)
+        cluster.strongroom("backup", "create")
+        run("user delete leaver", "user revoke-role ann billing", "role delete obsolete", "role revoke-permission care revoked/ --prefix",
+            "role grant-permission care read narrowed/ --prefix", "role revoke-permission care person/ --prefix --erase", "user passwd ann",
+            password="second")
+        narrowed = access(cluster)
+        run("user add intruder --no-password", "user grant-role intruder root", "role grant-permission billing read k/ --prefix")
+        if newest == "without a revision":
+            for _ in range(2):  # the first backup may have started before the changes
+                known = set(deployment.target.glob("*/incremental/*.srm"))
+                cluster.strongroom("get", "person/1/audited", check=False)
+                wait_for(lambda known=known: set(deployment.target.glob("*/incremental/*.srm")) - known, "another backup")
+        else:
+            write(cluster, 2, 1)
+            deployment.wait_backed_up()
+        if newest == "full":
+            for _ in range(10):  # the restore downloads only the first 8 MiB
+                erasing.put(cluster.nodes[0], b"large", os.urandom(1 << 20))
+            cluster.strongroom("backup", "create")
+            cluster.nodes[0].kill()
+            shutil.rmtree(next(deployment.target.glob("*/incremental")))
+
+        restored = restore_new_cluster(deployment, "--at", str(point))
+        assert "1 users, 5 grants, and 1 passwords" in restored.stdout, restored.stdout + restored.stderr
+        deployment.start()
+        assert access(cluster) == narrowed != before and not can_log_in("first") and not can_log_in("second")
+
+        archive = max(deployment.target.glob("*/full/*.srm" if newest == "full" else "*/incremental/*.srm")).with_suffix(".sra")
+        archive.write_bytes(archive.read_bytes()[::-1])
+        rejected = restore_new_cluster(deployment, "--at", str(point))
+        assert rejected.returncode == 1 and "edited" in rejected.stderr and "--old-users" in rejected.stderr
+        assert "as they were then" in restore_new_cluster(deployment, "--at", str(point), "--old-users").stdout
+        deployment.start()
+        assert access(cluster) == before and can_log_in("first")

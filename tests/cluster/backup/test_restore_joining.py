@@ -31,10 +31,11 @@ def test_a_cluster_is_restored_with_the_files_of_init(stack, tmp_path):  # noqa:
     restored = run("backup", "restore", "--config", config, "--recovery-key", "r/operator/recovery.key")
     assert restored.returncode == 0, restored.stderr
     cluster.start(2)
+    wait_for(lambda: "n1 has not claimed its reserved member slot" in cluster.root("status").stdout, "the finding")
     cluster.start(1)
 
     def zones_survivable():
-        status = cluster.root("status", "--json")
+        status = cluster.root("member", "list", "--json")
         return status.returncode == 0 and json.loads(status.stdout)["zones_survivable"]
     wait_for(lambda: zones_survivable() == 1, "three healthy voters")
     cluster.processes["n2"].kill()

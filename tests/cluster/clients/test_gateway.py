@@ -66,6 +66,8 @@ def test_every_method_of_strongroom_has_a_path(connection):
     revision = post(connection, "/v3/kv/put", {"key": b64("gw/h"), "value": b64("1")})[1]["header"]["revision"]
     [version] = post(connection, "/v3/strongroom/history/list", {"key": b64("gw/h")})[1]["versions"]
     assert post(connection, "/v3/strongroom/history/revision-at", {"time_ms": version["time_ms"]})[1]["revision"] == revision
+    status, error = post(connection, "/v3/strongroom/history/revision-at", {"time": version["time_ms"]})[:2]
+    assert status == 400 and 'unknown field "time"' in error["message"]
     assert post(connection, "/v3/kv/range", {"key": b64("gw/h")}, {"On-Behalf-Of": "x" * 256})[0] == 400
 
 

@@ -11,7 +11,7 @@ import urllib.request
 import pytest
 
 from harness.auth.users import ROOT, setup_users
-from harness.cluster import Cluster, Pki, free_port, to_yaml, wait_for
+from harness.cluster import Cluster, Pki, free_port, wait_for
 from harness.library.client import FAIL_FAST, PREFIX, connect, identity
 from harness.library.relay import Relay
 from harness.runner.soak import SOAK
@@ -63,7 +63,7 @@ def test_a_client_behind_a_load_balancer_leaves_a_node_without_a_leader(cluster)
     lone.address_overrides = [{"name": other.name, "peer_address": f"127.0.0.1:{free_port()}"} for other in others]
     config = lone.config()
     config["peer"]["listen"] = f"127.0.0.1:{free_port()}"
-    lone.config_path.write_text(to_yaml(config) + "\n")
+    lone.write_config(config)
     lone.start()
     wait_for(lone.status, "the isolated node to start")
     with Relay(lone.client_port) as balancer, connect(cluster, **balancer.config) as client:

@@ -22,13 +22,21 @@ PASSWORD = {"user": "nurse", "password": "secret"}
 PASSWORD_ONLY = {**PASSWORD, "certificate": None, "private_key": None}
 
 FOLLOWER = """
-import queue, strongroom
-messages = queue.Queue()
-with strongroom.Client(region="secondary", timeout=60, on_promoted=messages.put) as client:
-    client.put("python", "before")
-    print("ready", flush=True)
-    print(messages.get(timeout=60))
-    client.put("python", "after")
+import asyncio, contextvars, queue, strongroom
+
+async def main():
+    messages, contexts = queue.Queue(), asyncio.Queue()
+    aio = strongroom.AsyncClient(timeout=60, on_promoted=lambda _: contexts.put_nowait(contextvars.copy_context()))
+    with strongroom.Client(region="secondary", timeout=60, on_promoted=messages.put) as client:
+        client.put("python", "before")
+        with strongroom.on_behalf_of("first-user"):
+            await aio.get("python")
+        print("ready", flush=True)
+        print(await asyncio.to_thread(messages.get, timeout=60))
+        assert not await asyncio.wait_for(contexts.get(), 60), "on_promoted has the end user of the first call"
+        client.put("python", "after")
+
+asyncio.run(main())
 """
 
 
@@ -79,9 +87,9 @@ def test_standbys_serve_only_local_stale_reads_and_a_switchover_fails_no_call(st
     assert is_from_any(remote.get("care/a", flags=STALE, expect=None), cluster.primary)
     wait_for(lambda: is_from_any(local.get("care/a", flags=STALE, expect=None), cluster.secondary), "a local read")
 
-    # The command addresses a standby for its status, and otherwise behaves like the library.
+    # The command addresses a standby for its member list, and otherwise behaves like the library.
     standby = cluster.secondary[:1]
-    status = json.loads(admin(cluster, "status", "--json", nodes=standby).stdout)
+    status = json.loads(admin(cluster, "member", "list", "--json", nodes=standby).stdout)
     assert int(status["member_id"], 16) == standby[0].status().header.member_id
     assert admin(cluster, "get", "care/a", nodes=standby).stdout.strip() == "1"
     assert all(node.name in admin(cluster, "cluster", "reload", nodes=standby).stdout for node in cluster.nodes)
@@ -100,7 +108,7 @@ def test_standbys_serve_only_local_stale_reads_and_a_switchover_fails_no_call(st
     # Without the voters, only a client in the standbys' region can read.
     home = open_client(stack, cluster, cluster.nodes, region="primary")
     wait_for(lambda: is_from_any(home.get("care/a", flags=STALE), cluster.primary), "a read from a former voter")
-    wait_for(lambda: all(admin(cluster, "status", nodes=[node]).stdout.count(" standby ") == 3 for node in cluster.primary),
+    wait_for(lambda: all(admin(cluster, "member", "list", nodes=[node]).stdout.count(" standby ") == 3 for node in cluster.primary),
              "the new roles")
     for node in cluster.secondary:
         node.kill()

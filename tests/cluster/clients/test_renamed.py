@@ -18,7 +18,7 @@ COMMANDS = {
     "keygen --out a --recovery": "key generate recovery", "key rotate archive": "key rotate backup",
     "pki": "cert", "pki ca": "cert create-ca", "pki node n1": "cert create-node",
     "pki --dir a client b": "cert create-client", "pki revoke a": "cert revoke", "pki crl": "cert crl",
-    "audit adopt": "audit apply-policy", "evidence": "audit report",
+    "audit adopt": "policy apply", "evidence": "audit report",
 }
 OPTIONS = [
     ("backup create", "--for", "--wait-timeout"), ("put a b", "--repeat", "--request-id"),

@@ -18,7 +18,7 @@ from harness.faults import disk
 
 def test_status(shared):
     leader = shared.wait_leader()
-    status = json.loads(shared.strongroom("status", "--json").stdout)
+    status = json.loads(shared.status("--json"))
     members = {member["name"]: member for member in status["members"]}
     assert sorted(members) == ["n1", "n2", "n3"]
     for node in shared.nodes:
@@ -28,10 +28,10 @@ def test_status(shared):
         assert member["client_urls"] == [node.endpoint]
         assert member["role"] == member["desired_role"] == "voter"
     assert status["leader"] == members[leader.name]["id"]
-    table = shared.strongroom("status").stdout
+    table = shared.status()
     assert f"leader            {leader.name}, zone {leader.zone}" in table
     assert shared.strongroom("version").stdout.split()[1] == status["version"]
-    wait_for(lambda: shared.strongroom("status").stdout.count(f" {status['version']} ") == 3, "all versions")
+    wait_for(lambda: shared.status().count(f" {status['version']} ") == 3, "all versions")
     wait_for(lambda: f"leader={status['leader']:0>16} " in shared.followers()[0].log(), "the id in the log")
     # The IDs match those that etcdctl shows.
     listed = shared.etcdctl("member", "list").stdout
@@ -48,11 +48,22 @@ def test_member_list(shared):
 def test_endpoints_are_tried_in_order(shared):
     dead = f"https://127.0.0.1:{free_port()}"
     endpoints = f"{dead},{shared.nodes[1].endpoint}"
-    result = shared.strongroom("status", "--endpoints", endpoints, "--json")
-    assert len(json.loads(result.stdout)["members"]) == 3
+    assert len(json.loads(shared.status("--endpoints", endpoints, "--json"))["members"]) == 3
     result = shared.strongroom("status", "--endpoints", dead, check=False)
     assert result.returncode == 1
     assert dead in result.stderr and "onnect" in result.stderr
+
+
+def test_a_long_command_shows_progress_only_on_a_terminal(shared):
+    words = "member", "wait", "n9", "--wait-timeout"
+    with Command(shared).terminal(*words, "10m") as terminal:
+        terminal.expect("] n9: no member has this name")
+        terminal.expect("\r[0:")  # the line is redrawn in place
+        assert b"\n" not in terminal.shown
+    with Command(shared).terminal(*words, "3") as terminal:
+        *_, erased, error = ["", *terminal.finish(1).split("\r")]
+        assert erased.strip() == "" and "stopped waiting" in error
+    assert shared.strongroom(*words, "3", check=False).stderr.startswith("strongroom member wait: stopped waiting")
 
 
 def test_move_leader(shared):

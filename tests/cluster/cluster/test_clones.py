@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import time
 
+from harness import policy
 from harness.cluster import STRONGROOMD, free_port, to_yaml, wait_for
 from harness.workload import Workload
 
@@ -21,7 +22,7 @@ def clone(node):
     config["data_dir"] = directory / "data"
     for port in ("client", "peer", "admin"):
         config[port]["listen"] = f"127.0.0.1:{free_port()}"
-    (directory / "config.yaml").write_text(to_yaml(config) + "\n")
+    (directory / "config.yaml").write_text(to_yaml(policy.split(config)[0]) + "\n")
     return directory
 
 

@@ -12,6 +12,7 @@ from contextlib import closing
 
 import pytest
 
+from harness.backup.local import backup_settings
 from harness.cluster import STRONGROOM, STRONGROOMD, WAIT_TIMEOUT_S, Cluster, Pki, free_port
 from harness.faults.inject import give_clocks, set_clock
 from harness.process import is_sanitized
@@ -60,7 +61,7 @@ def test_init_lists_disabled_features():
     made = run(*INIT, "--node=c,c,c", "--out=all", "--json", "--backup=file:///b", "--subjects=person/*/",
                "--subjects=staff/*/", '--audit-reads=a": #', "--history-days=30", "--audit-days=2")
     assert json.loads(made.stdout)["off"] == []
-    text = pathlib.Path("all/a/strongroom.yaml").read_text()
+    text = pathlib.Path("all/a/policy.yaml").read_text()
     for part in ('["person/*/", "staff/*/"]', r'["a\": #"]', "history_retention: 30d", "retention: 2d"):
         assert part in text
 
@@ -79,7 +80,8 @@ def test_init_with_ipv6_and_backups_passes_the_check(tmp_path):
     etc = tmp_path / "r/c"
     assert (etc / "backup.credentials").read_text() == keys
     text = (etc / "strongroom.yaml").read_text()
-    assert all(part in text for part in ("[::]:2380", "[::1]:2380", "eu-west-3", "s3.example"))
+    assert all(part in text for part in ("[::]:2380", "[::1]:2380", "backup.credentials"))
+    assert all(part in (etc / "policy.yaml").read_text() for part in ("eu-west-3", "s3.example", "strongroom-recovery-public-1"))
     text = text.replace("/etc/strongroom", str(etc)).replace("/var/lib", str(tmp_path))
     (etc / "here").write_text(re.sub(r":23\d\d", lambda _: f":{free_port()}", text))
     subprocess.run([STRONGROOMD, "--config", etc / "here", "--check"], check=True)
@@ -183,8 +185,11 @@ def test_check_of_backup_files(one_node):
     node.backup = {"recovery_keys": ["/no/key"], "targets": [
         {"name": "t", "url": "s3://bucket", "credentials_file": "/no/login", "ca_file": "/no/ca"}]}
     node.write_config()
+    assert "/no/key" in findings(node)
+    node.backup["recovery_keys"] = backup_settings(node)["backup"]["recovery_keys"]
+    node.write_config()
     found = findings(node)
-    assert "/no/key" in found and "/no/login" in found and "/no/ca" in found
+    assert "/no/login" in found and "/no/ca" in found
 
 
 def test_check_does_not_accept_a_common_name_as_the_node_name(one_node):

@@ -5,7 +5,7 @@ import re
 import shutil
 import subprocess
 
-from harness.cluster import Cluster, Pki, to_yaml, wait_for
+from harness.cluster import Cluster, Pki, wait_for
 from harness.command import cli_json
 from harness.members import add, etcdctl_add
 
@@ -249,7 +249,7 @@ def test_only_the_intended_node_can_claim_a_member_slot(cluster, tmp_path):
     config["peer"]["tls"] = {"certificate": other.path("n4.crt"),
                              "private_key": other.path("n4.key"),
                              "ca": cluster.pki.path("ca.crt")}
-    node.config_path.write_text(to_yaml(config) + "\n")
+    node.write_config(config)
     node.start()
     wait_for(lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "the join to be rejected")
     node.kill()
@@ -312,7 +312,7 @@ def test_an_expired_certificate_is_rejected(cluster):
     config = node.config()
     expired = make_expired(cluster.pki, node.name)
     config["peer"]["tls"] = {**config["peer"]["tls"], "certificate": expired}
-    node.config_path.write_text(to_yaml(config) + "\n")
+    node.write_config(config)
     node.start()
     others = [other for other in cluster.nodes if other is not node]
     wait_for(lambda: "expired" in node.log() or not node.is_running(), "the node to log the reason")

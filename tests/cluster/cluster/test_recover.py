@@ -16,7 +16,6 @@ from harness.command import findings
 from harness.consistency import everything, wait_equal
 
 KEYS = 300
-BUMP = 1000000000
 
 
 def fingerprint(directory):
@@ -49,8 +48,8 @@ def test_a_new_cluster_is_recovered_from_the_remaining_data(lost_cluster):
     before = [fingerprint(one.data_dir) for one in sources]
     cluster_ids = {first.stored_cluster_id()}
     move(first, "for-a-program")
-    made = findings(recover(cluster, first, sources, "--i-know-they-are-gone", "--bump", "0", "-o", "json"))["created"]
-    assert made["revision"] == cluster.before[0]
+    made = findings(recover(cluster, first, sources, "--i-know-they-are-gone", "-o", "json"))["created"]
+    assert made["revision"] > cluster.before[0]
     cluster_ids.add(first.stored_cluster_id())
     move(first, "recovered")
 
@@ -83,7 +82,8 @@ def test_a_new_cluster_is_recovered_from_the_remaining_data(lost_cluster):
     cluster.nodes = [first]
     first.start()
     cluster.wait_ready()
-    assert everything(first) == (cluster.before[0] + BUMP, cluster.before[1])
+    revision, records = everything(first)
+    assert revision > made["revision"] and records == cluster.before[1]
     assert cluster.etcdctl("get", "k/5", "--rev", str(cluster.before[0]), "--print-value-only").stdout == "value 5\n"
     assert "compacted" in cluster.etcdctl("get", "k/5", "--rev", str(cluster.before[0] + 1), check=False).stderr
     cluster.put("after", "1")
@@ -100,7 +100,7 @@ def test_a_new_cluster_is_recovered_from_the_remaining_data(lost_cluster):
     # A member of the old cluster is rejected.
     second.start()
     wait_for(lambda: 'reason="cluster id' in first.log(), "the old member to be rejected")
-    assert everything(first)[0] == cluster.before[0] + BUMP + 1
+    assert everything(first)[0] == revision + 1
     second.kill()
 
     # New members need data from before the new log, so they receive a snapshot.

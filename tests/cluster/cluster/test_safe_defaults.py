@@ -24,7 +24,8 @@ def test_a_new_cluster_authenticates_and_audits_from_its_first_call(stack):
     assert cluster.root("get", "person/1/a").stdout.strip() == "b"
     entries = [json.loads(line) for line in cluster.root("audit", "search", "--json").stdout.splitlines()]
     assert {"auth.policy", "put", "range"} <= {entry["operation"] for entry in entries}
-    assert "person/*/" in cluster.root("erase", "--status").stdout
+    assert "person/*/" in cluster.call("r/operator/officer", "erase", "--status").stdout
+    assert "officer.key to another" in cluster.made.stdout
     assert "auth.required" in cluster.root("auth", "disable").stderr
 
     def set_password(password):

@@ -3,6 +3,7 @@
 
 import json
 import re
+import shutil
 import signal
 
 import pytest
@@ -88,7 +89,7 @@ def test_an_unreachable_standby_delays_only_what_needs_it(regions):
     for i in range(24):  # more than the leader keeps in its log
         erasure.put(voter, b"large", bytes([i]) * (1 << 20))
     wait_for(lambda: lag_s(voter) >= 3 and checks(regions) > passed, "the lag to grow, and a check without the standby")
-    assert re.search(r"standby lag \(RPO\) [3-9]|\(RPO\) \d\d", regions.strongroom("status").stdout)
+    assert re.search(r"standby lag \(RPO\) [3-9]|\(RPO\) \d\d", regions.status())
     assert re.search(r"secondary/x +standby +down, lag \d", regions.strongroom("member", "list").stdout)
     Report(regions).expect("standbys", "attention", "Standby s1 is down")
     wait_for(lambda: any(one.destroyed for one in erasure.status(voter).state.members), "the voter to destroy the key")
@@ -114,7 +115,8 @@ def test_a_diverged_standby_does_not_stop_writes(tmp_path, request):
     cluster = Cluster(tmp_path, 1, standbys=2)
     request.addfinalizer(cluster.close)
     voter, _, diverged = cluster.nodes
-    configure(voter, {"cluster.consistency_check_interval": "1s"})
+    for node in cluster.nodes:
+        configure(node, {"cluster.consistency_check_interval": "1s"})
     cluster.start()
     wait_for(lambda: all(map(cluster.can_read, cluster.nodes)), "the standbys to forward calls")
     lose_entries(cluster, diverged)
@@ -125,18 +127,66 @@ def test_a_diverged_standby_does_not_stop_writes(tmp_path, request):
     assert "has an alarm" in cluster.strongroom("cluster", "switchover", "--region", "secondary", check=False).stderr
 
 
+def test_a_switchover_compares_the_state_hashes(regions):
+    voter, standby = regions.nodes
+    regions.start()
+    wait_for(lambda: regions.can_read(standby), "the standby to forward calls")
+    lose_entries(regions, standby)
+    standby.start()
+    wait_for(lambda: regions.can_read(standby), "the standby to catch up")
+    regions.wait_caught_up()
+    for node, options in (voter, []), (standby, ["--force"]):
+        result = regions.strongroom("cluster", "switchover", "--region", "secondary", *options, nodes=[node], check=False)
+        assert "differs from the voters'" in result.stderr
+
+
+@pytest.mark.parametrize("restarts", [0, 1])
+def test_a_standby_exits_if_the_voters_were_rolled_back_and_reused_a_term(regions, restarts):
+    voter, standby = regions.nodes
+    regions.start()
+    regions.wait_caught_up()
+    voter.kill()
+    shutil.copytree(voter.data_dir, regions.dir / "copy")
+
+    def start_and_write(count):
+        voter.start()
+        wait_for(lambda: regions.can_read(voter), "the voter to serve")
+        for number in range(count):
+            regions.put(f"{count}/{number}", "1", nodes=[voter])
+        return voter.status().raftTerm
+
+    term = start_and_write(3)
+    wait_equal(regions.nodes)
+    standby.kill()
+    voter.kill()
+    shutil.rmtree(voter.data_dir)
+    (regions.dir / "copy").rename(voter.data_dir)
+    assert start_and_write(20) == term
+    for _ in range(restarts):
+        voter.kill()
+        start_and_write(1)
+    standby.start()
+    wait_for(lambda: standby.process.poll() is not None, "the standby to exit")
+    assert standby.process.returncode == 6
+    assert (standby.data_dir / "diverged").exists()
+
+
 def test_standbys_must_be_in_allowed_regions(regions):
     voter, standby = regions.nodes
     key = regions.dir / "recovery.pub"
     regions.strongroom("key", "generate", "recovery", "--out", key)
     (regions.dir / "target").mkdir()
-    voter.backup = {"recovery_keys": [key], "allowed_regions": ["home"],
+    voter.backup = {"recovery_keys": [key], "allowed_regions": ["home", "primary"],
                     "targets": [{"name": "t", "url": f"file://{regions.dir}/target", "region": "home"}]}
     voter.write_config()
     assert 'members[1].region: "secondary" is not in backup.allowed_regions' in voter.run_once("--check").stderr
     voter.backup["allowed_regions"].append("secondary")
-    voter.write_config()
+    standby.backup = voter.backup
+    for node in regions.nodes:
+        node.write_config()
     regions.start()
+    with pytest.raises(AssertionError, match="a member is in another region"):
+        regions.apply_policy({"backup.allowed_regions": ["home", "primary"]})
     abroad = regions.new_node("s2", "y", regions.dir / "token", "abroad", standby=True)
     words = "member", "add", "s2", "--zone", "y", "--peer-address", abroad.peer_address, "--standby", "--region"
     assert "not an allowed region" in regions.strongroom(*words, "abroad", "--force", check=False).stderr

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """This build reads the files that each release wrote (docs/compatibility.md). write-fixture makes the archives."""
 
+import json
 import pathlib
 import re
 import shutil
@@ -29,9 +30,10 @@ def released(request, one_node):
     subprocess.run(["tar", "-xf", request.param, "-C", made.dir, "--no-same-owner"], check=True)
     ports = {"23990": node.client_port, "23991": node.peer_port, "23992": node.admin_port}
     config = re.sub(r"\b2399[012]\b", lambda port: str(ports[port[0]]), (node.dir / "strongroom.yaml").read_text())
-    # The history must not expire as the archive ages.
-    node.config_path.write_text(config.replace("@DIR@", str(made.dir)) + "storage: {history_retention: 0}\n")
-    for name in ("root", "nurse"):
+    node.config_path.write_text(config.replace("@DIR@", str(made.dir)))
+    for path in node.policy_path, made.dir / "policy.yaml":
+        path.write_text((made.dir / "policy.yaml").read_text().replace("@DIR@", str(made.dir)))
+    for name in ("root", "officer", "nurse"):
         made.pki.client(name)
     made.caller = "root"
     return made
@@ -63,6 +65,9 @@ def test_the_data_directory(released):
     assert run(released, "get", "person/4711/allergy", "--revision", str(created)).stdout == "none"
     released.still_serves()
     run(released, "audit", "verify")
+    # The target of the cluster's policy is where the archive was made.
+    pending = json.loads(run(released, "policy", "apply", released.dir / "policy.yaml", "--json").stdout)["pending"]
+    run(released, "pending", "confirm", str(pending), client="officer")
     wait_for(lambda: run(released, "backup", "create", check=False).returncode == 0, "a new backup")
 
 

@@ -2,11 +2,14 @@
 """Tests the sources of the master key, and its rotation."""
 
 import contextlib
+import http.client
 import http.server
 import os
 import re
 import shutil
+import signal
 import socket
+import socketserver
 import subprocess
 import threading
 
@@ -15,8 +18,9 @@ from cryptography.exceptions import InvalidTag
 
 from harness import search
 from harness.admin import metric
+from harness.audit import cluster as audited
 from harness.audit.report import Report
-from harness.cluster import WAIT_TIMEOUT_S, ROOT, free_port, wait_for
+from harness.cluster import STRONGROOM, STRONGROOMD, WAIT_TIMEOUT_S, ROOT, free_port, wait_for
 from harness.encryption.rotation import change_master_key, keys
 from harness.runner.environment import user_program
 from harness.runner.soak import soak_only
@@ -52,17 +56,90 @@ def write_keys(path, *lines):
     path.write_text("".join(line.hex() + "\n" for line in lines))
 
 
-def test_the_runbook_with_a_crash_after_each_step(one_node):
+def rotate_key(node, *options):
+    return node.cluster.strongroom("node", "rotate-key", "--config", node.config_path, *options, check=False,
+                                   env={"STRONGROOM_CERT": "", "STRONGROOM_KEY": ""})
+
+
+def test_the_runbook_replaces_the_key_without_a_restart(one_node):
+    audited.configure(one_node.nodes)
     node = start_with(one_node)
-    old = search.master_key(node)
+    old, pid = search.master_key(node), node.process.pid
     before = search.data_keys(node, old)
     with open(node.data_dir / "keyring", "rb") as old_keyring:
-        change_master_key(node, lambda _: crash(node))
+        change_master_key(node)
         assert set(old_keyring.read()) == {0}
+    assert node.process.pid == pid and node.log().count('msg="up"') == 1
+    assert len(node.master_key_path.read_text().split()) == 1 and node.master_key_path.stat().st_mode & 0o777 == 0o400
+    assert "a local command" in str(audited.search(one_node, "--operation", "keys.rewrap"))
     crash(node)
     assert search.data_keys(node) == before
     with pytest.raises(InvalidTag):
         search.data_keys(node, old)
+
+
+@pytest.mark.parametrize("step", ["request", "rewrap"])
+def test_an_interrupted_rotation_survives_a_crash_and_is_finished(one_node, step):
+    node = start_with(one_node)
+    old, request = search.master_key(node), node.data_dir / "rewrap"
+    node.process.send_signal(signal.SIGSTOP)
+    with subprocess.Popen([STRONGROOM, "node", "rotate-key", "--config", node.config_path]) as command:
+        try:
+            wait_for(request.exists, "the request")
+            assert "another rotation is running" in rotate_key(node).stderr
+        finally:
+            command.kill()
+    new, kept = map(bytes.fromhex, node.master_key_path.read_text().split())
+    assert kept == old
+    if step == "request":
+        request.unlink()
+    else:
+        node.process.send_signal(signal.SIGCONT)
+        wait_for(lambda: not request.exists(), "the rewrap")
+    crash(node)
+    assert "finished an earlier rotation" in rotate_key(node).stdout
+    assert node.master_key_path.read_text() == new.hex() + "\n"
+    crash(node)
+
+
+def test_a_rotation_keeps_the_old_key_unless_the_node_has_switched(one_node):
+    node = start_with(one_node)
+    old = node.master_key_path.read_text()
+    assert node.stop() == 0
+    assert "n1 is not running" in rotate_key(node).stderr and node.master_key_path.read_text() == old
+
+    copy = shutil.copy(node.master_key_path, node.dir / "copy")  # like the one that systemd makes at a start
+    start_with(one_node, file=copy)
+    node.master_key = None
+    node.write_config()
+    assert "does not see the new key" in rotate_key(node).stderr
+    os.unlink(copy)
+    assert "No such file" in rotate_key(node).stderr  # the node's own error
+    assert node.master_key_path.read_text().endswith(old)
+    crash(node)
+    assert rotate_key(node).returncode == 0 and old not in node.master_key_path.read_text()
+    crash(node)
+
+
+def test_the_packaged_key_file_is_preferred_to_the_copy_of_systemd(one_node):
+    node = start_with(one_node)
+    node.master_key = {"file": "/etc/strongroom/master.key"}
+    node.write_config()
+    stale = node.dir / "stale"
+    stale.mkdir()
+    (stale / "master.key").touch(mode=0o600)
+    (stale / "master.key").write_text("ab" * 32)
+
+    def check(credentials, prepare):
+        return subprocess.run(["unshare", "-rm", "sh", "-ec", f'mount -t tmpfs none /etc; mkdir /etc/strongroom; {prepare}; exec "$@"',
+                               "-", STRONGROOMD, "--config", node.config_path, "--check"], capture_output=True, text=True,
+                              env={**os.environ, "CREDENTIALS_DIRECTORY": str(credentials)}, check=False)
+
+    if subprocess.run(["unshare", "-rm", "true"], capture_output=True, check=False).returncode != 0:
+        pytest.skip("needs a mount namespace")
+    assert "failed to decrypt keyring" in check(stale, "true").stderr
+    for done in check(node.dir, "true"), check(stale, f"cp -p {node.master_key_path} /etc/strongroom"):
+        assert done.returncode == 0, done.stderr
 
 
 def test_a_systemd_credential_changes_only_on_restart(one_node, monkeypatch):
@@ -244,6 +321,28 @@ def test_vault_transit_prints_the_reason_of_the_server(tmp_path, monkeypatch):
         done = subprocess.run([EXAMPLES / "vault-transit", "open", file], capture_output=True, text=True, check=False)
         assert done.returncode != 0 and "403" in done.stderr and "permission denied" in done.stderr
         assert run(EXAMPLES / "vault-transit", "open", file) == "000102\n"
+
+
+@pytest.mark.parametrize("name, address, prefix", [
+    ("VAULT_ADDR", "http://127.0.0.1:{port}/", ""), ("VAULT_ADDR", "http://127.0.0.1:{port}/vault/", "/vault"),
+    ("VAULT_ADDR", "unix://{path}", ""), ("VAULT_AGENT_ADDR", "unix://{path}", ""), ("BAO_ADDR", "http://127.0.0.1:{port}", "")])
+def test_vault_transit_accepts_the_addresses_of_the_vault_command(tmp_path, monkeypatch, name, address, prefix):
+    need(monkeypatch, "curl", "jq")
+    requests = []
+
+    class Vault(socketserver.StreamRequestHandler):
+        def handle(self):
+            requests.append(self.rfile.readline().split()[1].decode())
+            self.rfile.read(int(http.client.parse_headers(self.rfile)["Content-Length"]))
+            self.wfile.write(b'HTTP/1.0 200 OK\r\n\r\n{"data":{"plaintext":"AAEC"}}')
+
+    monkeypatch.chdir(tmp_path)  # the path of a socket must be short
+    (file := tmp_path / "file").write_text("text\n")
+    with socketserver.TCPServer(("127.0.0.1", 0), Vault) as tcp, socketserver.UnixStreamServer("socket", Vault) as unix:
+        threading.Thread(target=(unix if address.startswith("unix") else tcp).handle_request, daemon=True).start()
+        export(monkeypatch, VAULT_TOKEN_FILE=file, **{name: address.format(port=tcp.server_address[1], path="socket")})
+        assert run(EXAMPLES / "vault-transit", "open", file) == "000102\n"
+    assert requests == [prefix + "/v1/transit/decrypt/strongroom"]
 
 
 def test_pkcs11(one_node, tmp_path, monkeypatch):

@@ -49,7 +49,7 @@ def test_audit_blocks_have_secret_salts(deployment):  # noqa: F811
     while rest:
         pieces.append(rest[4:4 + u32(rest)])
         rest = rest[4 + u32(rest):]
-    assert b"audit.extend" in pieces[1][26:], "the entries follow the salt"
+    assert b"audit.replace" in pieces[1][26:], "the entries follow the salt"
     before, salts = bytes(32), set()
     for block in pieces[1:]:
         assert hashlib.sha256(before + block[:-32]).digest() == block[-32:]

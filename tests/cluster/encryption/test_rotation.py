@@ -18,6 +18,7 @@ from harness.audit import cluster as audited
 from harness.cluster import Cluster, wait_for
 from harness.encryption.ca_change import change_ca
 from harness.encryption.rotation import change_data_keys, change_master_key, keys, start, wait_destroyed
+from harness.faults import disk
 from harness.runner.soak import SOAK, soak_only
 from harness.settings import reload
 from harness.stock import Load, connect
@@ -194,19 +195,30 @@ def test_crashes_at_any_moment(three):
         node.encryption = None
         node.write_config()
         node.start()
+    three.wait_ready()
     wait_destroyed(three)
     assert len(audited.verify(three)) == 3
     assert all(min(search.data_keys(node)) > 2 for node in three.nodes)
     assert_intact(three, records, load)
 
 
-def test_key_uses_persist_across_restarts_and_a_rotation_needs_space(one_node):
+@pytest.fixture
+def small_disk(one_node):
     node = one_node.nodes[0]
+    with contextlib.closing(disk.Disk(node.dir / "disk", 96 * disk.MIB)) as volume, contextlib.closing(one_node):
+        node.data_dir = volume.mountpoint / "data"
+        yield volume
+
+
+@pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))
+def test_key_uses_persist_across_restarts_and_a_rotation_needs_space(one_node, small_disk):
+    node, reserve = one_node.nodes[0], 32 * disk.MIB
+    one_node.storage = {**SMALL, "disk_reserve_bytes": reserve}
     start(one_node)
-    records = fill(one_node, 150)
+    records = fill(one_node, 800)
     assert node.stop() == 0
-    node.encryption = {"data_key.max_uses": 250}
-    one_node.storage = {"disk_reserve_bytes": min(shutil.disk_usage(node.dir).free * 3 // 4, 1 << 40)}
+    node.encryption = {"data_key.max_uses": 1200}
+    small_disk.fill(leave=reserve + 6 * disk.MIB)
     start(one_node)
     wait_for(lambda: "of free disk" in previous_key(node).get("blocked_reason", ""), "the lack of space")
     one_node.put("still", "writes")
@@ -215,8 +227,10 @@ def test_key_uses_persist_across_restarts_and_a_rotation_needs_space(one_node):
     with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/metrics") as page:
         assert re.findall(rb'key_overdue{kind="(.*)"} 1', page.read()) == [b"data"]
     assert node.stop() == 0
-    one_node.storage, node.encryption = {}, None
+    node.encryption = None
     node.write_config()
+    small_disk.empty()
+    small_disk.fill(leave=reserve + 24 * disk.MIB)
     node.start()
     wait_destroyed(one_node)
     assert list(search.data_keys(node)) == [2]
@@ -266,7 +280,7 @@ def test_a_restore_follows_backup_secret_rotations(one_node):
     node.encryption = {"backup_secret.max_uses": 8, "backup_secret.max_age": "1d"}
     audited.configure([node])
     start(one_node)
-    assert [key["source"] for key in keys(one_node, "recovery")] == [str(public)]
+    assert [key["source"] for key in keys(one_node, "recovery")] == ["policy"]
     first, = wait_for(lambda: keys(one_node, "backup"), "the first secret")
     one_node.put("k", "first")
     revision = one_node.revision()
@@ -291,7 +305,7 @@ def test_a_restore_follows_backup_secret_rotations(one_node):
         node.kill()
         shutil.rmtree(node.data_dir)
         one_node.strongroom("backup", "restore", "--from", f"file://{target}", "--recovery-key", private,
-                            "--config", node.config_path, *words)
+                            "--config", node.config_path, "--new-policy", *words)
         one_node.start()
         assert one_node.get("k") == value
         assert audited.verify(one_node)

@@ -183,6 +183,7 @@ def test_sealing_is_a_separate_permission(one_node):
     assert seals("officer")
     configure(node, {"cluster.administrators": ["app"]})
     unseal(node)
+    one_node.wait_ready()
     assert not seals("officer") and seals("app")
 
 
@@ -226,6 +227,20 @@ def test_a_node_stays_sealed_until_an_unseal_succeeds(one_node):
     assert node.stop() == 0
     one_node.start()
     assert one_node.get("record") == RECORD
+
+
+def test_the_admin_port_opens_if_the_configuration_is_repaired_just_before_an_unseal(one_node):
+    [node] = one_node.nodes
+    one_node.start()
+    go, valid = node.dir / "go", node.config_path.read_text()
+    node.config_path.write_text("half: [")
+    node.process.send_signal(signal.SIGUSR2)
+    wait_for(lambda: "setup is incomplete" in node.log(), "a seal without a configuration")
+    node.config_path.write_text(valid.replace(
+        f"file: {node.master_key_path}", f"command: until test -e {go}; do sleep 0.1; done; false"))
+    with Command(one_node).start("node", "unseal", "--config", node.config_path):
+        wait_for(lambda: is_sealed(node, "unsealing"), "the node to report that it is unsealing")
+        go.touch()
 
 
 def test_a_seal_works_under_systemd_after_an_upgrade_with_a_hung_target(one_node, monkeypatch):

@@ -120,7 +120,7 @@ def test_only_the_erased_subject_is_unreadable_in_a_year_of_backups(deployment, 
     cluster.strongroom("backup", "verify", "--from", deployment.url, "--recovery-key", deployment.key)
     set_clock(deployment.nodes[0], 0)  # a year after the restore, its history would have expired
     for revision, state in states.items():
-        done = restore_new_cluster(deployment, "--at", str(revision), "--bump", "0")
+        done = restore_new_cluster(deployment, "--at", str(revision))
         assert "1 records of erased subjects, and 0" in done.stdout, done.stderr
         assert "matches the manifest" in done.stdout
         after.read_node(deployment.nodes[0])
@@ -219,14 +219,6 @@ def test_subject_keys_follow_a_new_recovery_key(deployment):
     made = cluster.strongroom("key", "generate", "recovery", "--out", deployment.path / "newer.pub")
     newer.touch(0o600)
     newer.write_text(re.search(r"strongroom-recovery-private-1 \S+", made.stdout)[0])
-    for other in cluster.nodes[1:]:
-        other.backup = {**node.backup, "recovery_keys": [deployment.path / "newer.pub"]}
-    start_with_subjects(cluster)
-    erase(cluster, "person/3/")
-    wait_for(lambda: len({path.stem[-16:] for path in deployment.target.glob("subjects/*/*")}) == 2,
-             "keys for both, since members disagree")
-    assert deployment.restore("--at", str(early), "--to", deployment.path / "aside").returncode == 0
-    cluster.close()
     node.backup["recovery_keys"] = [deployment.path / "newer.pub"]
     start_with_subjects(cluster)
     erase(cluster, "person/3/")
@@ -261,7 +253,10 @@ def test_a_rolled_back_cluster_does_not_destroy_newer_subject_keys(deployment):
         put(node, b"ward/1", b"")
     assert node.stop() == 0
     cluster.start()
-    cluster.strongroom("backup", "create")
+    logged = len(node.log())
+    cluster.strongroom("backup", "create", "--no-wait")
+    wait_for(lambda: "is of another history" in node.log()[logged:], "the backup to be rejected")
+    wait_for(lambda: "rolled back" in status(node).holders[-1].error, "the rollback to be detected again")
     assert Investigator(deployment.key).read_target(deployment.target).decrypts(b"person/tuesday/")
     assert status(node).state.completed == 0
 

@@ -49,6 +49,42 @@ def test_an_erasure_waits_for_a_removed_member(deployment):  # noqa: F811
     assert Investigator(deployment.key).read_node(removed).decrypts(SUBJECT.encode())
 
 
+def test_complete_erasures_are_distinguished_from_more_pending_ones_than_are_listed(deployment):  # noqa: F811
+    cluster, leader = start(deployment, 3)
+
+    def request(*numbers):
+        for number in numbers:
+            send(leader, messages.EraseRequest(subject=b"person/%d/" % number, reason="article 17"))
+
+    def states(*numbers):
+        responses = [send(leader, messages.ErasureQueryRequest(subject=b"person/%d/" % number)) for number in numbers]
+        return [response.State.Name(response.state) for response in responses]
+
+    first, second = cluster.followers()
+    request(1, 2)
+    wait_complete(leader, 2)
+    put(leader, b"person/2/notes", b"written again")
+    assert first.stop() == 0
+    cluster.nodes.remove(first)
+    cluster.strongroom("member", "remove", first.name, "--force")
+    request(*range(3, 141))
+    assert len(status(leader).state.pending) == 128
+    assert states(1, 2, 3, 130, 131, 140, 141) == ["COMPLETE"] * 2 + ["DESTROYING"] * 4 + ["NONE"]
+
+    wait_for(lambda: status(leader).destroyed == 140, "the current members to destroy the keys")
+    cluster.strongroom("member", "remove", second.name, "--force")
+    cluster.nodes.remove(second)
+    second.kill()
+    request(*range(141, 146))
+    [holder] = [one for one in status(leader).former_holders if one.name == first.name]
+    cluster.strongroom("erase", "--wiped", f"{holder.id:016x}", "--reason", "shredded")
+    wait_complete(leader, 140)
+    assert states(3, 131, 140, 141, 145) == ["COMPLETE"] * 3 + ["DESTROYING"] * 2
+    record_wipes(cluster)
+    wait_complete(leader, 145)
+    assert states(141, 145) == ["COMPLETE"] * 2
+
+
 @pytest.mark.parametrize("change", ["removed", "copied to another URL", "replaced"])
 def test_an_erasure_waits_for_a_former_location(deployment, change):  # noqa: F811
     cluster, node = start(deployment, 1)

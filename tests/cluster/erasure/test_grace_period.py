@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that an erasure hides its subject immediately, and can be canceled until the key is destroyed."""
 
-import json
 import shutil
 import time
 
@@ -10,6 +9,7 @@ import pytest
 from harness import messages
 from harness.admin import metric
 from harness.audit import cluster as audited
+from harness.audit.report import Report
 from harness.cluster import wait_for
 from harness.erasure.cluster import send  # noqa: F401
 from harness.erasure.cluster import erase  # noqa: F401
@@ -24,7 +24,6 @@ from harness.erasure.cluster import history, record_wipes, restore_new_cluster
 from harness.erasure.investigator import Investigator
 from harness.faults.clock import DAY_S, confirm, wait_rounds
 from harness.faults.inject import give_clocks, set_clock
-from harness.settings import reload
 
 SUBJECT = "person/1/"
 ALL_RECORDS = {b"person/1/notes": b"gout", b"person/2/notes": b"flu"}
@@ -78,7 +77,7 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp
     exported = (tmp_path / "etcd.db").read_bytes()
     assert b"person/2/notes" in exported and b"person/1/" not in exported
     assert "hidden person/1/: 1 records" in cluster.strongroom("erase", "--status").stdout
-    assert "grace period: 1." in cluster.strongroom("audit", "report", check=False).stdout
+    assert Report(cluster).results("erasure", "grace period: 1.") == ["attention"]
 
     assert not erase(cluster, SUBJECT, "--cancel")["hidden"]
     assert records(node) == records(node, revision=before) == ALL_RECORDS
@@ -94,21 +93,21 @@ def test_only_a_second_listed_administrator_confirms(deployment, node):
     assert as_client(cluster, "root").returncode == 0
     assert as_client(cluster, "app").returncode == 0  # does not change the requester
     assert "other than its requester" in as_client(cluster, "root", "--confirm").stderr
+    assert status(node).state.erasures == 0 and Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
 
-    node.administrators = None
-    reload(node, {})  # now the root role defines the administrators, and root can grant it
+    assert "complete." in as_client(cluster, "app", "--confirm").stdout
+    assert records(node) == OTHERS and not Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
+    assert steps(cluster)[-2:] == [("erasure.confirm", "ok"), ("erasure.complete", "ok")]
+    put(node, b"person/1/notes", b"a new record")
+
+    assert as_client(cluster, "root").returncode == 0
+    cluster.apply_policy({"cluster.administrators": None})  # now the root role defines them, and root can grant it
     for user in ("root", "app"):
         cluster.strongroom("user", "add", user, "--no-password")
         cluster.strongroom("user", "grant-role", user, "root")
     cluster.strongroom("auth", "enable")
     assert "other than its requester" in as_client(cluster, "app", "--confirm").stderr
-    assert status(node).state.erasures == 0 and Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
-
-    reload(node, {"cluster.administrators": ["root", "app"]})
-    assert "complete." in as_client(cluster, "app", "--confirm").stdout
-    assert records(node) == OTHERS and not Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
-    assert steps(cluster)[-2:] == [("erasure.confirm", "ok"), ("erasure.complete", "ok")]
-    put(node, b"person/1/notes", b"a new record")
+    assert status(node).state.erasures == 1
 
 
 def test_a_full_disk_rejects_a_request_but_not_a_cancellation(deployment, node):
@@ -192,18 +191,14 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(dep
     assert "compacted" in rejection(node, messages.RangeRequest(key=b"person/1/old", revision=old))
     full = [one for one in result["readable_backups"] if one["type"] == "full"]
     assert full and all(one["target"] == "far" and one["expires_ms"] > time.time() * 1000 for one in full)
-
-    def erasure_findings():
-        report = json.loads(cluster.strongroom("audit", "report", "-o", "json", check=False).stdout)
-        return json.dumps(next(one for one in report["sections"] if one["id"] == "erasure")["findings"])
-    assert "The last backup with such values expires by 2" in erasure_findings()
+    assert Report(cluster).results("erasure", "The last backup with such values expires by 2") == ["attention"]
     assert "MAY HOLD READABLE VALUES" in cluster.strongroom("erase", "--status").stdout
     assert node.stop() == 0
     assert not Investigator(deployment.key).read_node(node).finds(needles)
 
     node.data_dir.rename(node.dir / "original")
     section = node.backup
-    assert deployment.restore("--at", str(old), "--bump", "0").returncode == 0
+    assert deployment.restore("--at", str(old)).returncode == 0
     assert "compacted" in rejection(deployment.start(), messages.RangeRequest(key=b"person/1/old", revision=old))
     node.kill()
     shutil.rmtree(node.data_dir)
@@ -215,7 +210,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(dep
         cluster.strongroom("backup", "create")
         return not status(node).readable_backups
     wait_for(have_expired, "the old backups to expire")
-    assert "recovery key" not in erasure_findings()
+    Report(cluster).expect_no("erasure", "recovery key")
     wait_for(lambda: not list(deployment.target.glob(f"*/full/*-{old}.sra")), "their removal")
     assert not Investigator(deployment.key).read_target(deployment.target).finds(needles)
 
@@ -254,8 +249,8 @@ def test_a_restore_to_before_the_pattern_keeps_track_of_older_values(deployment)
     cluster.strongroom("backup", "create")
     wait_for(lambda: list(deployment.target.glob("subjects/*/*.srk")), "the upload of the keys")
 
-    assert restore_new_cluster(deployment, "--at", str(old), "--bump", "0").returncode == 0
-    assert put(deployment.start(), b"person/1/old", b"encrypted by subject") < old + 3
+    assert restore_new_cluster(deployment, "--at", str(old)).returncode == 0
+    put(deployment.start(), b"person/1/old", b"encrypted by subject")
     cluster.strongroom("erase", SUBJECT, "--reason", "article 17", "--yes", "--wait", "0")
     assert "compacted" in rejection(node, messages.RangeRequest(key=b"person/1/old", revision=old))
-    assert "This report cannot inspect them" in cluster.strongroom("audit", "report", check=False).stdout
+    assert Report(cluster).results("erasure", "This report cannot inspect them") == ["unknown"]

@@ -15,7 +15,6 @@ from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.encryption.seal import unseal, wait_sealed
 from harness.erasure.cluster import put, records, rejection, send, start_with_subjects, status, wait_complete
 from harness.failover import lose, promote
-from harness.settings import reload
 
 GRACE_PERIOD_S = 3
 ELAPSE_INTERVAL_MS = 10000  # of node/cluster/erasure.c
@@ -76,10 +75,12 @@ def test_an_interruption_does_not_count(tmp_path, interruption, size):
 def test_a_new_cluster_restarts_the_grace_period(tmp_path, way):
     with contextlib.closing(Cluster(tmp_path, 1, standbys=int(way == "promotion"))) as cluster:
         first, survivor = cluster.nodes[0], cluster.nodes[-1]
-        first.grace_period_ms = None
+        cluster.pki.client("officer")
+        for node in cluster.nodes:
+            node.grace_period_ms, node.administrators = None, ["app", "officer"]
         start_with_subjects(cluster)
         hide(first, b"person/1/")
-        reload(first, {"erasure.grace_period": "1s"})
+        cluster.apply_policy({"erasure.grace_period": "1s"})
         hide(first, b"person/2/")  # its expiry makes the leader commit the elapsed time early
         wait_complete(first, 1)
         assert status(first).state.hidden[0].elapsed_ms > 0

@@ -7,6 +7,7 @@ import random
 import time
 
 import grpc
+import pytest
 
 from harness import messages
 from harness.audit import cluster as audited
@@ -112,11 +113,12 @@ def test_erase_validates_its_input_and_removes_only_the_subject(one_node, tmp_pa
     node.subjects = [PATTERN, "person/*/visit/*/"]
     node.write_config()
     assert "erasure.subjects[1]: overlaps" in node.run_once("--check").stderr
-    node.subjects, node.administrators = ["'*/1/'"], ["officer"]
+    node.subjects = [PATTERN]
     node.write_config()
-    node.start()  # the cluster rejects the pattern
-    wait_for(lambda: one_node.can_read(node), "the node to serve")
-    assert "has not applied its pattern" in rejection(node, messages.PutRequest(key=b"ward/1/a"))
+    one_node.start()
+    with pytest.raises(AssertionError, match="a pattern overlaps another|cannot be removed"):
+        one_node.apply_policy({"erasure.subjects": ["*/1/"]})
+    one_node.apply_policy({"cluster.administrators": ["officer"]})
     assert "administrators" in rejection(node, messages.EraseRequest(subject=b"person/2/", reason="x"))
     assert records(node) == {b"person/2/a": b"second"}
 
@@ -197,5 +199,5 @@ def test_other_subjects_keep_their_keys_through_crashes(deployment, record_prope
                        f"{first.dir}/old={first.master_key_path}", "--i-know-they-are-gone")
     assert is_intact(deployment.start())
     wait_for(lambda: status(first).state.previous_clusters, "the erasure state to list the previous cluster")
-    assert erase(cluster, next(iter(kept)).decode())["had_key"]
+    assert erase(cluster, next(iter(kept)).decode(), "--wait", "0")["had_key"]
     record_property("figures", f"{len(kept)} subjects kept, {len(gone)} erased")

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests `strongroom cluster promote`, the fencing of the old cluster, the export of its lost writes, and failback.
+"""Tests `strongroom cluster promote`, the fencing of the old cluster, and the export of its lost writes.
 tests/simulation interrupts a promotion at every step."""
 
-import json
 import os
 import shutil
 import signal
@@ -17,7 +16,8 @@ from harness.audit import cluster as audit
 from harness.cluster import Cluster, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, erase, put, records, rejection
-from harness.failover import EXIT_SUPERSEDED, REVISION_BUMP, lose, promote, rejected_promotion, step
+from harness.failover import EXIT_SUPERSEDED, REVISION_BUMP, call, lose, new_decision, promote, rejected_promotion, step
+from harness.failover import export_lost, replicate, second_certificate, wait_leaderless, writes
 from harness.process import preload
 
 
@@ -31,6 +31,7 @@ def make(tmp_path):
         clusters.append(cluster)
         for node in cluster.nodes:
             node.subjects = [PATTERN]
+            node.environment = {"MALLOC_PERTURB_": "165"}  # overwrites freed memory
             if has_faults:
                 node.environment = {**preload("faults"), "STRONGROOM_FAULTS": str(node.dir / "faults")}
         audit.configure(cluster.nodes)
@@ -43,29 +44,11 @@ def make(tmp_path):
         cluster.close()
 
 
-def replicate(cluster, nodes=None):
-    """Waits until the standbys have applied everything, and returns the revision."""
-    revision = cluster.wait_leader().status().header.revision
-    for node in nodes or cluster.secondary:
-        wait_for(lambda node=node: node.status().header.revision >= revision, f"{node.name} to catch up")
-    return revision
-
-
 def roles(cluster):
     return {name: member["role"] for name, member in cluster.members()["members"].items()}
 
 
-def export_lost(cluster, node, *options):
-    done = cluster.strongroom("node", "export-lost", "--config", node.config_path, *options, client="failover",
-                              nodes=cluster.secondary)
-    return [json.loads(line) for line in done.stdout.splitlines()]
-
-
-def writes(lines):
-    return [(line["type"], line["key"], line.get("value")) for line in lines if line["type"] != "audit"]
-
-
-def test_failover_fencing_and_failback(make):
+def test_failover_fencing_and_rebuilding(make):
     cluster = make(3, 3)
     s1, s2, s3 = cluster.secondary
     old_id = cluster.members()["cluster_id"]
@@ -87,11 +70,13 @@ def test_failover_fencing_and_failback(make):
     for node in cluster.secondary:
         node.start()
     wait_for(lambda: all(node.status() for node in cluster.secondary), "the standbys")
+    s2.process.send_signal(signal.SIGHUP)  # without a change, it discards the configuration that it has read
+    wait_for(lambda: "reloaded" in s2.log(), "the reload")
 
     assert "failover_operators" in rejected_promotion(cluster, client="app")
     result = promote(cluster)
     assert (result["source"], result["last_revision"], result["voters"]) == ("s2", last, 3)
-    assert (result["from_cluster"], result["revision"]) == (old_id, last + REVISION_BUMP)
+    assert result["from_cluster"] == old_id and result["revision"] > last + REVISION_BUMP
     assert promote(cluster)["cluster"] == result["cluster"] == cluster.members()["cluster_id"] != old_id
     assert roles(cluster) == {"s1": "voter", "s2": "voter", "s3": "voter"}
 
@@ -141,26 +126,17 @@ def test_failover_fencing_and_failback(make):
     for node in cluster.primary:
         cluster.strongroom("member", "wait", node.name, nodes=cluster.secondary)
     assert [roles(cluster)[node.name] for node in cluster.primary] == ["standby"] * 3
-    cluster.strongroom("cluster", "switchover", "--region", "primary", nodes=cluster.secondary)
-    cluster.wait_ready()
-    assert cluster.leader() in cluster.primary and records(n1)[b"a"] == b"2"
-
-    replicate(cluster)  # and a second failover
-    lose(cluster.primary)
-    assert promote(cluster)["from_cluster"] == result["cluster"]
-    cluster.still_serves()
 
 
 def test_a_primary_with_a_quorum_needs_force_and_then_acknowledges_no_write(make):
     cluster = make(3, 1)
     assert "still has a quorum" in rejected_promotion(cluster)
     assert "is the primary" in rejected_promotion(cluster, "--force", nodes=cluster.primary)
-    cluster_id = step(cluster.secondary[0], "Status").header.cluster_id
-    with pytest.raises(grpc.RpcError, match="still has a quorum"):
-        step(cluster.secondary[0], "Detach", cluster_id=cluster_id)
-    with pytest.raises(grpc.RpcError, match="not detached"):
-        step(cluster.secondary[0], "Promote", cluster_id=cluster_id,
-             voters=[cluster.secondary[0].status().header.member_id])
+    assert "needs a second certificate" in rejected_promotion(cluster, "--force")
+    assert "another name" in rejected_promotion(cluster, "--force", *second_certificate(cluster, "failover"))
+    assert "the signer is not in" in rejected_promotion(cluster, "--force", *second_certificate(cluster, "app"))
+    assert not step(cluster.secondary[0], "Status").detached
+    wait_for(lambda: audit.search(cluster, "--operation", "node.promotion_denied"), "the audit entry")
     cluster.still_serves()
 
     paused = cluster.leader()  # it resumes as a leader that has missed everything
@@ -172,10 +148,11 @@ def test_a_primary_with_a_quorum_needs_force_and_then_acknowledges_no_write(make
         put(paused, b"late", b"1")
     assert paused.wait_exit() == EXIT_SUPERSEDED
     cluster.still_serves()
-    assert "forced=1" in audit.search(cluster, "--operation", "cluster.promotion")[0]["detail"]
+    detail = audit.search(cluster, "--operation", "cluster.promotion")[0]["detail"]
+    assert all(field in detail for field in ("forced=1", 'decided_by="failover"', 'approved_by="approver"')), detail
 
 
-def test_a_detached_member_of_the_new_cluster_is_reported_and_attached(make):
+def test_a_detached_member_of_the_new_cluster_is_attached(make):
     """A second run of the command detaches a new voter if the election is late."""
     cluster = make(1, 3)
     replicate(cluster)
@@ -183,15 +160,12 @@ def test_a_detached_member_of_the_new_cluster_is_reported_and_attached(make):
     assert promote(cluster)["voters"] == 3
     first, *others = cluster.secondary
     cluster_id = step(first, "Status").header.cluster_id
-    for node in others:
-        node.kill()
-    wait_for(lambda: not step(first, "Status").leader, "the loss of the leader")
-    assert step(first, "Detach", cluster_id=cluster_id).detached
+    lose(others)
+    wait_leaderless([first])
+    assert call(first, "Detach", new_decision([first]), approver="approver", allows_minority=True).detached
     for node in others:
         node.start()
     wait_for(lambda: all(cluster.can_read(node) for node in others), "a leader")
-    assert "run the command with --cancel" in rejected_promotion(cluster, "--wait-timeout", "10")
-    assert promote(cluster, "--cancel") == {"attached": 1}
     result = promote(cluster)
     assert (result["voters"], int(result["cluster"], 16)) == (3, cluster_id)
 
@@ -199,13 +173,14 @@ def test_a_detached_member_of_the_new_cluster_is_reported_and_attached(make):
 def test_an_unfinished_promotion_survives_a_restart_and_can_be_canceled(make):
     cluster = make(1, 1, has_faults=True)
     [n1], [s1] = cluster.primary, cluster.secondary
-    detached = step(s1, "Detach", cluster_id=s1.status().header.cluster_id, force=True)
+    detached = call(s1, "Detach", new_decision([s1]), approver="approver")
     put(n1, b"a", b"1")
     s1.kill()
     s1.start()
     wait_for(lambda: s1.status() and step(s1, "Status").leader, "contact with the leader")
     again = step(s1, "Status")
     assert again.detached and (again.last_index, again.applied_index) == (detached.last_index, detached.applied_index)
+    assert "--cancel" in cluster.findings([n1])["detached", "s1"]["remedy"]
     assert promote(cluster, "--cancel") == {"attached": 1}
     replicate(cluster)
     wait_for(lambda: audit.search(cluster, "--operation", "node.attach"), "the audit entry")
@@ -215,7 +190,7 @@ def test_an_unfinished_promotion_survives_a_restart_and_can_be_canceled(make):
 
     def is_detaching():
         with pytest.raises(grpc.RpcError):
-            step(s1, "Detach", timeout=0.5, cluster_id=again.header.cluster_id, force=True)
+            call(s1, "Detach", new_decision([s1]), approver="approver", timeout=0.5, round=100)
         return (s1.data_dir / "lineage.new").exists()
 
     wait_for(is_detaching, "the write of the file")

@@ -40,6 +40,21 @@ def test_the_admin_port_has_the_metrics_of_etcds_alerts(shared):
     assert 'grpc_server_handled_total{grpc_service="etcdserverpb.KV",grpc_method="Put",grpc_type="unary",grpc_code="OK"} 1\n' in page
 
 
+def test_calls_are_counted_as_in_etcd(shared):
+    node = shared.nodes[0]
+    names = ['etcd_server_range_duration_seconds_count{success="true"}', 'etcd_server_range_duration_seconds_count{success="false"}',
+             'etcd_server_client_requests_total{client_api_version="unknown",type="unary"}']
+
+    def counts():
+        samples = dict(line.rsplit(" ", 1) for line in metrics(node).splitlines() if line.startswith("etcd_server_"))
+        return [int(samples[name]) for name in names]
+
+    before = counts()
+    for words in ([], [], ["--rev", 1 << 50]):
+        shared.etcdctl("get", "counted", *map(str, words), nodes=[node], check=False)
+    wait_for(lambda: [now - then for now, then in zip(counts(), before)] == [2, 1, 3], "the calls to be counted")
+
+
 def test_an_alarm_for_member_0_is_for_the_cluster(shared):
     def alarm(action):
         with shared.nodes[0].channel() as channel:
@@ -48,7 +63,7 @@ def test_an_alarm_for_member_0_is_for_the_cluster(shared):
 
     assert alarm("ACTIVATE") == alarm("GET") == [0]
     assert "space exceeded" in shared.etcdctl("put", "alarm", "1", check=False).stderr
-    assert "NOSPACE: all members" in shared.strongroom("status", nodes=shared.nodes[:1], check=False).stdout
+    assert "NOSPACE on all members" in shared.status(nodes=shared.nodes[:1])
     alarm("DEACTIVATE")
     shared.put("alarm", "1", nodes=shared.nodes[:1])
 

@@ -137,6 +137,7 @@ CASES = {
 ELSEWHERE = {
     "APPLY_UNPACK_BYTES_MAX": "tests/unit/proto/test_command.c",
     "REQUEST_BYTES_CEILING": "tests/cluster/kv/test_request_size.py",
+    "TXN_OPS_CEILING": "test_the_highest_limit_on_operations",
     "RESPONSE_BYTES_MAX": "tests/unit/storage/state/kv/test_txn.c",
     **dict.fromkeys(["COMMAND_COST_MAX", "COST_UNIT_BYTES", "ENTRY_FILL_COST", "SMALL_COMMAND_COST", "SCAN_COST",
                      "TOMBSTONE_RUN_COST"], "tests/unit/storage/state/kv/test_cost.c"),
@@ -149,6 +150,16 @@ ELSEWHERE = {
 @pytest.mark.parametrize("limit", CASES)
 def test_the_largest_accepted_request_is_applied(caller, limit):
     CASES[limit](caller)
+
+
+def test_the_highest_limit_on_operations(shared, caller):
+    """Now the limit on message depth stops nesting first."""
+    shared.apply_policy({"client.max_txn_ops": LIMITS["TXN_OPS_CEILING"]})
+    try:
+        assert caller.largest(puts, 4090, 4100) == LIMITS["TXN_OPS_CEILING"]
+        assert LIMITS["TXN_OPS_MAX"] < caller.largest(nested, 100, 300) <= LIMITS["MESSAGE_DEPTH_MAX"] // 2
+    finally:
+        shared.apply_policy({"client.max_txn_ops": None})
 
 
 def test_every_request_limit_is_tested():

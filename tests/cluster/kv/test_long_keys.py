@@ -55,13 +55,14 @@ def test_long_keys_work_from_the_first_write_to_a_restore(deployment):  # noqa: 
                 if entry["keys"][0].get("key") == key.decode()] == operations
 
     deployment.wait_backed_up()
+    with node.channel() as channel:
+        assert watched(channel, KEYS[-3], KEYS[-1], 2) == KEYS[-3:-1]
     cluster.close()
     shutil.rmtree(node.data_dir)
-    deployment.restore("--bump", "0")  # writes everything to the index
+    deployment.restore()  # writes everything to the index
     node = deployment.start()
     assert list(records(node).items()) == sorted(state.items())
     with node.channel() as channel:
-        assert watched(channel, KEYS[-3], KEYS[-1], 2) == KEYS[-3:-1]
         lease = rpc_pb2_grpc.LeaseStub(channel)
         leased = lease.LeaseTimeToLive(rpc_pb2.LeaseTimeToLiveRequest(ID=7, keys=True)).keys
         assert sorted(leased) == sorted(KEYS[::3])

@@ -9,7 +9,7 @@ import tarfile
 
 import pytest
 
-from harness.cluster import Pki, free_port, to_yaml, wait_for
+from harness.cluster import Pki, free_port, wait_for
 from harness.command import cli_json
 
 CAP_SYS_PTRACE = 19
@@ -45,7 +45,8 @@ def start_with_secrets(cluster, log_format, has_tls):
     config = {**node.config(), "log": {"level": "debug", "format": log_format}}
     if has_tls:
         config["admin"]["tls"] = {**config["client"]["tls"], "ca": Pki(node.dir / "monitoring").path("ca.crt")}
-    node.config_path.write_text(to_yaml(config) + "\n# planted\n")
+    node.write_config(config)
+    node.config_path.write_text(node.config_path.read_text() + "# planted\n")
     node.environment = {"AWS_SECRET_ACCESS_KEY": "planted"}
     node.log_path.write_text("planted by another program\n")
     cluster.start()

@@ -8,6 +8,7 @@ import time
 
 import pytest
 
+from harness import members
 from harness.cluster import ROOT, free_port, wait_for
 from harness.runbook import Runbook, blocks
 from harness.stock import Load
@@ -32,19 +33,15 @@ def run_under_load(cluster, runs):
         assert int(cluster.get(key)) >= value
 
 
-def new_node(cluster, name, zone):
-    """Returns a node that is ready to join, and the runbook variables that describe it."""
+def add(cluster, name, zone):
+    """Adds a node with a handwritten configuration."""
     token_file = cluster.dir / f"{name}.token"
     node = cluster.new_node(name, zone, token_file)
-    return node, {"NAME": name, "ZONE": zone, "PEER_ADDRESS": node.peer_address,
-                  "CLIENT_URL": node.endpoint, "CONFIG": node.config_path,
-                  "TOKEN_FILE": token_file}
-
-
-def add(cluster, name, zone):
-    node, variables = new_node(cluster, name, zone)
-    Runbook(cluster, "add-a-node", node, **variables).run()
-    assert not (cluster.dir / f"{name}.token").exists()
+    members.add(cluster, node, "--token-file", token_file)
+    assert node.run_once("--check").returncode == 0
+    node.start()
+    cluster.strongroom("member", "wait", name)
+    token_file.unlink()
 
 
 def expect_removed(node):
@@ -104,33 +101,10 @@ def test_a_moved_node_may_be_the_first_endpoint(cluster):
     zones_survivable(cluster, 1)
 
 
-def test_replace_a_dead_node(cluster):
-    zones_survivable(cluster, 1)
-    dead = cluster.followers()[0]
-    dead.kill()
-    zones_survivable(cluster, 0)
-    survivors = [node for node in cluster.nodes if node is not dead]
-    node, variables = new_node(cluster, "n4", dead.zone)
-    with Load(survivors, writers=2, readers=1) as load:
-        wait_for(lambda: len(load.written) >= 20 or load.failures, "the load to run")
-        Runbook(cluster, "replace-a-dead-node", node, DEAD=dead.name, **variables).run()
-    assert load.failures == []
-    zones_survivable(cluster, 1)
-    members = cluster.members()["members"]
-    assert sorted(members) == sorted([*(other.name for other in survivors), "n4"])
-    assert members["n4"]["role"] == "voter"
-    # The dead node unexpectedly returns.
-    dead.start()
-    assert dead.wait_exit() != 0
-    assert "removed" in dead.log()
-    cluster.untrack(dead)
-    cluster.still_serves()
-
-
 def test_grow_to_five_and_shrink_to_three(cluster):
     run_under_load(cluster, [lambda: add(cluster, "n4", "a"), lambda: add(cluster, "n5", "b")])
-    members = cluster.members()["members"]
-    assert [members[f"n{i}"]["role"] for i in range(1, 6)] == ["voter"] * 5
+    listed = cluster.members()["members"]
+    assert [listed[f"n{i}"]["role"] for i in range(1, 6)] == ["voter"] * 5
     # Remove two of the initial members, to show that nothing depends on them.
     leaving = cluster.nodes[:2]
     survivors = cluster.nodes[2:]

@@ -72,7 +72,7 @@ def test_a_pass_is_rate_limited_and_resumes_after_a_restart(node):
 
     serve(node, scrub_interval="1d", scrub_bytes_per_second=64 << 10)
     assert 0.05 <= metric(node, "scrub_progress_ratio") < 1
-    assert "none yet; in progress" in node.cluster.strongroom("status").stdout
+    assert "none yet; in progress" in node.cluster.status()
     node.kill()
 
     serve(node, scrub_bytes_per_second=1 << 30)
@@ -82,7 +82,7 @@ def test_a_pass_is_rate_limited_and_resumes_after_a_restart(node):
 
     serve(node)
     assert json.loads(page(node, "status"))["scrub"] == expected
-    assert json.loads(node.cluster.strongroom("status", "--json").stdout)["scrub"] == expected
+    assert json.loads(node.cluster.status("--json"))["scrub"] == expected
 
 
 def test_corruption_in_unread_data_stops_the_node_and_prevents_a_restart(node):

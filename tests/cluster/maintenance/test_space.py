@@ -117,8 +117,8 @@ def test_raising_the_quota_or_deleting_data_clears_the_alarm(one_node):
         assert f"etcd_server_quota_backend_bytes {2 * MIB}\n" in page.read().decode()
     fill_with_history(node)
     in_use = int(metric(node, "db_in_use_bytes"))
-    assert node.stop() == 0
-    start_alone(one_node, quota_bytes=in_use + 4 * MIB)
+    one_node.apply_policy({"storage.quota_bytes": in_use + 4 * MIB})
+    wait_for_puts(node)
     fill_with_history(node)
     one_node.etcdctl("del", "history")
     compact(one_node)
@@ -185,7 +185,6 @@ def test_an_audit_log_over_its_budget_throttles_only_its_heavy_readers(one_node)
     reload(budget_bytes=MIB)
     wait_for(lambda: flood_is_rejected(10), "the reader to be throttled again")
     reload(budget_bytes=MIB, retention="1s")
-    one_node.strongroom("audit", "apply-policy")
     wait_for(lambda: metric(node, "audit_bytes") < MIB // 4, "pruning")
     wait_for(lambda: not flood_is_rejected(10), "the share to be returned")
 

@@ -9,14 +9,14 @@ import zlib
 
 import pytest
 
-from harness.cluster import STRONGROOM, Cluster, free_port, to_yaml
+from harness.cluster import STRONGROOM, Cluster, free_port
 from harness.process import preload
 
 
 def write_config(node, change):
     config = node.config()
     change(config)
-    node.config_path.write_text(to_yaml(config) + "\n")
+    node.write_config(config)
 
 
 def expect_exit(node, code, *texts):
@@ -39,8 +39,7 @@ def expect_exit(node, code, *texts):
     (lambda c: c.pop("data_dir"), "data_dir"),
     (lambda c: c["cluster"].update(members="n1"), "cluster.members"),
     (lambda c: c["cluster"]["members"][0].pop("zone"), "zone"),
-    (lambda c: c.update(backup={"targets": [{"name": "far", "url": "file:///far"}],
-                                 "recovery_keys": ["/far.pub"], "restore_test": {"enabled": "nope"}}), "backup.restore_test.enabled"),
+    (lambda c: c["raft"].update(log_buffered_io="nope"), "raft.log_buffered_io"),
 ], ids=["unknown", "unknown-nested", "not-a-number", "too-large", "negative", "not-a-level",
         "no-such-member", "missing", "not-a-list", "no-zone", "neither-true-nor-false"])
 def test_wrong_configuration(one_node, change, field):
@@ -52,7 +51,7 @@ def test_wrong_configuration(one_node, change, field):
 
 def test_configuration_names_the_line(one_node):
     node = one_node.nodes[0]
-    lines = to_yaml(node.config()).splitlines()
+    lines = node.config_path.read_text().splitlines()
     lines.insert(2, "surprise: 1")
     node.config_path.write_text("\n".join(lines) + "\n")
     expect_exit(node, 2, f"{node.config_path}:3: surprise")

@@ -1,10 +1,77 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests `strongroom status` while a node's information is incomplete: after startup and after an election."""
+"""Tests the findings and the exit code of `strongroom status`, and the members while a node's information is incomplete."""
 
+import json
+import re
+import signal
 import urllib.request
 from contextlib import closing
 
-from harness.cluster import Cluster, wait_for
+from harness.admin import admin
+from harness.backup.local import backup_cluster  # noqa: F401
+from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
+from harness.runbook import blocks
+from harness.stock import Load
+
+
+def wait_healthy(cluster):
+    return cluster.strongroom("status", "--wait-timeout", str(WAIT_TIMEOUT_S - 10)).stdout
+
+
+def follow_runbook(cluster):
+    command, = blocks("troubleshooting")
+    return cluster.strongroom(*command.split()[1:], check=False)
+
+
+def page_findings(node):
+    return {(one["name"], one["subject"]): one for one in json.loads(admin(node, "/status")[1])["findings"]}
+
+
+def test_the_command_and_the_page_show_what_is_wrong_under_load(backup_cluster):  # noqa: F811
+    backups = backup_cluster(full_interval="1d")
+    cluster = backups.cluster
+    backups.target.rmdir()
+    cluster.start()
+    leader, (follower, dead) = cluster.wait_leader(), cluster.followers()
+    with Load([leader, follower], writers=2, readers=1, pause_s=0.02) as load:
+        cluster.strongroom("member", "add", "n4", "--zone", "a", "--peer-address", "127.0.0.1:9", "--learner")
+        dead.kill()
+        expected = {("backup_failing", "far"), ("member_unclaimed", "n4"), ("member_down", dead.name)}
+        wait_for(lambda: set(found := cluster.findings()) == expected and found == page_findings(follower),
+                 lambda: f"the same findings: {cluster.findings()}, {page_findings(follower)}")
+        shown = follow_runbook(cluster)
+        assert shown.returncode == 8 and re.search(r"^revision +\d+$", shown.stdout, re.M)
+        assert re.search(r"backups to far are failing: .*No such file.*\n +remedy +run `strongroom backup status`", shown.stdout)
+        assert re.search(r"^n4 .* not joined ", shown.stdout, re.M)
+
+        backups.target.mkdir()
+        dead.start()
+        cluster.strongroom("member", "remove", "n4")
+        assert "health            healthy" in wait_healthy(cluster)
+    assert load.written and load.failures == []
+
+
+def test_without_a_quorum_the_reachable_node_reports_what_it_knows(cluster):
+    cluster.put("a", "1")
+    assert "notice    n1 makes no backups" in wait_healthy(cluster)
+    survivor, dead, hung = cluster.nodes
+    revision = survivor.status().header.revision
+    dead.kill()
+    hung.process.send_signal(signal.SIGSTOP)
+    expected = {("no_leader", "n1"), ("member_down", "n2"), ("member_down", "n3")}
+    wait_for(lambda: expected <= set(page_findings(survivor)), "the node to miss the others")
+    shown = follow_runbook(cluster)
+    assert shown.returncode == 8 and "critical  n1 has no leader" in shown.stdout and "n2 is unreachable from n1" in shown.stdout
+    assert re.findall(r"^n\d .* voter +(.*?)  ", shown.stdout, re.M) == [f"up, revision {revision}", "no response", "no response"]
+    assert cluster.strongroom("status", "--wait-timeout", "1", check=False).returncode == 8
+
+
+def test_a_finding_of_one_node_is_reported_through_any_endpoint(cluster):
+    first, _, last = cluster.nodes
+    last.config_path.write_text("wrong: 1\n")
+    cluster.strongroom("cluster", "reload", check=False)
+    wait_for(lambda: ("reload_rejected", "n3") in cluster.findings([first]), "the finding")
+    assert ("reload_rejected", "n3") in page_findings(last)
 
 
 def test_member_progress_is_null_until_a_leader_reports_it(tmp_path):

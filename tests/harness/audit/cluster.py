@@ -28,6 +28,21 @@ def configure(nodes, **section):
         node.write_config()
 
 
+def start_requiring_attribution(cluster, prefix):
+    """Audits all access below the prefix, which the client app may use only for an end user. root is an administrator."""
+    cluster.pki.client("root")
+    for node in cluster.nodes:
+        node.subjects, node.grace_period_ms = ["care/*/"], None
+    configure(cluster.nodes, read_prefixes=[prefix])
+    cluster.start()
+    for line in ("role add root", "role add care", "user add root --no-password", "user add app --no-password",
+                 "user grant-role root root", "user grant-role app care",
+                 f"role grant-permission care readwrite {prefix} --prefix", f"role grant-permission care erase {prefix} --prefix",
+                 f"role require-attribution care {prefix} --prefix", "auth enable"):
+        cluster.strongroom(*line.split(), client="root")
+    cluster.caller = "root"
+
+
 def status(cluster, **options):
     return cli_json(cluster, "audit", "status", **options)[0]
 

@@ -57,7 +57,8 @@ def deployment(tmp_path_factory):
         erasing.erase(cluster, "person/2/")
         cluster.pki.client("lost")
         cluster.pki.make("revoke", cluster.pki.path("lost.crt"))
-        reload(cluster.nodes[0], {"client.tls.crl": cluster.pki.path("ca.crl")})
+        for node in cluster.nodes:
+            reload(node, {"client.tls.crl": cluster.pki.path("ca.crl")})
         made.wait_backed_up()
         wait_for(lambda: any(one["test_passed"] for one in cli_json(cluster, "backup", "list")[0]), "a restore test")
         yield made

@@ -114,11 +114,15 @@ METHODS = [
     ("strongroom.v1.History/List", field(1, "care/") + field(2, "care1"), ROOT),
     ("strongroom.v1.Audit/Status", b"", ROOT),
     ("strongroom.v1.Audit/Read", b"", ROOT),
-    ("strongroom.v1.Audit/ApplyPolicy", b"", ROOT),
+    ("strongroom.v1.Policy/Get", b"", ROOT),
+    ("strongroom.v1.Policy/Apply", field(1, field(1, "absent")), ROOT),
+    ("strongroom.v1.Policy/Confirm", field(1, 99), ROOT),
+    ("strongroom.v1.Policy/Cancel", field(1, 99), ROOT),
     ("strongroom.v1.Node/TlsStatus", b"", ROOT),
     ("strongroom.v1.Node/Reload", b"", ROOT),
     ("strongroom.v1.Node/Seal", b"", ALL),  # users are ignored, and this certificate is denied
-    *((f"strongroom.v1.Failover/{method}", b"", ALL) for method in ("Status", "Detach", "Attach", "Promote")),  # likewise
+    *((f"strongroom.v1.Failover/{method}", b"", ALL)  # likewise
+      for method in ("Status", "Detach", "Decide", "Promote", "Attach")),
     ("strongroom.v1.Cluster/MemberStatus", b"", USERS),
     ("strongroom.v1.Cluster/MemberAdd", b"", ROOT),
     ("strongroom.v1.Cluster/MemberRemove", field(1, 1), ROOT),

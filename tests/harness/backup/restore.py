@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster with backups to restore from."""
 
+import contextlib
+import datetime
 import hashlib
 import json
 import os
 import re
 import shutil
 import subprocess
+import time
 
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
@@ -15,8 +18,20 @@ from harness.consistency import everything
 
 
 def listing(directory):
-    return {str(path.relative_to(directory)): hashlib.sha256(path.read_bytes()).hexdigest()
-            for path in sorted(directory.rglob("*")) if path.is_file()}
+    found = {}
+    for path in sorted(directory.rglob("*")):
+        with contextlib.suppress(FileNotFoundError):  # a running cluster replaces its owner object
+            if path.is_file():
+                found[str(path.relative_to(directory))] = hashlib.sha256(path.read_bytes()).hexdigest()
+    return found
+
+
+def time_between_writes():
+    """Returns a time for --at that no earlier or later write shares."""
+    time.sleep(0.01)
+    now = datetime.datetime.now(datetime.timezone.utc)
+    time.sleep(0.01)
+    return now.isoformat(timespec="milliseconds")
 
 
 class BackedUpCluster:
@@ -42,6 +57,7 @@ class BackedUpCluster:
             node.backup = section
             node.write_config()
         self.node = None
+        self.policy_options = ["--new-policy"]  # so that a restored cluster need not back up to the same target
 
     @property
     def nodes(self):  # for the logs of a failed test
@@ -72,7 +88,7 @@ class BackedUpCluster:
         node = self.cluster.nodes[0]
         return [str(word) for word in
                 (STRONGROOM, "backup", "restore", "--from", self.url, "--recovery-key", key or self.key,
-                 "--config", node.config_path, *options)]
+                 "--config", node.config_path, *self.policy_options, *options)]
 
     def restore(self, *options, **others):
         return subprocess.run(self.words(*options, **others), capture_output=True, text=True,

@@ -4,7 +4,7 @@
 import json
 
 from harness.cluster import WAIT_TIMEOUT_S
-from harness.runbook import Runbook
+from harness.runbook import Runbook, blocks
 
 
 def keys(cluster, kind, *nodes):
@@ -20,9 +20,10 @@ def start(cluster):
     cluster.start()
 
 
-def change_master_key(node, between=None):
-    Runbook(node.cluster, "keys", node, NAME=node.name, MASTER_KEY=node.master_key_path,
-            CONFIG=node.config_path).run(between)
+def change_master_key(node):
+    """Runs the runbook's command as if on the node's machine."""
+    command, = blocks("keys")
+    Runbook(node.cluster, "keys", node, HOST=node.address).shell(f'ssh() {{ "${{@:2}}" --config {node.config_path}; }}\n{command}')
 
 
 def wait_destroyed(cluster):

@@ -24,7 +24,7 @@ def method(channel, path, request):
 def call(channel, request, **options):
     name = request.DESCRIPTOR.name.removesuffix("Request")
     path = {"Erase": "/strongroom.v1.Erasure/Erase", "ErasureStatus": "/strongroom.v1.Erasure/Status",
-            "HashKV": "/etcdserverpb.Maintenance/HashKV"}.get(name, f"/etcdserverpb.KV/{name}")
+            "ErasureQuery": "/strongroom.v1.Erasure/Query", "HashKV": "/etcdserverpb.Maintenance/HashKV"}.get(name, f"/etcdserverpb.KV/{name}")
     return method(channel, path, request)(request, timeout=WAIT_TIMEOUT_S, **options)
 
 

@@ -107,6 +107,8 @@ class Investigator:
             file, at = path.read_bytes(), 0
             while at < len(file):
                 size, key_id, salt = struct.unpack_from(">II32s", file, at)
+                if at + 56 + size > len(file):
+                    break  # the node was killed while it appended this frame
                 key = search.hkdf(search.data_keys(node)[key_id], "subjects", salt)
                 self.take_table(decrypt(key, 16, file[at + 40:at + 56 + size],
                                         struct.pack(">QQ", int(path.suffix[1:]), at)))

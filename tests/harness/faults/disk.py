@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A small ext4 file system on a loop device that can be filled, emptied, and frozen."""
+"""A small file system on a loop device that can be filled, emptied, and frozen."""
 
+import contextlib
 import os
+import pathlib
 import subprocess
 import time
 
 MIB = 1 << 20
-MKFS = ["mkfs.ext4", "-q", "-F", "-m", "0", "-N", "256", "-J", "size=4"]
+EXT4 = ["mkfs.ext4", "-q", "-F", "-m", "0", "-N", "256", "-J", "size=4"]
+BTRFS = ["mkfs.btrfs", "-q", "-f", "-m", "single"]  # needs 128 MiB
 
 
 def run_as_root(*words):
@@ -23,10 +26,17 @@ def missing():
     return None
 
 
+def missing_btrfs():
+    """Like missing(), for a disk with Btrfs."""
+    if missing() is None and run_as_root("sh", "-c", "command -v mkfs.btrfs").returncode != 0:
+        return "needs btrfs-progs"
+    return missing() or (None if "btrfs" in pathlib.Path("/proc/filesystems").read_text() else "the kernel lacks Btrfs")
+
+
 class Disk:
     """A disk mounted at mountpoint and owned by the current user."""
 
-    def __init__(self, mountpoint, size=64 * MIB, sector=512):
+    def __init__(self, mountpoint, size=64 * MIB, sector=512, mkfs=EXT4):
         self.mountpoint = mountpoint
         self.image = mountpoint.with_name(mountpoint.name + ".image")
         self.ballast = mountpoint / "ballast"
@@ -34,10 +44,10 @@ class Disk:
         with open(self.image, "wb") as image:
             image.truncate(size)
         if sector == 512:
-            self._run(*MKFS, str(self.image))
+            self._run(*mkfs, str(self.image))
             self._run("mount", "-o", "loop", str(self.image), str(self.mountpoint))
         else:
-            self._run(*MKFS, "-b", str(sector), str(self.image))
+            self._run(*mkfs, "-b", str(sector), str(self.image))
             device = self._run("losetup", "--find", "--show", "--sector-size", str(sector), str(self.image))
             try:
                 self._run("mount", device, str(self.mountpoint))
@@ -69,6 +79,15 @@ class Disk:
                     if leave > 0:
                         raise
                     break
+
+    def exhaust(self):
+        """Takes the last blocks, which Btrfs does not report reliably. Smaller files would be stored in its metadata."""
+        with open(self.ballast, "ab", buffering=0) as ballast:
+            for size in (MIB, 4096):
+                with contextlib.suppress(OSError):
+                    while True:
+                        ballast.write(b"\1" * size)
+                        os.fsync(ballast.fileno())
 
     def empty(self):
         self.ballast.unlink(missing_ok=True)

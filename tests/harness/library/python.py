@@ -2,8 +2,11 @@
 """Installs client/python into the build directory."""
 
 import fcntl
+import importlib
+import re
 import shutil
 import sys
+import sysconfig
 
 from harness.cluster import BUILD, ROOT
 from harness.dev_node import run
@@ -16,14 +19,39 @@ def install(target, **env):
         target, SOURCE, env=env)
 
 
-def package():
+def sanitizer_options(build):
+    names = re.search(r"^STRONGROOM_SANITIZE:\w+=(.*)", (build / "CMakeCache.txt").read_text(), re.M)[1]
+    return [f"-fsanitize={names}", "-fno-sanitize-recover=all"] if names else []
+
+
+def interpreter(build, directory):
+    """Returns a Python that can load the package of this build. Unlike LD_PRELOAD, it affects no other program."""
+    if not sanitizer_options(build):
+        return sys.executable
+    run("cc", *sanitizer_options(build), "-xc", "-", "-o", directory / "python",
+        f"-lpython{sysconfig.get_config_var('LDVERSION')}",
+        input="int Py_BytesMain(int, char **); int main(int count, char **words) { return Py_BytesMain(count, words); }")
+    return directory / "python"
+
+
+def load():
+    """Imports the package into this process."""
+    sys.path.insert(0, str(package()))
+    try:
+        return importlib.import_module("strongroom")
+    finally:
+        del sys.path[0]
+
+
+def package(build=BUILD):
     """Returns a directory for PYTHONPATH that has the package with this build's library."""
-    target, library = BUILD / "tests" / "python", BUILD / "client" / "lib" / "libstrongroom.a"
+    target, library = build / "tests" / "python", build / "client" / "lib" / "libstrongroom.a"
     target.parent.mkdir(exist_ok=True)
     with open(target.with_suffix(".lock"), "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         changed = max(path.stat().st_mtime for path in (library, *SOURCE.glob("*.*"), *SOURCE.glob("[ns]*/**/*.*")))
         if not target.exists() or target.stat().st_mtime < changed:
             shutil.rmtree(target, ignore_errors=True)
-            install(target, STRONGROOM_STATIC_LIBRARY=library, CFLAGS="-Wall -Wextra -Werror")
+            install(target, STRONGROOM_STATIC_LIBRARY=library,
+                    CFLAGS=" ".join(["-Wall", "-Wextra", "-Werror", *sanitizer_options(build)]))
     return target

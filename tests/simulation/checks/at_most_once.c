@@ -137,7 +137,7 @@ static void check_counters(struct member *member)
 void check_once(struct world *world)
 {
     for (size_t i = 0; i < world->count; i++) {
-        if (membership_has(world, i)) {
+        if (world_has_member(world, i)) {
             check_counters(&world->members[i]);
         }
     }

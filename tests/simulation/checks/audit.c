@@ -7,6 +7,8 @@
 #include "base/alloc.h"
 #include "node/cluster/audit.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/policy/diff.h"
+#include "storage/state/policy/policy_state.h"
 #include "tests/simulation/world.h"
 
 #define AUDITED_KEY 0 /* reads of this register are audited in some runs */
@@ -15,15 +17,19 @@ void audit_init(struct world *world)
 {
     static char prefix[] = "r0";
     static char *reads[] = {prefix};
-    world->config.audit.enabled = world_chance(world, 2);
-    world->config.audit.read_prefixes = reads;
-    world->config.audit.read_prefixes_count = world->config.audit.enabled && world_chance(world, 3);
+    world->config.policy.audit.enabled = world_chance(world, 2);
+    world->config.policy.audit.read_prefixes = reads;
+    world->config.policy.audit.read_prefixes_count =
+        world->config.policy.audit.enabled && world_chance(world, 3);
 }
 
 uint64_t audit_next(const struct world *world)
 {
-    return world->config.audit.enabled && world->audit.enabled_ns == 0 ? world->audit.at_ns
-                                                                       : WORLD_NEVER;
+    const struct sr_policy *policy = &world->config.policy;
+    bool is_missing = policy->audit.enabled
+                          ? world->audit.enabled_ns == 0
+                          : policy->erasure.subjects_count > 0 && world->model.key_epoch == 0;
+    return is_missing ? world->audit.at_ns : WORLD_NEVER;
 }
 
 void audit_step(struct world *world)
@@ -36,14 +42,19 @@ void audit_step(struct world *world)
     if (leader == WORLD_MEMBERS_MAX || !member_serves(&world->members[leader])) {
         return;
     }
-    Strongroom__V1__AuditPolicy policy = sr_audit_policy_of(&world->config);
-    Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
+    struct sr_policy_settings settings;
+    uint8_t random[SR_POLICY_RANDOM_BYTES];
+    Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND;
-    change.extend = &policy;
-    command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
-    command.audit = &change;
+    memset(random, 0x5a, sizeof(random));
+    sr_policy_settings_open(&settings, &world->config.policy);
+    change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_INIT;
+    change.init = &settings.request;
+    change.random = (ProtobufCBinaryData){sizeof(random), random};
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_POLICY;
+    command.policy = &change;
     member_propose_own(&world->members[leader], &command);
+    sr_policy_settings_close(&settings);
 }
 
 /* ---- Invariant ---- */
@@ -100,7 +111,8 @@ static bool fits(const struct world *world, const struct op *op, const struct ta
 {
     if (!op_writes(op)) {
         bool is_audited = op->kind >= OP_READ && op->key == AUDITED_KEY &&
-                          world->config.audit.read_prefixes_count > 0 && op->state == OP_DONE;
+                          world->config.policy.audit.read_prefixes_count > 0 &&
+                          op->state == OP_DONE;
         return !is_audited || tally->reads > 0;
     }
     if (op->state == OP_DONE && op->invoked_ns > world->audit.enabled_ns) {
@@ -134,7 +146,7 @@ static void check_log(struct member *member)
 void audit_check(struct world *world)
 {
     for (size_t i = 0; i < world->count && world->audit.enabled_ns != 0; i++) {
-        if (membership_has(world, i)) {
+        if (world_has_member(world, i)) {
             check_log(&world->members[i]);
         }
     }

@@ -23,12 +23,17 @@ struct member;
 
 /* What has been observed at one log index; 0: nothing yet. */
 struct check_index {
-    uint64_t entry;    /* hash of its content and term */
-    uint64_t state;    /* hash of the state after it was applied */
-    uint64_t outcomes; /* hash of its results */
+    uint64_t entry; /* hash of its content and term */
+    uint64_t term;
+    uint32_t type;
+    struct sr_buf data;  /* only if the history can fork */
+    uint64_t applied_ns; /* when the first member applied it */
+    uint64_t state;      /* hash of the state after it was applied */
+    uint64_t outcomes;   /* hash of its results */
     int64_t revision;
     int64_t model_revision; /* the model's revision after this entry */
     int64_t model_compacted;
+    bool is_promotion;
 };
 
 struct check_member {

@@ -14,6 +14,9 @@
 
 void check_close(struct check *check)
 {
+    for (size_t i = 0; i < check->index_count; i++) {
+        sr_buf_close(&check->indexes[i].data);
+    }
     sr_free(check->indexes);
     sr_free(check->leaders);
     *check = (struct check){0};
@@ -68,6 +71,12 @@ void check_entry(struct member *member, const struct check_entry *entry)
     check->members[member->at].outcomes = 0;
     if (known->entry == 0) {
         known->entry = hash;
+        known->term = entry->term;
+        known->type = entry->type;
+        known->applied_ns = world->now_ns;
+        if (world_forks(world)) {
+            sr_buf_append(&known->data, entry->data.data, entry->data.size);
+        }
         note_commands(world, entry);
         known->model_revision = world->model.revision;
         known->model_compacted = world->model.compacted;

@@ -80,7 +80,7 @@ void check_durable(struct world *world)
 {
     check_without_revision(world);
     for (size_t i = 0; i < world->count && !world_is_broken(world); i++) {
-        if (membership_has(world, i)) {
+        if (world_has_member(world, i)) {
             check_member_has_all(&world->members[i]);
         }
     }

@@ -43,6 +43,7 @@ void model_close(struct model *model)
     sr_free(model->keys);
     sr_free(model->leases.list);
     sr_free(model->requests.list);
+    sr_free(model->erased.list);
 }
 
 /* ---- Keys ---- */
@@ -191,13 +192,27 @@ static void compact(struct model *model, int64_t revision)
     }
 }
 
+/* Each subject has one record, whose key is the subject. */
+static void change_erasure(struct model *model, const Strongroom__ErasureChange *change)
+{
+    if (change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
+        Etcdserverpb__DeleteRangeRequest request = {.key = change->erase->subject};
+        delete_keys(model, &request, 0);
+        add_pair(&model->erased,
+                 strtoll((const char *)request.key.data + strlen(ERASURES_PREFIX), NULL, 10), 1);
+        model->key_epoch++;
+    }
+}
+
 static void execute(struct world *world, const Strongroom__Command *command, uint64_t term)
 {
     struct model *model = &world->model;
     size_t before = model->event_count;
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_PUT:
-        put(model, command->put);
+        if (command->key_epoch == 0 || command->key_epoch == model->key_epoch) {
+            put(model, command->put);
+        }
         break;
     case STRONGROOM__COMMAND__OPERATION_DELETE_RANGE:
         delete_keys(model, command->delete_range, 0);
@@ -211,9 +226,13 @@ static void execute(struct world *world, const Strongroom__Command *command, uin
     case STRONGROOM__COMMAND__OPERATION_COMPACTION:
         compact(model, command->compaction->revision);
         break;
-    case STRONGROOM__COMMAND__OPERATION_AUDIT:
-        if (command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND &&
-            world->audit.enabled_ns == 0) {
+    case STRONGROOM__COMMAND__OPERATION_ERASURE:
+        change_erasure(model, command->erasure);
+        break;
+    case STRONGROOM__COMMAND__OPERATION_POLICY: /* the initial one */
+        model->key_epoch +=
+            model->key_epoch == 0 && world->config.policy.erasure.subjects_count > 0;
+        if (world->config.policy.audit.enabled && world->audit.enabled_ns == 0) {
             world->audit.enabled_ns = world->now_ns;
         }
         break;
@@ -297,7 +316,11 @@ void model_apply(struct world *world, uint64_t term, struct sr_bytes packed)
 void model_check(struct member *member)
 {
     uint64_t index = sr_store_applied_index(member->store);
-    const struct check_index *known = check_at(&member->world->check, index);
+    struct check_index *known = check_at(&member->world->check, index);
+    struct model *model = &member->world->model;
+    if (known->is_promotion && known->revision > model->revision) {
+        known->model_revision = model->promoted = model->revision = known->revision;
+    }
     if (known->revision != known->model_revision) {
         world_violate(member->world, "at %llu member %zu has revision %lld, but the log gives %lld",
                       (unsigned long long)index, member->at + 1, (long long)known->revision,

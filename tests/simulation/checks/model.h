@@ -39,18 +39,22 @@ struct model_table {
 struct model {
     int64_t revision;
     int64_t compacted;
+    int64_t promoted; /* the first revision after the last promotion; 0: none */
     struct model_event *events;
     size_t event_count;
     size_t *keys; /* the last put of each key that exists, in the order of the keys */
     size_t key_count;
     struct model_table leases; /* number 0: it has ended */
     struct model_table requests;
+    uint32_t key_epoch;
+    struct model_table erased; /* the number of the subject of each erasure, in order */
 };
 
 void model_close(struct model *model);
 /* Applies the next command of the log, from an entry of @term. */
 void model_apply(struct world *world, uint64_t term, struct sr_bytes packed);
-/* Checks that @member is at the model's revision after it has applied an entry. */
+/* Checks that @member is at the model's revision after it has applied an entry. After a promotion,
+ * the model adopts the member's. */
 void model_check(struct member *member);
 /* Whether @key is in [@begin, @end) or, if @end is empty, equals @begin. */
 bool model_is_within(const char *key, struct sr_bytes begin, struct sr_bytes end);

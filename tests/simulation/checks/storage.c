@@ -139,7 +139,8 @@ void check_storage_opened(struct member *member, const struct sr_raftlog_state *
     kept->written = initial_member && state->last_index == 0 ? 1 : state->last_index;
     if (world_forks(member->world)) {
         forks_check_state(member);
-    } else {
+    }
+    if (member_has_clients(member)) {
         check_opened_state(member, state);
         check_entries(member, state);
     }

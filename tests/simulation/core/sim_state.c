@@ -200,6 +200,10 @@ static void env_proposal_done(void *arg, struct sr_proposal *proposal)
 
 static void env_read_done(void *arg, struct sr_read *read, enum sr_api_error error)
 {
+    const struct sim_node *node = arg;
+    if (read->lease_count > 0) {
+        node->sim->reads[read->sequence].left_ms = read->leases[0].left_ms;
+    }
     env_result(arg, read->origin, read->sequence, error, read->index);
     sr_read_free(read);
 }

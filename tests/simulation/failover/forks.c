@@ -31,6 +31,12 @@ static struct fork *fork_of(struct member *member)
         fork = &failover->forks[failover->fork_count++];
         *fork = (struct fork){.id = member->place.current_cluster_id,
                               .from_id = promotion == NULL ? 0 : promotion->from_cluster_id};
+        for (const struct fork *other = failover->forks; other < fork; other++) {
+            if (other->from_id == fork->from_id && !failover->has_allowed_minority) {
+                world_violate(member->world, "two promoted clusters succeed %" PRIx64,
+                              fork->from_id);
+            }
+        }
     }
     return fork;
 }
@@ -61,7 +67,7 @@ static void check_first_commit(struct world *world, struct fork *fork)
     for (size_t i = 0; i < world->failover.fork_count; i++) {
         const struct fork *other = &world->failover.forks[i];
         if (other->has_committed && !descends_from(world, fork, other) &&
-            !descends_from(world, other, fork) && !world->failover.command.has_allowed_minority) {
+            !descends_from(world, other, fork) && !world->failover.has_allowed_minority) {
             world_violate(world, "two promoted clusters commit: %" PRIx64 " and %" PRIx64, fork->id,
                           other->id);
         }
@@ -108,10 +114,13 @@ void forks_check_leader(struct member *member, uint64_t term)
 
 void forks_check_source(struct world *world, const struct sr_failover_step *step)
 {
-    const sr_failover_status *source = step->members[0];
-    struct fork *fork = find(world, source->header->cluster_id);
-    for (size_t i = 1; i < step->count; i++) {
-        const sr_failover_status *voter = step->members[i];
+    const Strongroom__Promotion *source = step->request.decision;
+    struct fork *fork = find(world, step->request.cluster_id);
+    for (size_t i = 0; step->method == SR_FAILOVER_PROMOTE && i < step->request.n_statuses; i++) {
+        const sr_failover_status *voter = step->request.statuses[i];
+        if (!sr_promotion_has_voter(source, voter->header->member_id)) {
+            continue;
+        }
         uint64_t index = voter->last_index;
         while (index > voter->applied_index && entry_at(fork, index)->term != voter->last_term) {
             index--;

@@ -126,12 +126,13 @@ bool member_start(struct member *member)
     member->runs++;
     member->record = (struct membership_view){0};
     member->hint = (struct membership_view){0};
-    member->builds_all_responses = world_chance(world, 2) && !world_forks(world);
+    member->builds_all_responses = world_chance(world, 2);
     member_log_reset(member);
     member_state_reset(member);
     bool good =
         open_storage(member, &state, &err) && failover_member_starts(member, &state, &err) == SR_OK;
     if (good) {
+        cutover_if_promoted(member, &state);
         check_storage_opened(member, &state);
         good = member_core_start(member, &state, &err);
     }
@@ -143,6 +144,7 @@ bool member_start(struct member *member)
     member->access = sr_access_new();
     member->tick_at_ns = world->now_ns + world_random(world, tick_ns(world));
     member_api_start(member);
+    member_backups_start(member);
     faults_aim(member, STEP_STARTED);
     world_trace(
         world, "member %zu starts: entries %llu to %llu, state at %llu, term %llu", member->at + 1,
@@ -158,6 +160,8 @@ static void discard_process(struct member *member)
 {
     struct world *world = member->world;
     member->alive = false; /* first, so that further output of the core is discarded */
+    acceptor_abort(member);
+    member_backups_stop(member);
     member_api_stop(member);
     sr_access_free(member->access);
     member_log_crash(member);
@@ -177,7 +181,6 @@ void member_crash(struct member *member, bool power)
     struct world *world = member->world;
     sr_check(member->alive);
     power = power || member->disk.cut_came;
-    member->promotion.cluster_id = 0;
     world_trace(world, "member %zu %s", member->at + 1, power ? "loses power" : "is killed");
     /* The disk may have completed a write that the core has not been notified of. */
     if (member->group != NULL && !member->disk.dead && world_chance(world, 3)) {
@@ -256,6 +259,7 @@ static void tick(struct member *member)
     /* As in libuv, a late timer fires only once. */
     member->tick_at_ns = member->world->now_ns + tick_ns(member->world);
     sr_core_tick(member->core);
+    member_snapshot_tick(member);
 }
 
 static bool wants_end(const struct member *member)
@@ -266,10 +270,10 @@ static bool wants_end(const struct member *member)
            (member->stopping && (!info.is_leader || member->stop_at_ns <= member->world->now_ns));
 }
 
-/* Stops a node that reported a fatal error. Only a disk fault may cause one. */
+/* Stops a node that reported a fatal error. Only a disk fault or a successor may cause one. */
 static void end_failed(struct member *member)
 {
-    if (!member->disk.cut_came) {
+    if (!member->disk.cut_came && member->failure.status != SR_SUPERSEDED) {
         world_violate(member->world, "member %zu fails: %.300s", member->at + 1,
                       member->failure.text);
     }

@@ -4,6 +4,7 @@
  * events on a single thread.
  *
  *   member.c           lifecycle (start, stop, crash) and timers
+ *   member_backups.c   backups, target ownership, and erasure, on the threads of threads.h
  *   member_core.c      the consensus core, its environment, and its inputs
  *   member_api.h       the client loops, with the real services
  *   member_log.c       the log writer and its worker: group commit, full disks, and tasks
@@ -23,6 +24,7 @@
 #include "storage/state/auth/users.h"
 #include "tests/simulation/member/disk.h"
 #include "tests/simulation/member/member_api.h"
+#include "tests/simulation/member/threads.h"
 #include "tests/simulation/membership.h"
 
 #define MEMBER_MAP_BYTES ((size_t)256 * 1024 * 1024) /* of LMDB */
@@ -67,7 +69,9 @@ struct member {
     struct sr_store *store;
     struct sr_access *access; /* as in a client loop; valid only while the member is alive */
     struct member_api api;
-    bool builds_all_responses; /* builds every response, not only those for its own clients */
+    struct threads threads;
+    struct member_backups *backups; /* NULL: it is down, or the run has no target */
+    bool builds_all_responses;      /* builds every response, not only those for its own clients */
     uint64_t tick_at_ns;
     struct member_pace pace;
     struct {
@@ -104,11 +108,14 @@ struct member {
     uint64_t flush_at_ns;
     uint64_t entries_applied; /* across restarts */
 
+    /* After a disaster, it reaches the other region, and the target, only from then on. */
+    uint64_t region_at_ns;
+    uint64_t target_at_ns;
+
     bool has_copy; /* of its directory, taken earlier in this run */
 
     /* Promotions. */
-    struct sr_promotion_request promotion; /* for its next start */
-    bool is_detaching;
+    Strongroom__V1__LineageFile *next_lineage; /* of a step that waits for a final log; owned */
     bool is_fenced;
     bool has_stored_all_members; /* has flushed a membership in which all have published */
 
@@ -116,7 +123,8 @@ struct member {
     struct sr_datadir place;
     size_t snapshot_from;
     uint64_t snapshot_at_ns;
-    bool snapshot_due; /* a snapshot is staged: the node restarts to install it */
+    uint64_t interrupted_ns; /* when the last transfer was interrupted; 0: it was not */
+    bool snapshot_due;       /* a snapshot is staged: the node restarts to install it */
 };
 
 void member_init(struct member *member, struct world *world, size_t at);
@@ -139,6 +147,11 @@ static inline bool member_serves(const struct member *member)
 /* Its monotonic clock, and its wall clock. */
 uint64_t member_clock_ns(const struct member *member);
 uint64_t member_wall_ms(const struct member *member);
+
+/* member_backups.c */
+void member_backups_start(struct member *member);
+/* The member must be dead, and still have its core and its store. */
+void member_backups_stop(struct member *member);
 
 /* member_core.c */
 /* Start the core on the open log and store. */
@@ -182,6 +195,8 @@ void member_snapshot_env(struct sr_core_env *env);
 void member_snapshot_init(struct member *member);
 void member_snapshot_close(struct member *member);
 void member_snapshot_fetch(struct member *member);
+/* Discards an interrupted transfer after a minute, as a node does. It would block erasures. */
+void member_snapshot_tick(struct member *member);
 /* Installs the staged snapshot at startup, if it is complete. */
 int member_snapshot_install(struct member *member, const struct sr_store_options *store,
                             const struct sr_raftlog_options *log, struct sr_err *err);

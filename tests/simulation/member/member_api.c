@@ -98,13 +98,27 @@ void sr_consensus_info(const struct sr_consensus *consensus, struct sr_consensus
     sr_core_info(member_of(consensus)->core, ret_info);
 }
 
-/* No simulated client calls the methods that need these two. */
 void sr_consensus_flush(struct sr_consensus *consensus, uint64_t index)
 {
+    struct member *member = member_of(consensus);
     (void)index;
-    world_violate(member_of(consensus)->world, "sr_consensus_flush is not simulated");
+    member->freeze_at_ns = member->world->now_ns;
 }
 
+/* The members' own copies of erased keys are not checked. */
+bool sr_consensus_truncate_log(struct sr_consensus *consensus, uint64_t index)
+{
+    (void)consensus;
+    (void)index;
+    return true;
+}
+
+void sr_consensus_supersede(struct sr_consensus *consensus, const Strongroom__Lineage *lineage)
+{
+    failover_supersede(member_of(consensus), lineage);
+}
+
+/* No simulated client calls the method that needs this. */
 void sr_consensus_move_leader(struct sr_consensus *consensus, uint64_t member)
 {
     (void)member;
@@ -227,7 +241,7 @@ static void iterate(struct member_loop *loop, bool all_messages)
 
 uint64_t member_api_next(const struct member *member)
 {
-    uint64_t next = WORLD_NEVER;
+    uint64_t next = member->threads.next_ns;
     for (size_t i = 0; i < member->api.loop_count; i++) {
         world_earlier(&next, member->api.loops[i].run_at_ns);
         world_earlier(&next, member->api.loops[i].tick_at_ns);
@@ -244,6 +258,8 @@ void member_api_step(struct member *member)
             iterate(loop, false);
         }
     }
+    threads_step(member);
+    pass_to_core(member);
 }
 
 void member_api_resume(struct member *member)
@@ -275,17 +291,14 @@ static void start_loop(struct member *member, size_t i)
 {
     struct member_api *api = &member->api;
     struct member_loop *loop = &api->loops[i];
-    uint64_t origin = member->id << 32 | member->runs << 4 | i;
     *loop = (struct member_loop){.member = member,
                                  .run_at_ns = WORLD_NEVER,
                                  .tick_at_ns =
                                      member->world->now_ns + world_random(member->world, TICK_NS)};
     sr_mailbox_init(&loop->mailbox, SIZE_MAX, on_mailbox, loop);
-    api->origins.entries[i].origin = origin;
-    api->origins.entries[i].mailbox = &loop->mailbox;
-    api->origins.count++;
     member_hooks_enter(loop);
-    loop->api = sr_api_new(&api->context, origin, &loop->mailbox);
+    loop->api =
+        sr_api_new(&api->context, sr_origins_add(&api->origins, &loop->mailbox), &loop->mailbox);
     member_hooks_enter(NULL);
     loop->handler = sr_api_handler(loop->api);
 }
@@ -301,8 +314,8 @@ void member_api_start(struct member *member)
                     .store = member->store,
                     .consensus = (struct sr_consensus *)(void *)member,
                     .request_timeout_ms = world->config.client.request_timeout_ms,
-                    .login_rules = sr_login_rules_of(&world->config),
-                    .audit = sr_audit_policy_of(&world->config),
+                    .login_rules = sr_policy_login_rules(&world->config.policy),
+                    .audit = sr_policy_audit(&world->config.policy),
                     .feature_level = feature_level,
                     .watch_metrics = &api->watch_metrics,
                     .watch_progress_interval_ms = world->config.client.watch_progress_interval_ms},

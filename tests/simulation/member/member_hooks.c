@@ -7,14 +7,11 @@
  * loop reads state that they change. So a response that combines two such reads can see two points
  * in time.
  */
+#include "node/failover/position.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/lease/leases.h"
+#include "tests/simulation/member/wrap.h"
 #include "tests/simulation/world.h"
-
-#define WRAP(type, name, parameters)                                                               \
-    type __real_##name parameters;                                                                 \
-    type __wrap_##name parameters;                                                                 \
-    type __wrap_##name parameters
 
 static struct world *current_world;
 static struct member_loop *current_loop;
@@ -34,6 +31,9 @@ void member_hooks_enter(struct member_loop *loop)
 WRAP(uint64_t, sr_clock_monotonic_ns, (void))
 {
     struct member_loop *loop = current_loop;
+    if (threads_member() != NULL) {
+        return threads_clock_ns();
+    }
     if (loop == NULL) {
         return current_world != NULL ? current_world->now_ns : __real_sr_clock_monotonic_ns();
     }
@@ -42,21 +42,43 @@ WRAP(uint64_t, sr_clock_monotonic_ns, (void))
     return loop->clock_ns;
 }
 
+static struct member *current_member(void)
+{
+    return current_loop != NULL ? current_loop->member : threads_member();
+}
+
+WRAP(uint64_t, sr_clock_boot_ms, (void))
+{
+    return current_world != NULL ? current_world->now_ns / WORLD_MS : __real_sr_clock_boot_ms();
+}
+
 WRAP(uint64_t, sr_clock_wall_ms, (void))
 {
-    return current_loop != NULL ? member_wall_ms(current_loop->member) : __real_sr_clock_wall_ms();
+    if (current_world == NULL) {
+        return __real_sr_clock_wall_ms();
+    }
+    return member_wall_ms(current_member() != NULL ? current_member() : current_world->members);
 }
 
 /* Storage salts and keys stay random: no observable behavior depends on them. */
-WRAP(void, sr_random_bytes, (void *out, size_t size))
+WRAP(ssize_t, getrandom, (void *out, size_t size, unsigned flags))
 {
-    if (current_loop == NULL) {
-        __real_sr_random_bytes(out, size);
-        return;
+    if (current_member() == NULL) {
+        return __real_getrandom(out, size, flags);
     }
     for (size_t i = 0; i < size; i++) {
-        ((uint8_t *)out)[i] = (uint8_t)world_random(current_loop->member->world, 256);
+        ((uint8_t *)out)[i] = (uint8_t)world_random(current_member()->world, 256);
     }
+    return (ssize_t)size;
+}
+
+WRAP(uint64_t, sr_origins_add, (struct sr_origins * origins, struct sr_mailbox *mailbox))
+{
+    const struct member *member = current_member();
+    size_t at = origins->count++;
+    origins->entries[at].origin = member->id << 32 | member->runs << 4 | at;
+    origins->entries[at].mailbox = mailbox;
+    return origins->entries[at].origin;
 }
 
 /* ---- Preemption ---- */
@@ -102,6 +124,12 @@ WRAP(int, sr_lineage_file_write,
     return current_world->faults.on && world_chance(current_world, 4)
                ? sr_err_set(err, SR_NO_SPACE, "simulated")
                : __real_sr_lineage_file_write(dir, file, err);
+}
+
+WRAP(bool, sr_position_is_ahead, (const struct sr_position *a, const struct sr_position *b))
+{
+    return world_has_bug(current_world, WORLD_BUG_ANY_SOURCE) ? __real_sr_position_is_ahead(b, a)
+                                                              : __real_sr_position_is_ahead(a, b);
 }
 
 /* The leader proposes the expiry of each lease that this returns. */

@@ -125,6 +125,7 @@ void member_snapshot_fetch(struct member *member)
     }
     world_trace(world, "member %zu fetches a snapshot from member %zu: %d", member->at + 1,
                 member->snapshot_from + 1, status);
+    member->interrupted_ns = status == SR_OK ? 0 : world->now_ns;
     if (status == SR_OK) {
         member->snapshot_due = true;
         faults_aim(&world->members[member->snapshot_from], STEP_SNAPSHOT_SENT);
@@ -133,6 +134,15 @@ void member_snapshot_fetch(struct member *member)
     } else if (status != SR_AGAIN && status != SR_NOT_FOUND && status != SR_LIMIT) {
         world_violate(world, "member %zu failed to fetch a snapshot: %.300s", member->at + 1,
                       err.text);
+    }
+}
+
+void member_snapshot_tick(struct member *member)
+{
+    if (member->interrupted_ns != 0 &&
+        member->world->now_ns - member->interrupted_ns > 60000 * WORLD_MS) {
+        member->interrupted_ns = 0;
+        sr_check(sr_incoming_discard(&member->place, &(struct sr_err){0}) == SR_OK);
     }
 }
 

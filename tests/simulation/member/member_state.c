@@ -99,7 +99,9 @@ static bool wanted(void *arg, uint64_t origin)
 static void deliver(void *arg, struct sr_outcome *outcome)
 {
     struct member *member = arg;
-    check_outcome(member, outcome);
+    if (member_has_clients(member)) {
+        check_outcome(member, outcome);
+    }
     struct sr_mailbox *mailbox = sr_origins_find(&member->api.origins, outcome->origin);
     if (mailbox != NULL) {
         struct sr_result *response = sr_zalloc(sizeof(*response));
@@ -110,7 +112,7 @@ static void deliver(void *arg, struct sr_outcome *outcome)
         response->body = outcome->body;
         outcome->body = (struct sr_buf){0};
         sr_mailbox_post_always(mailbox, &response->msg);
-    } else if (outcome->origin == USERS_ORIGIN) {
+    } else if (outcome->origin == USERS_ORIGIN && member_has_clients(member)) {
         users_outcome(member, outcome);
     }
 }
@@ -194,21 +196,22 @@ static void apply_one(struct member *member)
                                   .term = entry->term,
                                   .type = entry->type,
                                   .data = {entry->data.data, entry->data.size}};
-    if (!world_forks(member->world)) {
+    if (member_has_clients(member)) {
         check_entry(member, &content);
     }
     if (apply_entry(member, entry, &err) != SR_OK) {
         member_fail(member, &err);
-    } else if (is_new && world_forks(member->world)) {
-        member->entries_applied++;
-        forks_check_state(member);
-        membership_applied(member);
     } else if (is_new) {
         member->entries_applied++;
-        check_state(member);
-        model_check(member);
+        if (world_forks(member->world)) {
+            forks_check_state(member);
+        }
+        if (member_has_clients(member)) {
+            check_state(member);
+            model_check(member);
+            leases_applied(member);
+        }
         membership_applied(member);
-        leases_applied(member);
     }
     free_entry(entry);
 }
@@ -271,9 +274,8 @@ void member_state_flush(struct member *member)
     world_trace(member->world, "member %zu flushes to %llu", member->at + 1,
                 (unsigned long long)sr_store_durable_index(member->store));
     member_api_flushed(member);
-    member->has_stored_all_members |=
-        member->record.published + 1 == 1u << member->world->count &&
-        sr_store_durable_index(member->store) == sr_store_applied_index(member->store);
+    member->has_stored_all_members |= member->record.published + 1 == 1u << member->world->count &&
+                                      sr_store_durable_index(member->store) >= member->record.index;
     if (sr_store_compaction_pending(member->store)) {
         member->flush_at_ns = member->world->now_ns + WORLD_MS;
     }

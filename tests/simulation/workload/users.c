@@ -285,7 +285,7 @@ static void send_call(struct world *world, struct user *user)
     user->was_permitted = false;
     user->was_forbidden = false;
     record_permissions(&world->users, user);
-    if (!member_serves(user->member)) {
+    if (!member_serves(user->member) || !member_has_clients(user->member)) {
         set(world, user, USER_AGAIN, THINK_NS);
         return;
     }
@@ -309,7 +309,7 @@ static void administer(struct world *world)
     struct member *member = &world->members[world_random(world, world->count)];
     bool sets_up = users->counts.changes < 20;
     users->admin_at_ns = world->now_ns + 1 + world_random(world, sets_up ? THINK_NS / 5 : THINK_NS);
-    if (member_serves(member)) {
+    if (member_serves(member) && member_has_clients(member)) {
         struct call call = users_pick_change(world);
         call.number = ++users->calls;
         propose(member, add_attempt(world, member, &call), users_root(world));

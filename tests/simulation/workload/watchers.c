@@ -23,6 +23,12 @@ static void report_violation(struct world *world, const struct watcher *watcher,
                   (long long)revision);
 }
 
+/* A promotion cancels the watches from before it, like a compaction. */
+static int64_t oldest_revision(const struct model *model)
+{
+    return model->promoted > model->compacted ? model->promoted : model->compacted;
+}
+
 /* The event that must come next. NULL: the log has none yet. */
 static const struct model_event *due(const struct model *model, struct watcher *watcher)
 {
@@ -107,7 +113,7 @@ static void on_canceled(struct world *world, struct watcher *watcher,
         }
         return;
     }
-    if (compacted <= watcher->resume || compacted > world->model.compacted) {
+    if (compacted <= watcher->resume || compacted > oldest_revision(&world->model)) {
         report_violation(world, watcher, "canceled for a compaction that the log does not have",
                          compacted);
     }
@@ -254,7 +260,7 @@ static void act(struct world *world, struct watcher *watcher)
     watcher->at_ns = world->now_ns + 1 + world_random(world, 600 * WORLD_MS);
     if (watchers->leaving) {
         if (watcher->number != 0 &&
-            (watcher->stream == NULL || !membership_has(world, watcher->member))) {
+            (watcher->stream == NULL || !world_has_member(world, watcher->member))) {
             connect_to(world, watcher, world_any_member(world));
         }
         return;
@@ -312,9 +318,9 @@ void watchers_read_history(struct world *world)
         struct watcher *watcher = &world->watchers.list[i];
         rpc_cancel(&watcher->stream);
         watcher->number = 0;
-        if (i < world->count && membership_has(world, i)) {
+        if (i < world->count && world_has_member(world, i)) {
             begin(world, watcher, all_keys,
-                  world->model.compacted > 1 ? world->model.compacted : 1);
+                  oldest_revision(&world->model) > 1 ? oldest_revision(&world->model) : 1);
             connect_to(world, watcher, i);
         }
     }

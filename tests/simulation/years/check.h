@@ -23,28 +23,13 @@ static inline void expect_contents(const struct years *years, const struct model
     }
 }
 
-/* Returns the oldest full backup whose timestamp the restore may have used. */
-static inline const struct sr_manifest *oldest_of(const struct sr_plan *plan)
-{
-    size_t at = 0;
-    while (plan->full[at] != plan->steps[0]) {
-        at++;
-    }
-    return plan->full[at > 0 ? at - 1 : 0];
-}
-
-/* If the clocks were right, a restore to @time_ms has exactly the writes made by then. Members
- * notice a write up to TICK_MS late. */
+/* A restore to @time_ms has exactly the writes made by then. */
 static inline void expect_time(struct years *years, const struct model *model, uint64_t time_ms,
-                               const struct sr_plan *plan, int64_t revision)
+                               int64_t revision)
 {
     const struct moment *moments = model->moments;
-    if (moments[oldest_of(plan)->body->until_revision].time_ms <= years->wrong_ms) {
-        return;
-    }
     bool has_later = moments[revision].time_ms > time_ms;
-    bool lacks = revision < model->revision && !moments[revision + 1].is_late &&
-                 moments[revision + 1].time_ms + TICK_MS <= time_ms;
+    bool lacks = revision < model->revision && moments[revision + 1].time_ms <= time_ms;
     if (has_later || lacks) {
         fail_msg(
             "seed %llu, day %llu: time %llu gives revision %lld of %llu, the next is of %llu",
@@ -109,7 +94,7 @@ static inline int64_t check_restore(struct years *years, const struct sr_restore
     }
     expect_contents(years, model, &restored);
     if (options->time_ms != 0) {
-        expect_time(years, model, options->time_ms, plan, restored.revision);
+        expect_time(years, model, options->time_ms, restored.revision);
     }
     sr_plan_free(plan);
     sr_target_close(target);

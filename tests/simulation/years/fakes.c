@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Replaces slow functions that are irrelevant to this simulation with fast fakes (--wrap in
+ * Replaces slow functions that are irrelevant to the simulations with fast fakes (--wrap in
  * CMakeLists.txt):
  *
  *   curves   replaced by hashes, which still reject a wrong key or a changed byte;
@@ -182,7 +182,6 @@ size_t __wrap_ZSTD_freeDCtx(ZSTD_DCtx *context)
 
 void fakes_close(void)
 {
-    parse_cache_close();
     (void)__real_ZSTD_freeCCtx(spare_writer);
     (void)__real_ZSTD_freeDCtx(spare_reader);
     spare_writer = NULL;

@@ -8,7 +8,6 @@
 
 #include "storage/backup/restore/plan.h"
 #include "storage/snapshot/format.h"
-#include "storage/snapshot/incremental_format.h"
 #include "tests/unit/node/backup/world.h"
 #include "tests/unit/storage/target/memory_target.h"
 
@@ -22,7 +21,6 @@ struct contents {
 struct moment {
     struct contents contents;
     uint64_t time_ms; /* when it was written */
-    bool is_late;     /* a member that has restarted since may assign it a later time */
 };
 
 struct model {
@@ -61,7 +59,6 @@ struct restored {
     int64_t bound;    /* the last revision to restore */
     int64_t after;    /* revisions up to here are restored */
     uint64_t until_ms;
-    bool ended; /* a time marker was past the target time */
 };
 
 struct from {
@@ -85,7 +82,12 @@ static inline void take_version(struct restored *to, const struct sr_snapshot_ve
     unsigned key = version->key.size == 2 ? version->key.data[1] - (unsigned)'0' : KEYS_COUNT;
     int64_t revision = version->version.mod_revision;
     assert_true(key < KEYS_COUNT || version->key.size != 2);
-    if (revision > to->after && revision <= to->bound && key < KEYS_COUNT) {
+    if (revision <= to->after || revision > to->bound ||
+        (to->after > 0 && to->until_ms != 0 && version->version.time_ms > to->until_ms)) {
+        return;
+    }
+    to->revision = revision;
+    if (key < KEYS_COUNT) {
         to->contents.put_at[key] = version->version.tombstone ? 0 : revision;
     }
 }
@@ -95,13 +97,7 @@ static inline void take_chunk(struct restored *to, const struct sr_snapshot_chun
     struct sr_reader reader = sr_reader_of(chunk->data.data, chunk->data.size);
     struct sr_err err = {0};
     int kind = sr_read_u8(&reader);
-    if (kind == SR_INCREMENTAL_MARKER) {
-        struct sr_time_marker mark;
-        fixture_ok(sr_time_marker_unpack(chunk->data, &mark, &err), &err);
-        to->ended = to->ended || (to->until_ms != 0 && mark.time_ms > to->until_ms);
-        to->revision = to->ended || mark.revision > to->bound ? to->revision : mark.revision;
-    }
-    while (kind == SR_SNAPSHOT_VERSIONS && !to->ended && sr_reader_left(&reader) > 0) {
+    while (kind == SR_SNAPSHOT_VERSIONS && sr_reader_left(&reader) > 0) {
         struct sr_snapshot_version version;
         fixture_ok(sr_snapshot_version_read(&reader, &version, &err), &err);
         take_version(to, &version);

@@ -76,8 +76,7 @@ static void years_found(struct years *years)
     for (unsigned number = 1; number <= 3; number++) {
         years_restart(years, number);
     }
-    model_note(&years->model, sr_store_revision(world->fixture.store), &years->contents,
-               test_clock_ms());
+    model_note(&years->model, sr_store_revision(world->fixture.store), &years->contents, 0);
     years->counts.clusters++;
 }
 
@@ -109,15 +108,6 @@ static void compact_some(struct years *years)
     fixture_finish_compaction(fixture);
 }
 
-static void note_clocks(struct years *years)
-{
-    for (size_t i = 0; i < 3; i++) {
-        if (years->world->members[i].clock_ahead_ms != 0) {
-            years->wrong_ms = years->now_ms;
-        }
-    }
-}
-
 static void burst(struct years *years)
 {
     struct world *world = years->world;
@@ -136,7 +126,6 @@ static void burst(struct years *years)
     }
     test_clock_advance(DAY / BURSTS - TICKS * TICK_MS);
     years->now_ms = test_clock_ms();
-    note_clocks(years);
 }
 
 static void happen(struct years *years)
@@ -279,6 +268,7 @@ static void run_seeds(const struct options *options, uint64_t job)
          i += options->jobs) {
         run(options->seed + i, options->years * 365, end_ms);
     }
+    parse_cache_close();
     fakes_close();
 }
 

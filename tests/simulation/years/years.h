@@ -39,7 +39,6 @@ struct years {
     unsigned new_keys; /* days during which the new recovery key need not decrypt every backup */
     unsigned names;    /* that the target has had */
     unsigned harmed;   /* days during which deleted objects may go undetected */
-    uint64_t wrong_ms; /* a member's clock was wrong until then */
     struct {
         uint64_t days;
         uint64_t restores;
@@ -64,24 +63,10 @@ static inline void years_retarget(struct years *years, unsigned number)
     member->changes.target = memory_target(&years->place);
 }
 
-/* A restarted member does not know the times of earlier writes, but may still back them up. */
-static inline void years_forget_times(struct years *years)
-{
-    Strongroom__BackupCatalog *record = world_record(years->world);
-    const Strongroom__BackupChain *changes =
-        sr_backup_chain(record, years->world->target.name, SR_ARCHIVE_INCREMENTAL);
-    int64_t uploaded = changes == NULL ? 0 : changes->until_revision;
-    for (int64_t i = years->model.revision; i > uploaded && !years->model.moments[i].is_late; i--) {
-        years->model.moments[i].is_late = true;
-    }
-    world_record_free(record);
-}
-
 static inline void years_restart(struct years *years, unsigned number)
 {
     struct member *member = &years->world->members[number - 1];
     uint64_t ahead_ms = member->clock_ahead_ms;
-    years_forget_times(years);
     world_restart(years->world, number);
     member->clock_ahead_ms = ahead_ms;
     years_retarget(years, number);

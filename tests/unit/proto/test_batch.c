@@ -63,11 +63,13 @@ static void an_empty_batch_is_valid(void **state)
 static void the_layout_is_fixed(void **state)
 {
     (void)state;
-    static const uint8_t expected[] = {0xb1, 1,    0,    0,    0,    0,    0, 1, 0x11, 0x22,
-                                       0x33, 0x44, 0x55, 0x66, 0x77, 0x88, 0, 0, 0,    0,
-                                       0,    0,    1,    7,    0,    0,    0, 2, 'h',  'i'};
+    static const uint8_t expected[] = {
+        0xb1, 1, 0, 0, 0, 0, 0, 1, 0x11, 0x22, 0x33, 0x44, 0x55, 0x66, 0x77, 0x88, 0, 0,   0,
+        0,    0, 0, 1, 7, 0, 0, 0, 0,    0,    0,    2,    9,    0,    0,    0,    2, 'h', 'i'};
     struct sr_buf buf = {0};
     sr_batch_begin(&buf, TERM, 0x107);
+    sr_batch_set_run(&buf, 0x209);
+    assert_int_equal(sr_batch_run(buf.data, buf.size), 0x209);
     sr_batch_add(&buf, (const uint8_t *)"hi", 2);
     assert_int_equal(buf.size, sizeof(expected));
     assert_memory_equal(buf.data, expected, sizeof(expected));

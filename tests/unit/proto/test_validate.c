@@ -210,23 +210,29 @@ static void deletes_sizes_and_compactions(void **state)
 static void the_operation_count_is_limited(void **state)
 {
     (void)state;
-    assert_int_equal(sr_validate_txn(many(SR_TXN_OPS_MAX)), SR_API_NONE);
-    assert_int_equal(sr_validate_txn(many(SR_TXN_OPS_MAX + 1)), SR_API_TOO_MANY_OPS);
-    assert_int_equal(sr_validate_txn(compare(txn_new(), "k", SR_TXN_OPS_MAX)), SR_API_NONE);
-    assert_int_equal(sr_validate_txn(compare(txn_new(), "k", SR_TXN_OPS_MAX + 1)),
+    assert_int_equal(sr_validate_txn(many(SR_TXN_OPS_MAX), SR_TXN_OPS_MAX), SR_API_NONE);
+    assert_int_equal(sr_validate_txn(many(SR_TXN_OPS_MAX + 1), SR_TXN_OPS_MAX),
+                     SR_API_TOO_MANY_OPS);
+    assert_int_equal(sr_validate_txn(compare(txn_new(), "k", SR_TXN_OPS_MAX), SR_TXN_OPS_MAX),
+                     SR_API_NONE);
+    assert_int_equal(sr_validate_txn(compare(txn_new(), "k", SR_TXN_OPS_MAX + 1), SR_TXN_OPS_MAX),
                      SR_API_TOO_MANY_OPS);
     /* A nested transaction gets its parent's operation limit minus the parent's own operations.
      * Siblings do not share a limit. */
-    assert_int_equal(sr_validate_txn(then(txn_new(), nest(many(127)))), SR_API_NONE);
-    assert_int_equal(sr_validate_txn(then(txn_new(), nest(many(128)))), SR_API_TOO_MANY_OPS);
-    assert_int_equal(sr_validate_txn(both(nest(many(126)), nest(many(126)))), SR_API_NONE);
-    assert_int_equal(sr_validate_txn(both(nest(many(126)), nest(many(127)))), SR_API_TOO_MANY_OPS);
+    assert_int_equal(sr_validate_txn(then(txn_new(), nest(many(127))), SR_TXN_OPS_MAX),
+                     SR_API_NONE);
+    assert_int_equal(sr_validate_txn(then(txn_new(), nest(many(128))), SR_TXN_OPS_MAX),
+                     SR_API_TOO_MANY_OPS);
+    assert_int_equal(sr_validate_txn(both(nest(many(126)), nest(many(126))), SR_TXN_OPS_MAX),
+                     SR_API_NONE);
+    assert_int_equal(sr_validate_txn(both(nest(many(126)), nest(many(127))), SR_TXN_OPS_MAX),
+                     SR_API_TOO_MANY_OPS);
     /* The longest of the three lists counts. */
     Etcdserverpb__TxnRequest *wide =
         compare(then(otherwise(txn_new(), range("k")), nest(many(100))), "k", 28);
-    assert_int_equal(sr_validate_txn(wide), SR_API_NONE);
+    assert_int_equal(sr_validate_txn(wide, SR_TXN_OPS_MAX), SR_API_NONE);
     wide = compare(then(otherwise(txn_new(), range("k")), nest(many(100))), "k", 29);
-    assert_int_equal(sr_validate_txn(wide), SR_API_TOO_MANY_OPS);
+    assert_int_equal(sr_validate_txn(wide, SR_TXN_OPS_MAX), SR_API_TOO_MANY_OPS);
 }
 
 static void the_operation_limit_bounds_nesting(void **state)
@@ -236,26 +242,33 @@ static void the_operation_limit_bounds_nesting(void **state)
     for (size_t level = 0; level < SR_TXN_OPS_MAX; level++) {
         txn = then(txn_new(), nest(txn));
     }
-    assert_int_equal(sr_validate_txn(txn), SR_API_NONE);
-    assert_int_equal(sr_validate_txn(then(txn_new(), nest(txn))), SR_API_TOO_MANY_OPS);
+    assert_int_equal(sr_validate_txn(txn, SR_TXN_OPS_MAX), SR_API_NONE);
+    assert_int_equal(sr_validate_txn(then(txn_new(), nest(txn)), SR_TXN_OPS_MAX),
+                     SR_API_TOO_MANY_OPS);
 }
 
 static void operations_are_checked_one_by_one(void **state)
 {
     (void)state;
-    assert_int_equal(sr_validate_txn(txn_new()), SR_API_NONE);
-    assert_int_equal(sr_validate_txn(compare(txn_new(), "", 1)), SR_API_KEY_NOT_PROVIDED);
-    assert_int_equal(sr_validate_txn(then(txn_new(), op_new())), SR_API_KEY_NOT_FOUND);
-    assert_int_equal(sr_validate_txn(otherwise(txn_new(), op_new())), SR_API_KEY_NOT_FOUND);
-    assert_int_equal(sr_validate_txn(then(txn_new(), range(""))), SR_API_KEY_NOT_PROVIDED);
-    assert_int_equal(sr_validate_txn(otherwise(txn_new(), put(""))), SR_API_KEY_NOT_PROVIDED);
+    assert_int_equal(sr_validate_txn(txn_new(), SR_TXN_OPS_MAX), SR_API_NONE);
+    assert_int_equal(sr_validate_txn(compare(txn_new(), "", 1), SR_TXN_OPS_MAX),
+                     SR_API_KEY_NOT_PROVIDED);
+    assert_int_equal(sr_validate_txn(then(txn_new(), op_new()), SR_TXN_OPS_MAX),
+                     SR_API_KEY_NOT_FOUND);
+    assert_int_equal(sr_validate_txn(otherwise(txn_new(), op_new()), SR_TXN_OPS_MAX),
+                     SR_API_KEY_NOT_FOUND);
+    assert_int_equal(sr_validate_txn(then(txn_new(), range("")), SR_TXN_OPS_MAX),
+                     SR_API_KEY_NOT_PROVIDED);
+    assert_int_equal(sr_validate_txn(otherwise(txn_new(), put("")), SR_TXN_OPS_MAX),
+                     SR_API_KEY_NOT_PROVIDED);
     /* The success branch is checked before the failure branch, depth first. */
-    assert_int_equal(sr_validate_txn(otherwise(then(txn_new(), op_new()), put(""))),
+    assert_int_equal(sr_validate_txn(otherwise(then(txn_new(), op_new()), put("")), SR_TXN_OPS_MAX),
                      SR_API_KEY_NOT_FOUND);
     Etcdserverpb__TxnRequest *nested = otherwise(txn_new(), op_new());
-    assert_int_equal(sr_validate_txn(both(nest(nested), put(""))), SR_API_KEY_NOT_FOUND);
+    assert_int_equal(sr_validate_txn(both(nest(nested), put("")), SR_TXN_OPS_MAX),
+                     SR_API_KEY_NOT_FOUND);
     /* These checks come before the check for duplicate keys. */
-    assert_int_equal(sr_validate_txn(otherwise(both(put("k"), put("k")), op_new())),
+    assert_int_equal(sr_validate_txn(otherwise(both(put("k"), put("k")), op_new()), SR_TXN_OPS_MAX),
                      SR_API_KEY_NOT_FOUND);
 }
 
@@ -263,8 +276,8 @@ static int is_duplicate(Etcdserverpb__RequestOp *first, Etcdserverpb__RequestOp 
 {
     Etcdserverpb__TxnRequest *in_success = both(first, second);
     Etcdserverpb__TxnRequest *in_failure = otherwise(otherwise(txn_new(), first), second);
-    enum sr_api_error error = sr_validate_txn(in_success);
-    assert_int_equal(sr_validate_txn(in_failure), error);
+    enum sr_api_error error = sr_validate_txn(in_success, SR_TXN_OPS_MAX);
+    assert_int_equal(sr_validate_txn(in_failure, SR_TXN_OPS_MAX), error);
     assert_true(error == SR_API_NONE || error == SR_API_DUPLICATE_KEY);
     return error == SR_API_DUPLICATE_KEY;
 }
@@ -296,9 +309,11 @@ static void duplicate_keys_in_one_level(void **state)
     assert_false(is_duplicate_in_both_orders(del("a", text("m")), del("b", everything_after())));
     /* A wide range still counts when a narrower one starts after it. */
     Etcdserverpb__TxnRequest *txn = both(del("a", text("z")), del("b", text("c")));
-    assert_int_equal(sr_validate_txn(then(txn, put("m"))), SR_API_DUPLICATE_KEY);
+    assert_int_equal(sr_validate_txn(then(txn, put("m")), SR_TXN_OPS_MAX), SR_API_DUPLICATE_KEY);
     /* The two branches are checked separately. */
-    assert_int_equal(sr_validate_txn(otherwise(then(txn_new(), put("k")), put("k"))), SR_API_NONE);
+    assert_int_equal(
+        sr_validate_txn(otherwise(then(txn_new(), put("k")), put("k")), SR_TXN_OPS_MAX),
+        SR_API_NONE);
 }
 
 static void duplicate_keys_across_levels(void **state)
@@ -316,13 +331,14 @@ static void duplicate_keys_across_levels(void **state)
     assert_false(is_duplicate_in_both_orders(nest(put_k), put("l")));
     /* The branches of one nested transaction exclude each other. */
     Etcdserverpb__TxnRequest *either = otherwise(then(txn_new(), put("k")), put("k"));
-    assert_int_equal(sr_validate_txn(then(txn_new(), nest(either))), SR_API_NONE);
+    assert_int_equal(sr_validate_txn(then(txn_new(), nest(either)), SR_TXN_OPS_MAX), SR_API_NONE);
     either = otherwise(then(txn_new(), put("k")), del("k", SINGLE));
-    assert_int_equal(sr_validate_txn(then(txn_new(), nest(either))), SR_API_NONE);
+    assert_int_equal(sr_validate_txn(then(txn_new(), nest(either)), SR_TXN_OPS_MAX), SR_API_NONE);
     assert_true(is_duplicate_in_both_orders(nest(either), put("k")));
     /* Duplicates within one branch are rejected. */
     Etcdserverpb__TxnRequest *broken = otherwise(txn_new(), nest(both(put("k"), put("k"))));
-    assert_int_equal(sr_validate_txn(then(txn_new(), nest(broken))), SR_API_DUPLICATE_KEY);
+    assert_int_equal(sr_validate_txn(then(txn_new(), nest(broken)), SR_TXN_OPS_MAX),
+                     SR_API_DUPLICATE_KEY);
 }
 
 static void transactions_are_classified(void **state)

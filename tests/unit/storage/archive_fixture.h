@@ -99,7 +99,7 @@ static inline struct sr_bytes archive_of(const struct sr_buf *buf)
 
 static inline struct sr_buf archive_full(struct fixture *fixture, struct sr_archive_info *ret)
 {
-    struct sr_archive_options options = {.keys = &archive_keys, .time_ms = 1};
+    struct sr_archive_options options = {.keys = &archive_keys};
     struct sr_buf buf = {0};
     struct sr_archive_sink sink = {.put = archive_put, .arg = &buf};
     struct sr_err err = {0};
@@ -110,12 +110,9 @@ static inline struct sr_buf archive_full(struct fixture *fixture, struct sr_arch
 }
 
 static inline struct sr_buf archive_incremental(struct fixture *fixture, int64_t since,
-                                                int64_t until, const struct sr_time_marker *markers,
-                                                size_t count, uint64_t time_ms,
-                                                struct sr_archive_info *ret)
+                                                int64_t until, struct sr_archive_info *ret)
 {
-    struct sr_archive_options options = {
-        .keys = &archive_keys, .markers = markers, .marker_count = count, .time_ms = time_ms};
+    struct sr_archive_options options = {.keys = &archive_keys};
     struct sr_buf buf = {0};
     struct sr_archive_sink sink = {.put = archive_put, .arg = &buf};
     struct sr_err err = {0};

@@ -23,10 +23,10 @@ static inline Strongroom__Command *audit_command(Strongroom__V1__AuditChange__Ch
 
 static inline Strongroom__Command *audit_on(void)
 {
-    Strongroom__Command *command = audit_command(STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EXTEND);
-    command->audit->extend = commands_alloc(sizeof(*command->audit->extend));
-    strongroom__v1__audit_policy__init(command->audit->extend);
-    command->audit->extend->enabled = true;
+    Strongroom__Command *command = audit_command(STRONGROOM__V1__AUDIT_CHANGE__CHANGE_REPLACE);
+    command->audit->replace = commands_alloc(sizeof(*command->audit->replace));
+    strongroom__v1__audit_policy__init(command->audit->replace);
+    command->audit->replace->enabled = true;
     return command;
 }
 

@@ -362,6 +362,9 @@ static inline const struct sr_outcome *apply(struct fixture *fixture,
 {
     struct sr_buf batch = {0};
     struct sr_err err = {0};
+    if (fixture->leader_ms != NULL) {
+        sr_batch_begin(&batch, COMMANDS_TERM, fixture->leader_ms());
+    }
     batch_add(&batch, command);
     fixture_ok(apply_batch(fixture, &batch, &err), &err);
     sr_buf_close(&batch);

@@ -26,6 +26,7 @@ struct fixture {
     struct sr_keyring *keyring;
     struct sr_store_options options;
     struct sr_store *store;
+    uint64_t (*leader_ms)(void); /* dates log entries; NULL: their first command does */
 };
 
 static const uint8_t fixture_master_key[SR_KEY_BYTES + 1] = "the master key of these tests 32";

@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Implements the file objects of blobs. Only one thread or task may use each at a time."""
 
-import contextlib
 import io
 import os
 from typing import Any
 
 from . import _native, errors
-from ._driver import AsyncDriver, Future, SyncDriver
+from ._driver import AsyncDriver, SyncDriver
 from ._types import BlobInfo, Fence
 
 _CHUNK = 1 << 20
@@ -20,7 +19,6 @@ class _Reader:
         self._client, self._handle, self._timeout = client, handle, timeout
         self._position = 0
         self._chunk, self._chunk_offset = b"", 0
-        self._pending: Future | None = None  # the last read, which may have been interrupted
 
     def seek(self, offset: int, whence: int = os.SEEK_SET, /) -> int:
         position = offset + {os.SEEK_SET: 0, os.SEEK_CUR: self._position, os.SEEK_END: self.info.size}[whence]
@@ -37,9 +35,8 @@ class _Reader:
         return self._chunk[start - offset:end - offset] if start >= offset else b""
 
     def _fetch(self, offset: int) -> Any:
-        self._pending = self._client._begin(_native.BLOB_READ, timeout=self._timeout, limit=_CHUNK, number=offset,
-                                            handle=self._handle)
-        return self._client._wait(self._pending)
+        return self._client._call(_native.BLOB_READ, timeout=self._timeout, limit=_CHUNK, number=offset,
+                                  handle=self._handle)
 
 
 class BlobReader(_Reader, io.BufferedIOBase):
@@ -60,9 +57,6 @@ class BlobReader(_Reader, io.BufferedIOBase):
             if part := self._buffered(at, end):
                 parts.append(part)
                 at += len(part)
-            elif self._pending is not None and not self._pending.done():
-                with contextlib.suppress(errors.Error):
-                    self._client._wait(self._pending)
             else:
                 self._chunk, self._chunk_offset = self._fetch(at), at
         self._position = at
@@ -81,9 +75,6 @@ class AsyncBlobReader(_Reader):
             if part := self._buffered(at, end):
                 parts.append(part)
                 at += len(part)
-            elif self._pending is not None and not self._pending.done():
-                with contextlib.suppress(errors.Error):
-                    await self._client._wait(self._pending)
             else:
                 self._chunk, self._chunk_offset = await self._fetch(at), at
         self._position = at

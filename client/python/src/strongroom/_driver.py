@@ -1,71 +1,134 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Implements what differs between the two clients: who runs the library's event loop, and how a caller waits."""
+"""Implements the lifetime of a client, also across fork, and the end user and cancellation of its calls."""
 
 import asyncio
-import atexit
-import concurrent.futures
 import contextlib
 import contextvars
+import functools
+import inspect
 import os
+import pathlib
 import threading
 import weakref
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, ClassVar, Self, TypeAlias
+from typing import Any, Generic, Self, TypeAlias, TypeVar
 
-from . import _native
+from . import _native, errors
+from ._link import AsyncLink, Caller, Link, SyncLink
+from ._types import InterruptedWrite
 
 Path: TypeAlias = str | os.PathLike[str]
-Future: TypeAlias = "asyncio.Future[Any] | concurrent.futures.Future[Any]"
+_L = TypeVar("_L", bound=Link)
+_T = TypeVar("_T")
+#: Receives the value of a call that had succeeded when its caller was interrupted.
+Late: TypeAlias = Callable[[Any], object] | None
 
-_caller: contextvars.ContextVar[tuple[str | None, ...] | None] = contextvars.ContextVar("caller", default=None)
-current_caller = _caller.get
-_open: set[_native.Connection] = set()
+_WRITES = {_native.PUT, _native.DELETE, _native.COMMIT, _native.REVOKE, _native.COUNTER_ADD, _native.JOURNAL_APPEND,
+           _native.BLOB_COMMIT, _native.BLOB_DELETE, _native.INDEXED_PUT, _native.INDEXED_DELETE, _native.ERASE,
+           _native.ERASE_CANCEL}
+_caller: contextvars.ContextVar[Caller | None] = contextvars.ContextVar("caller", default=None)
+_collectors: contextvars.ContextVar[tuple[list[InterruptedWrite], ...]] = contextvars.ContextVar("collectors", default=())
+
+
+def _make_caller(user: str, purpose: str | None, correlation_id: str | None) -> Caller:
+    if not user:
+        raise errors.Invalid("the end user is empty")
+    return user, purpose, correlation_id
 
 
 @contextlib.contextmanager
 def on_behalf_of(user: str, *, purpose: str | None = None, correlation_id: str | None = None) -> Iterator[None]:
-    """Names the end user in the audit entries of the calls that this thread or task starts in the block."""
-    token = _caller.set((user, purpose, correlation_id))
+    """Names the end user of the calls that this thread or task makes in the block. Prefer Client.on_behalf_of."""
+    token = _caller.set(_make_caller(user, purpose, correlation_id))
     try:
         yield
     finally:
-        _caller.reset(token)
+        try:
+            _caller.reset(token)
+        except ValueError:
+            raise RuntimeError("the block of on_behalf_of ended in another context, so its calls may lack the end user: "
+                               "use client.on_behalf_of(user)") from None
 
 
-def _close(connection: _native.Connection) -> None:
-    connection.close()
-    _open.discard(connection)
+def captures_caller(client: type[_T]) -> type[_T]:
+    """Makes each public method read the block of on_behalf_of when it is called, however late its body runs.
+
+    A body therefore must not call a public method.
+    """
+    def wrap(method: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(method)
+        def wrapper(self: Any, /, *arguments: Any, **options: Any) -> Any:
+            if self._caller is None and (caller := _caller.get()) is not None:
+                self = self._view(caller)
+            return method(self, *arguments, **options)
+
+        if inspect.iscoroutinefunction(method):  # for unittest.mock
+            if hasattr(inspect, "markcoroutinefunction"):
+                inspect.markcoroutinefunction(wrapper)
+            else:
+                vars(wrapper)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+        return wrapper
+
+    for name, method in list(vars(client).items()):
+        if not name.startswith("_"):
+            setattr(client, name, wrap(method))
+    return client
 
 
-@atexit.register
-def _close_all() -> None:
-    """Stops the library's threads, which must not run completions while the interpreter shuts down."""
-    for connection in list(_open):
-        _close(connection)
+@contextlib.contextmanager
+def interrupted_writes() -> Iterator[list[InterruptedWrite]]:
+    """Provides a list of the writes that were canceled in the block, or in its tasks, and may have taken effect."""
+    writes: list[InterruptedWrite] = []
+    token = _collectors.set((*_collectors.get(), writes))
+    try:
+        yield writes
+    finally:
+        _collectors.reset(token)
 
 
-def _close_collected(connection: _native.Connection, loop: asyncio.AbstractEventLoop | None) -> None:
-    """The garbage collector may run inside a completion, where a client cannot be closed."""
-    if connection.fileno() < 0:  # closed, or inherited by fork
-        return
-    if loop is None or loop.is_closed():
-        threading.Thread(target=_close, args=(connection,), name="strongroom-close").start()
-    else:
-        asyncio.run_coroutine_threadsafe(_close_on_loop(connection, loop), loop)
+def _cancel(call: _native.Call, arguments: tuple[Any, ...], late: Late) -> None:
+    request_id = call.cancel()
+    if request_id is not None and arguments[0] in _WRITES:
+        write = InterruptedWrite(arguments[1] if len(arguments) > 1 else None, request_id if any(request_id) else None)
+        for writes in _collectors.get():
+            writes.append(write)
+    if late is not None:
+        with contextlib.suppress(errors.Error):
+            late(call.result())
 
 
-async def _close_on_loop(connection: _native.Connection, loop: asyncio.AbstractEventLoop) -> None:
-    if connection.fileno() < 0:
-        return
-    loop.remove_reader(connection.fileno())
-    connection.shutdown()
-    while connection.dispatch():  # only this thread may complete the futures
-        pass
-    await asyncio.shield(loop.run_in_executor(None, _close, connection))
+class _WriteFuture(asyncio.Future[None]):
+    """Cancels its call at once. The task runs only later, and by then another write could have been sent."""
+
+    __slots__ = ("call",)
+    call: _native.Call | None  # while a task waits for it
+
+    def cancel(self, msg: Any = None) -> bool:
+        if (is_canceled := super().cancel(msg)) and self.call is not None:
+            self.call.cancel()
+        return is_canceled
 
 
-class _Driver:
-    _own_loop: ClassVar[bool]
+class _Links(dict[int, _L]):
+    """Maps _native.forks() to the link of that process, and opens it on first use. A client's views share it."""
+
+    def __init__(self, connect: Callable[[], _L]) -> None:
+        self._connect = connect
+        self.is_closed = False
+
+    def __missing__(self, process: int) -> _L:
+        if self.is_closed:
+            raise errors.Closed("the client is closed")
+        link = self._connect()
+        if self.setdefault(process, link) is link:
+            weakref.finalize(self, link.discard).atexit = False
+        else:  # another thread was faster
+            link.discard()
+        return self[process]
+
+
+class _Driver(Generic[_L]):
+    _link_type: type[_L]
 
     def __init__(self, endpoints: str | Sequence[str] | None = None, *, ca: Path | None = None,
                  certificate: Path | None = None, private_key: Path | None = None, user: str | None = None,
@@ -76,72 +139,115 @@ class _Driver:
 
         timeout is the default for each call, in seconds, including its retries. Stale reads prefer the members in
         region, even standbys. With on_promoted, the client follows a promoted cluster and passes a message to that
-        function, on the library's thread or the event loop. The function must not wait for a call or close the client.
+        function: a Client on a separate thread, and an AsyncClient on its event loop.
         """
         if not 0.001 <= timeout < 4e6:
             raise ValueError("timeout must be from 0.001 to 4,000,000 seconds")
-        self._loop = asyncio.get_running_loop() if self._own_loop else None
-        ca, certificate, private_key = (None if path is None else os.fspath(path)
-                                        for path in (ca, certificate, private_key))
+        # The child of a fork uses these settings, whatever its environment and working directory are by then.
+        variables = os.environ if endpoints is None else dict[str, str]()
+
+        def setting(name: str, value: Path | None) -> str:
+            return variables.get(f"STRONGROOM_{name}", "") if value is None else os.fspath(value)
+
+        files = setting("CACERT", ca), setting("CERT", certificate), setting("KEY", private_key)
         joined = endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints)
-        self._connection = _native.Connection(self._own_loop, joined, ca, certificate, private_key, user, password,
-                                              zone, region, int(timeout * 1000), only_endpoints, endpoints is None,
-                                              on_promoted)
-        self._start = self._connection.call
-        _open.add(self._connection)
-        weakref.finalize(self, _close_collected, self._connection, self._loop).atexit = False
-        if self._loop is not None:
-            self._loop.add_reader(self._connection.fileno(), self._connection.dispatch)
+        user = setting("USER", user)
+        settings = (setting("ENDPOINTS", joined), *(file and str(pathlib.Path(file).absolute()) for file in files), user,
+                    setting("PASSWORD", password) if user else password, setting("ZONE", zone),
+                    setting("REGION", region), int(timeout * 1000), only_endpoints, on_promoted is not None)
+        link_type = self._link_type
+        self._caller: Caller | None = None  # set in a view
+        self._links = _Links(lambda: link_type(settings, on_promoted))
+        self._link()
 
-    def _begin(self, *arguments: Any, **more: Any) -> Future:
-        """Starts a call whose outcome survives the interruption of _wait."""
-        future: Future = concurrent.futures.Future() if self._loop is None else self._loop.create_future()
-        future.add_done_callback(lambda done: done.exception())  # asyncio would log one that is never retrieved
-        return self._start(future, current_caller(), *arguments, **more)
+    def on_behalf_of(self, user: str, *, purpose: str | None = None, correlation_id: str | None = None) -> Self:
+        """Returns a client whose calls name this end user in the audit log, whichever thread or task makes them.
+
+        It shares this client's connections, so make one for each request. Closing it does nothing.
+        """
+        return self._view(_make_caller(user, purpose, correlation_id))
+
+    def _view(self, caller: Caller) -> Self:
+        view = object.__new__(type(self))
+        vars(view).update(vars(self), _caller=caller)
+        return view
+
+    def _link(self) -> _L:
+        return self._links[_native.forks()]
+
+    def _handle(self) -> contextlib.closing[_native.Handle]:
+        return contextlib.closing(self._link().connection.handle())
+
+    def _enter(self) -> Self:
+        if self._caller is not None:  # calls on the original client in the block would have no end user
+            raise TypeError("client.on_behalf_of() is not a context manager: make the calls on its result")
+        return self
+
+    def _link_to_close(self) -> _L | None:
+        if self._caller is not None:
+            return None
+        self._links.is_closed = True
+        return self._links.get(_native.forks())
 
 
-class SyncDriver(_Driver):
-    """The library's thread completes the futures. Callers wait on a lock, without the GIL, so Ctrl-C works."""
+class SyncDriver(_Driver[SyncLink]):
+    _link_type = SyncLink
 
-    _own_loop = False
-
-    def _call(self, *arguments: Any, **more: Any) -> Any:
-        return self._start(concurrent.futures.Future[Any](), current_caller(), *arguments, **more).result()
-
-    def _wait(self, future: Any) -> Any:
-        return future.result()
+    def _call(self, *arguments: Any, late: Late = None, **more: Any) -> Any:
+        """Makes a call, which an interruption cancels."""
+        call = self._link().connection.call(None, self._caller, arguments, more)
+        try:
+            return SyncLink.wait(call)
+        except errors.Error:
+            raise
+        except BaseException:
+            _cancel(call, arguments, late)
+            raise
 
     def close(self) -> None:
         """Fails the calls in flight. Leases and locks are left to expire."""
-        _close(self._connection)
+        if link := self._link_to_close():
+            link.discard()
 
     def __enter__(self) -> Self:
-        return self
+        return self._enter()
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
 
-class AsyncDriver(_Driver):
-    """The event loop polls the library's descriptor. There is no thread."""
+class AsyncDriver(_Driver[AsyncLink]):
+    _link_type = AsyncLink
 
-    _own_loop = True
-    _loop: asyncio.AbstractEventLoop
-    _closing: asyncio.Task[None] | None = None
-
-    def _call(self, *arguments: Any, **more: Any) -> Any:
-        return self._start(asyncio.Future(loop=self._loop), current_caller(), *arguments, **more)
-
-    def _wait(self, future: Any) -> Any:
-        return asyncio.shield(future)
+    async def _call(self, *arguments: Any, late: Late = None, **more: Any) -> Any:
+        """Makes a call, which the task's cancellation cancels."""
+        link = self._links[_native.forks()]
+        loop = link.loop  # asyncio.get_running_loop makes a system call in Python 3.11
+        if loop is None or link.thread != threading.get_ident() or not loop.is_running():
+            link.bind()
+        write = _WriteFuture(loop=link.loop) if arguments[0] in _WRITES else None
+        future: asyncio.Future[None] = asyncio.Future(loop=link.loop) if write is None else write
+        call = link.connection.call(future, self._caller, arguments, more)
+        try:
+            if write is not None:
+                write.call = call
+            await future
+        except asyncio.CancelledError:
+            _cancel(call, arguments, late)
+            future.get_loop().call_soon(link.dispatch)
+            raise
+        finally:
+            if write is not None:
+                write.call = None
+        return call.result()
 
     async def close(self) -> None:
         """Fails the calls in flight. Leases and locks are left to expire."""
-        self._closing = self._closing or self._loop.create_task(_close_on_loop(self._connection, self._loop))
-        await asyncio.shield(self._closing)
+        if link := self._link_to_close():
+            await link.close()
 
     async def __aenter__(self) -> Self:
-        return self
+        return self._enter()
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()

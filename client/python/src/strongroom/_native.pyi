@@ -1,32 +1,45 @@
 # SPDX-License-Identifier: Apache-2.0
-from collections.abc import Callable
-from typing import Any, TypeVar
+from asyncio import Future
+from typing import Any
 
-_Future = TypeVar("_Future")
+class Call:
+    """A call that has started. Destroying it cancels it, unless it is detached."""
+    def result(self) -> Any:
+        """Waits without the GIL, and returns the value or raises the error."""
+    def cancel(self) -> bytes | None:
+        """Finishes the call now. Returns its request ID, which may be zero, unless it certainly had no effect."""
+    def detach(self) -> None: ...
+    def is_done(self) -> bool: ...
+    def fileno(self) -> int:
+        """Returns a descriptor that is readable once the call has finished."""
 
 class Handle:
     """Owns the stream or blob of the call that it is first passed to. Destroying it closes it."""
     def close(self) -> None: ...
 
 class Connection:
-    """Owns a client of libstrongroom. Its owner must close it, but not from a completion."""
-    def __init__(self, own_loop: bool, endpoints: str | None, ca: str | None, certificate: str | None,
+    """Owns a client of libstrongroom. Destroying it closes it. In the child of a fork, it acts as closed."""
+    def __init__(self, has_thread: bool, endpoints: str | None, ca: str | None, certificate: str | None,
                  private_key: str | None, user: str | None, password: str | None, zone: str | None, region: str | None,
-                 timeout_ms: int, only_endpoints: bool, from_environment: bool,
-                 on_promoted: Callable[[str], object] | None, /) -> None: ...
-    def call(self, future: _Future, caller: tuple[str | None, ...] | None, operation: int, key: str | bytes = ...,
-             value: str | bytes = ..., flags: int = ..., timeout: float | None = ..., revision: int = ...,
-             lease: int = ..., fence: tuple[int, int, bytes] | None = ..., repeat: bytes | None = ...,
-             end: str | bytes = ..., limit: int = ..., number: int = ..., items: tuple[Any, ...] = ...,
-             handle: Handle = ...) -> _Future:
-        """Starts a call, and returns the future, which gets the outcome unless it is done by then."""
-    def dispatch(self) -> int:
-        """Returns the number of calls that are still pending."""
+                 timeout_ms: int, only_endpoints: bool, follows_promotions: bool, /) -> None: ...
+    def call(self, future: Future[None] | None, caller: tuple[str | None, ...] | None, arguments: tuple[Any, ...],
+             more: dict[str, Any], /) -> Call:
+        """Starts a call, or raises its error. It needs a future if, and only if, the connection has no thread.
+
+        The arguments, by position or by name in more, are: operation, key, value, flags, timeout, revision, lease,
+        fence, repeat, end, limit, number, items, and handle. Only the first is required.
+        """
+    def dispatch(self) -> list[Future[None]]:
+        """Returns the futures of the calls that have finished, also during Call.cancel and shutdown."""
+    def handle(self) -> Handle: ...
+    def shutdown(self) -> bool:
+        """Finishes all calls without blocking. Returns whether the connection was open."""
     def close(self) -> None: ...
-    def shutdown(self) -> None: ...
     def fileno(self) -> int: ...
     def lease_left_ms(self, lease: int, /) -> int: ...
 
+def forks() -> int:
+    """Returns a number that increases in the child of a fork."""
 def is_reserved(key: str | bytes, /) -> bool: ...
 
 GET: int
@@ -43,7 +56,6 @@ GRANT: int
 RENEW: int
 REVOKE: int
 CAMPAIGN: int
-RELEASE: int
 LEADER: int
 COUNTER_ADD: int
 JOURNAL_APPEND: int
@@ -59,6 +71,7 @@ LOOKUP: int
 ERASE: int
 ERASE_CANCEL: int
 ERASE_STATUS: int
+AWAIT_PROMOTION: int  # raises Replaced; only one may wait
 PREFIX: int
 STALE: int
 KEYS_ONLY: int

@@ -5,14 +5,17 @@ import collections
 import contextlib
 import datetime
 import math
-from collections.abc import Iterator, Callable, Iterable
-from typing import Any, Self
+from collections.abc import Generator, Iterator, Iterable
+from typing import Self
 
 from . import _native, errors, txn
 from ._blob import BlobReader, BlobWriter
-from ._driver import SyncDriver, Future
+from ._cursor import Span
+from ._driver import SyncDriver, captures_caller
 from ._types import (Change, Data, Erasure, Event, Fence, Index, Record, Response, TxnResult, erasure_of, ms_of,
                      time_of)
+
+_BATCH_RECORDS_MAX = 1000
 
 
 class Watch:
@@ -23,7 +26,6 @@ class Watch:
         self._client, self._timeout = client, timeout
         self._handle: _native.Handle | None = handle
         self._items: collections.deque[Event] = collections.deque()
-        self._pending: Future | None = None
 
     def close(self) -> None:
         """Ends the iteration, also for a caller that is waiting."""
@@ -36,26 +38,51 @@ class Watch:
 
     def __next__(self) -> Event:
         while not self._items and (handle := self._handle) is not None:
-            pending = self._pending = self._pending or self._client._begin(
-                _native.NEXT, timeout=self._timeout, handle=handle)
             try:
-                items = self._client._wait(pending)
+                self._items.extend(self._client._call(_native.NEXT, timeout=self._timeout, handle=handle,
+                                                            late=self._items.extend))
             except errors.Error:
-                if pending.done():
-                    self._pending = None
-                if self._handle is None:
-                    break
-                raise
-            if self._pending is pending:
-                self._items.extend(items or ())
-                self._pending = None
-            if items is None:
-                self.close()
+                if self._handle is not None:
+                    raise
         if self._handle is None:
             raise StopIteration
         return self._items.popleft()
 
 
+class Listing:
+    """Iterates over the records of a list."""
+
+    def __init__(self, items: Generator[Record | str, None, None]) -> None:
+        self._items = items  # the records, and then the cursor, which is empty after the last page
+        self._cursor: str | None = None
+        self._is_closed = False
+
+    @property
+    def cursor(self) -> str | None:
+        """Where the next page starts, or None if there is none. Raises RuntimeError until the iteration has ended."""
+        if self._cursor is None:
+            raise RuntimeError("the cursor is known only after an iteration to the end of the page")
+        return self._cursor or None
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> Record:
+        for item in self._items:
+            if not isinstance(item, str):
+                return item
+            self._cursor = item
+        if self._cursor is None and not self._is_closed:
+            raise errors.Closed("an error or a cancellation has ended the list")
+        raise StopIteration
+
+    def close(self) -> None:
+        """Ends the iteration early."""
+        self._is_closed = True
+        self._items.close()
+
+
+@captures_caller
 class Client(SyncDriver):
     """A client of one cluster. Each call retries on any node until its timeout, and each write takes effect once.
 
@@ -64,7 +91,7 @@ class Client(SyncDriver):
     - revision, at: reads the records as they were at that revision or time.
     - stale: reads from one node, even without quorum.
     - fence: raises Expired unless this lock is held.
-    - repeat: the request_id of the OutcomeUnknown that the same call has raised.
+    - repeat: the request_id of the OutcomeUnknown that the same call has raised, or of an InterruptedWrite.
     """
 
     # ---- Keys ----
@@ -92,21 +119,37 @@ class Client(SyncDriver):
         """Returns the number of keys with the prefix, including those of blobs and indexes."""
         return int((self._call(_native.GET_RANGE, prefix, b"", _native.PREFIX | _native.COUNT_ONLY, timeout))[1])
 
-    def list(self, prefix: Data, *, end: Data | None = None, revision: int = 0,
-                   at: datetime.datetime | None = None, keys_only: bool = False, stale: bool = False,
-                   reserved: bool = False, timeout: float | None = None) -> Iterator[Record]:
+    def list(self, prefix: Data, *, end: Data | None = None, limit: int | None = None, descending: bool = False,
+             cursor: str | None = None, revision: int = 0, at: datetime.datetime | None = None,
+             keys_only: bool = False, stale: bool = False, reserved: bool = False,
+             timeout: float | None = None) -> Listing:
         """Yields the records with the prefix, or from there to end, in key order and at one revision.
 
-        Skips the keys of chunks and indexes unless reserved. The timeout applies to each batch.
+        If limit ends the iteration, the result's cursor continues it, in any process. Skips the keys of chunks and
+        indexes unless reserved. The timeout applies to each batch.
         """
-        flags = (end is None) * _native.PREFIX | keys_only * _native.KEYS_ONLY | stale * _native.STALE
-        revision = self._revision(revision, at, timeout)
-        with contextlib.closing(_native.Handle()) as handle:
-            self._call(_native.RANGE, prefix, b"", flags, timeout, revision, end=end or b"", handle=handle)
-            while records := self._call(_native.NEXT, timeout=timeout, handle=handle):
-                for record in records:
-                    if reserved or not _native.is_reserved(record.key):
-                        yield record
+        if limit is not None and limit < 1:
+            raise errors.Invalid("limit must be at least 1")
+        span = Span(prefix, end, descending, cursor)
+        flags = descending * _native.DESCENDING | keys_only * _native.KEYS_ONLY | stale * _native.STALE
+
+        def items() -> Generator[Record | str, None, None]:
+            count, last = 0, b""
+            with self._handle() as handle:
+                self._call(_native.RANGE, span.start, b"", flags, timeout,
+                                 self._revision(revision, at, timeout), end=span.end, handle=handle,
+                                 limit=min(limit + 1, _BATCH_RECORDS_MAX) if limit else 0)
+                while records := self._call(_native.NEXT, timeout=timeout, handle=handle):
+                    for record in records:
+                        if reserved or not _native.is_reserved(record.key):
+                            if count == limit:
+                                yield span.cursor_after(last)
+                                return
+                            count, last = count + 1, record.key
+                            yield record
+            yield ""
+
+        return Listing(items())
 
     @contextlib.contextmanager
     def watch(self, key: Data, *, prefix: bool = False, revision: int = 0, previous: bool = False,
@@ -116,7 +159,7 @@ class Client(SyncDriver):
         It raises Timeout after idle_timeout seconds without an event, and may then be used again.
         """
         flags = prefix * _native.PREFIX | previous * _native.PREVIOUS
-        with contextlib.closing(_native.Handle()) as handle:
+        with self._handle() as handle:
             start = self._call(_native.WATCH, key, b"", flags, timeout, revision, handle=handle)
             with contextlib.closing(Watch(self, handle, start, idle_timeout)) as events:
                 yield events
@@ -129,7 +172,7 @@ class Client(SyncDriver):
         """Atomically runs `then` if all conditions hold, and else `otherwise`. See the module txn."""
         succeeded, revision, responses = self._call(
             _native.COMMIT, timeout=timeout, fence=fence, repeat=repeat,
-            items=(*conditions, *then, txn._ELSE, *otherwise))
+            items=txn._steps(conditions, then, otherwise))
         return TxnResult(succeeded, revision, [Response(*response) for response in responses])
 
     def counter_add(self, key: Data, amount: int = 1, *, fence: Fence | None = None, repeat: bytes | None = None,
@@ -144,19 +187,10 @@ class Client(SyncDriver):
 
     # ---- Leases and locks ----
 
-    def _obtain(self, give_back: Callable[[Any], object], *arguments: Any, **more: Any) -> Any:
-        """Makes a call that obtains a resource. If the caller is interrupted, the resource is given back."""
-        pending = self._begin(*arguments, **more)
-        try:
-            return self._wait(pending)
-        except BaseException:
-            pending.add_done_callback(lambda done: done.exception() or give_back(done.result()))
-            raise
-
     def grant(self, ttl: int, *, renew: bool = True, timeout: float | None = None) -> int:
         """Returns the ID of a new lease of ttl seconds, which the client keeps alive if renew."""
-        granted = self._obtain(lambda late: self._begin(_native.REVOKE, number=late[0]), _native.GRANT,
-                                     flags=0 if renew else _native.NO_RENEWAL, timeout=timeout, number=ttl)
+        granted = self._call(_native.GRANT, flags=0 if renew else _native.NO_RENEWAL, timeout=timeout, number=ttl,
+                                   late=lambda late: self._link().start_revoke(self._caller, late[0]))
         return int(granted[0])
 
     def renew(self, lease: int, *, timeout: float | None = None) -> int:
@@ -169,17 +203,22 @@ class Client(SyncDriver):
 
     def lease_left(self, lease: int) -> float:
         """Returns the seconds for which a lease that this client keeps alive cannot expire. Sends no request."""
-        return self._connection.lease_left_ms(lease) / 1000
+        return self._link().connection.lease_left_ms(lease) / 1000
 
     @contextlib.contextmanager
     def lease(self, ttl: int, *, timeout: float | None = None) -> Iterator[int]:
         """Provides the ID of a lease that is kept alive in the block. It is then revoked, or else expires."""
-        lease = self.grant(ttl, timeout=timeout)
+        link = self._link()  # the child of a fork must not revoke the parent's lease
+        lease, _ = self._call(_native.GRANT, timeout=timeout, number=ttl,
+                                    late=lambda late: link.start_revoke(self._caller, late[0]))
         try:
             yield lease
         finally:
-            with contextlib.suppress(errors.Error):
-                self.revoke(lease)
+            try:
+                with contextlib.suppress(errors.Error):
+                    link.revoke(self._caller, lease)
+            finally:
+                link.abandon(self._caller, lease)
 
     @contextlib.contextmanager
     def lock(self, name: Data, *, ttl: int = 10, value: Data = b"", wait: bool = True,
@@ -188,20 +227,23 @@ class Client(SyncDriver):
 
         Raises Unavailable if it is held and not wait. Raises Expired at the end of the block if it was lost.
         """
-        fence = Fence(*self._obtain(
-            lambda late: self._begin(_native.RELEASE, fence=late), _native.CAMPAIGN, name, value,
-            0 if wait else _native.TRY, timeout if wait or timeout != math.inf else None, number=ttl))
-        try:
-            yield fence
+        link = self._link()
+        token, lease, key = self._call(
+            _native.CAMPAIGN, name, value, 0 if wait else _native.TRY, timeout if wait or timeout != math.inf else None,
+            number=ttl, late=lambda late: link.start_revoke(self._caller, late[1]))
+        try:  # no call may precede this, because a signal handler could interrupt it
+            yield Fence(token, lease, key)
         finally:
-            is_lost = self.lease_left(fence.lease) == 0
             try:
-                self._call(_native.RELEASE, fence=fence)
+                is_lost = link.connection.lease_left_ms(lease) == 0
+                link.revoke(self._caller, lease)
                 is_lost = False
             except errors.NotFound:
                 is_lost = True
             except errors.Error:
                 pass  # the lock expires
+            finally:
+                link.abandon(self._caller, lease)
         if is_lost:
             raise errors.Expired("the lock was lost before the end of the block")
 
@@ -215,11 +257,11 @@ class Client(SyncDriver):
     def _revision(self, revision: int, at: datetime.datetime | None, timeout: float | None) -> int:
         if at is not None and revision != 0:
             raise ValueError("revision and at are mutually exclusive")
-        return revision if at is None else self.revision_at(at, timeout=timeout)
+        return revision if at is None else int(self._call(_native.REVISION_AT, timeout=timeout, number=ms_of(at)))
 
     def revision_at(self, time: datetime.datetime, *, timeout: float | None = None) -> int:
         """Returns the revision that was current at the time. Raises Compacted if that is no longer retained."""
-        return int(self._call(_native.REVISION_AT, timeout=timeout, number=ms_of(time)))
+        return self._revision(0, time, timeout)
 
     def history(self, key: Data, *, prefix: bool = False, keys_only: bool = False, page_size: int = 100,
                       timeout: float | None = None) -> Iterator[Change]:
@@ -263,7 +305,7 @@ class Client(SyncDriver):
     def create_blob(self, key: Data, *, fence: Fence | None = None,
                           timeout: float | None = None) -> Iterator[BlobWriter]:
         """Provides a file to write. The key changes atomically at the end of the block; an exception aborts it."""
-        with contextlib.closing(_native.Handle()) as handle:
+        with self._handle() as handle:
             self._call(_native.BLOB_CREATE, key, timeout=timeout, handle=handle)
             writer = BlobWriter(self, handle, fence, timeout)
             yield writer
@@ -275,7 +317,7 @@ class Client(SyncDriver):
                         timeout: float | None = None) -> Iterator[BlobReader]:
         """Provides a seekable file of verified bytes. Later changes to the key do not affect it."""
         revision = self._revision(revision, at, timeout)
-        with contextlib.closing(_native.Handle()) as handle:
+        with self._handle() as handle:
             info = self._call(_native.BLOB_OPEN, key, b"", 0, timeout, revision, handle=handle)
             yield BlobReader(self, handle, info, timeout)
 

@@ -66,6 +66,12 @@ class TxnResult:
         return self.succeeded
 
 
+class InterruptedWrite(NamedTuple):
+    """A canceled write that may have taken effect."""
+    key: Data | None  #: as it was passed; None for a transaction, a revocation, or the commit of a blob
+    request_id: bytes | None  #: for repeat; None with etcd
+
+
 class Fence(NamedTuple):
     """An acquired lock. A write with fence=... raises Expired unless the lock is still held."""
     token: int  #: each later holder has a greater one

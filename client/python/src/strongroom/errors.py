@@ -82,7 +82,7 @@ class NoMemory(Error):
 
 
 class Closed(Error):
-    """The application closed the client or the stream."""
+    """The application closed the client or the stream. From a repeat: the canceled write had no effect."""
     code = "CANCELLED"
 
 

@@ -4,17 +4,38 @@
     client.transaction([txn.version("plan") == 3], [txn.put("plan", text)], [txn.get("plan")])
 """
 
-from typing import Generic, NewType, TypeVar
+from collections.abc import Iterable
+from typing import Generic, NoReturn, TypeVar
 
 from . import _native
 from ._types import Data
 
-# (kind, key, value, number, field or flags, relation), as add_step in native/call.c reads it.
-_Step = tuple[str, Data, Data, int, int, int]
-Condition = NewType("Condition", _Step)
-Operation = NewType("Operation", _Step)
+
+class _Step(tuple[str, Data, Data, int, int, int]):
+    """(kind, key, value, number, field or flags, relation), as add_step in native/start.c reads it."""
+
+    def __bool__(self) -> NoReturn:
+        raise TypeError("only the cluster evaluates a transaction, so `and`, `or`, `not`, and `a < b < c` do not work: "
+                        "list the conditions, all of which must hold")
+
+
+class Condition(_Step):
+    """The result of comparing a Field."""
+
+
+class Operation(_Step):
+    """The result of get, put, or delete."""
+
+
 _T = TypeVar("_T", bound=int | Data)
-_ELSE = ("e", b"", b"", 0, 0, 0)
+_ELSE = Operation(("e", b"", b"", 0, 0, 0))
+
+
+def _steps(conditions: Iterable[Condition], then: Iterable[Operation], otherwise: Iterable[Operation]) -> tuple[_Step, ...]:
+    checks, operations = tuple(conditions), (*then, _ELSE, *otherwise)
+    if not (set(map(type, checks)) <= {Condition} and set(map(type, operations)) == {Operation}):
+        raise TypeError("a transaction takes a list of conditions, and one or two lists of operations")
+    return (*checks, *operations)
 
 
 class Field(Generic[_T]):
@@ -22,6 +43,9 @@ class Field(Generic[_T]):
 
     def __init__(self, key: Data, field: int | None) -> None:
         self._key, self._field = key, field
+
+    def __bool__(self) -> NoReturn:
+        raise TypeError("a field has no truth value: compare it")
 
     def _compare(self, relation: int, other: int | Data) -> Condition:
         if self._field is None and not isinstance(other, int):

@@ -25,8 +25,10 @@ metadata:
   namespace: {{ .Release.Namespace }}
 data:
   founders: {{ $now | quote }}
+  policy.yaml: |
+    {{- toYaml .Values.policy | nindent 4 }}
 {{- range $name, $member := $present }}
-  {{- $cluster := dict "name" $.Release.Name "members" $founders }}
+  {{- $cluster := dict "name" $.Release.Name "members" $founders "initial_policy" "/etc/strongroom/policy.yaml" }}
   {{- if $member.join }}
     {{- $peers := list }}
     {{- range $other, $_ := omit $present $name }}

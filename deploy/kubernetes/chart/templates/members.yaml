@@ -84,7 +84,7 @@ spec:
             sources:
               - configMap:
                   name: {{ $.Release.Name }}
-                  items: [{key: {{ $name }}.yaml, path: {{ $full }}-0.yaml}]
+                  items: [{key: {{ $name }}.yaml, path: {{ $full }}-0.yaml}, {key: policy.yaml, path: policy.yaml}]
               - secret: {name: {{ $full }}}
               - secret: {name: {{ $full }}-tls}
         - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 64Mi}}

@@ -1,7 +1,7 @@
 # The admin port, compiled against a fake node (fakes.c).
 add_library(admin_on_fakes STATIC fakes.c)
 foreach(source admin pages exposition health metrics_page process_metrics members_view
-        members_metrics status_page backup_page
+        members_metrics status_page backup_page findings
         client_metrics history encryption_metrics etcd_metrics share_metrics)
     target_sources(admin_on_fakes PRIVATE ${CMAKE_SOURCE_DIR}/node/admin/${source}.c)
 endforeach()

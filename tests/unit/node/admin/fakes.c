@@ -9,6 +9,7 @@
 #include "storage/mvcc/lease/leases.h"
 #include "storage/mvcc/shares/shares.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/policy/policy_state.h"
 
 struct fake_node fake;
 
@@ -64,6 +65,17 @@ size_t sr_consensus_progress(const struct sr_consensus *consensus,
     memcpy(out, fake.progress, sizeof(fake.progress));
     *ret_age_ms = fake.progress_count == 0 ? UINT64_MAX : 120;
     return fake.progress_count;
+}
+
+Strongroom__V1__PolicyState *sr_store_policy(struct sr_store *store)
+{
+    (void)store;
+    return strongroom__v1__policy_state__unpack(NULL, 0, (const uint8_t *)"");
+}
+
+void sr_policy_state_free(Strongroom__V1__PolicyState *state)
+{
+    strongroom__v1__policy_state__free_unpacked(state, NULL);
 }
 
 int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, struct sr_err *err)

@@ -108,6 +108,32 @@ static void test_a_completion_that_is_proposed_twice_counts_once(void **state)
     world_close(world);
 }
 
+/* The proposer stops before the job does, as during a graceful shutdown. */
+static bool stop_proposer(struct member *member, const Strongroom__BackupChange *change,
+                          enum sr_api_error *ret)
+{
+    (void)member;
+    *ret = SR_API_STOPPED;
+    return change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE ||
+           change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL;
+}
+
+static void test_a_shutdown_does_not_reuse_a_sequence(void **state)
+{
+    struct world *world = world_open(DAY);
+    struct member *member = alone(world, 2);
+    size_t chained = 0;
+    (void)state;
+    world_run(world, 5 * SECOND, SECOND);
+    member->intercept = stop_proposer;
+    for (unsigned i = 0; i < 30; i++) {
+        put_some(world, 1);
+        world_run(world, SECOND, SECOND);
+    }
+    assert_int_equal(manifests(world, SR_ARCHIVE_INCREMENTAL, &chained), 1);
+    world_close(world);
+}
+
 /* The first completion is applied, and other members take over and continue before the second. */
 static bool complete_and_be_succeeded(struct member *member, const Strongroom__BackupChange *change,
                                       enum sr_api_error *ret)
@@ -484,6 +510,7 @@ int main(void)
         cmocka_unit_test(test_a_backup_with_an_unknown_outcome_is_not_removed),
         cmocka_unit_test(test_a_sequence_number_is_never_reused),
         cmocka_unit_test(test_an_ineligible_member_releases_its_claim),
+        cmocka_unit_test(test_a_shutdown_does_not_reuse_a_sequence),
         cmocka_unit_test(test_a_hung_job_is_taken_over),
         cmocka_unit_test(test_a_clock_that_was_ahead_does_not_stop_backups),
         cmocka_unit_test(test_skewed_clocks_do_not_cause_a_backup_loop),

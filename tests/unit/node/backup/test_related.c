@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests which successor markers stop a cluster, and when the objects of a related cluster are
+ * Tests which owners of a target stop a cluster, and when the objects of a related cluster are
  * deleted.
  */
 #include "tests/unit/storage/backup/uploaded.h"
@@ -8,8 +8,8 @@
 #include <fcntl.h>
 #include <inttypes.h>
 
+#include "node/backup/related/ownership.h"
 #include "node/backup/related/related.h"
-#include "storage/backup/successor.h"
 #include "storage/state/backup/related.h"
 #include "tests/unit/storage/cluster_commands.h"
 
@@ -17,6 +17,8 @@
 
 static struct sr_related_task task;
 static unsigned stops;
+static struct sr_ownership ownership;
+static uint64_t epoch; /* of the last owner object that the test has stored */
 
 static void count_stop(void *arg, const Strongroom__Lineage *lineage)
 {
@@ -31,6 +33,8 @@ static int set_up(void **state)
     struct sr_err err = {0};
     world->members[0].context.env.supersede = count_stop;
     fixture_ok(sr_related_open(&task, &world->members[0].context, &world->target, &err), &err);
+    fixture_ok(sr_ownership_open(&ownership, &world->members[0].context, &world->target, &err),
+               &err);
     applied(&world->fixture, init_voters(3));
     *state = world;
     return 0;
@@ -39,11 +43,12 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     sr_related_close(&task);
+    sr_target_close(ownership.target);
     world_close(*state);
     return 0;
 }
 
-/* ---- Markers ---- */
+/* ---- Fencing ---- */
 
 static void add_standby(struct world *world)
 {
@@ -53,9 +58,9 @@ static void add_standby(struct world *world)
     applied(&world->fixture, add_member(standby));
 }
 
-/* Stores a marker under this cluster's ID that names a successor of @from, signed with the current
+/* Stores the owner object of a successor of @from, signed with the current
  * secret of @signer. */
-static void store_marker(struct world *signer, uint64_t from)
+static void store_owner(struct world *signer, uint64_t from)
 {
     Strongroom__Promotion promotion = STRONGROOM__PROMOTION__INIT;
     Strongroom__Lineage lineage = STRONGROOM__LINEAGE__INIT;
@@ -71,13 +76,10 @@ static void store_marker(struct world *signer, uint64_t from)
     lineage.promotions = (Strongroom__Promotion *[]){&promotion};
     lineage.n_promotions = 1;
     fixture_ok(sr_store_backup_secret(signer->fixture.store, &secret, &err), &err);
-    for (int i = 0; i < 2; i++) {
-        bool is_stored = false;
-        fixture_ok(sr_successor_put(task.target, FIXTURE_CLUSTER, &lineage, secret, catalog,
-                                    &is_stored, &err),
-                   &err);
-        assert_int_equal(is_stored, i == 0);
-    }
+    Strongroom__OwnerObject body = STRONGROOM__OWNER_OBJECT__INIT;
+    body.epoch = ++epoch;
+    body.cluster_id = OTHER;
+    fixture_ok(sr_owner_write(task.target, body, &lineage, secret, catalog, &err), &err);
     sr_backup_secret_free(secret);
     world_record_free(catalog);
 }
@@ -86,8 +88,8 @@ static bool is_stopped(struct world *world)
 {
     stops = 0;
     test_clock_advance(world->config.incremental_interval_ms);
-    sr_marker_step(&task);
-    sr_marker_step(&task); /* not due again */
+    sr_ownership_step(&ownership);
+    sr_ownership_step(&ownership); /* not due again */
     assert_in_range(stops, 0, 1);
     return stops == 1;
 }
@@ -109,35 +111,34 @@ static void rotate(struct world *world, uint8_t seed, uint64_t removed)
     world_record_free(catalog);
 }
 
-static void only_a_marker_from_the_clusters_own_key_stops_it(void **state)
+static void only_a_successor_with_the_clusters_own_key_stops_it(void **state)
 {
     struct world *world = *state;
-    store_marker(world, FIXTURE_CLUSTER);
-    assert_false(is_stopped(world)); /* it has no standby */
+    store_owner(world, FIXTURE_CLUSTER);
     add_standby(world);
     world->leader = 0;
     assert_true(is_stopped(world));
 
-    store_marker(world, FIXTURE_CLUSTER + 1); /* as if copied from a predecessor's prefix */
+    store_owner(world, FIXTURE_CLUSTER + 1); /* the successor of another cluster */
     assert_false(is_stopped(world));
 
     world_secret++;
     struct world *unrelated = world_open(DAY);
     world_secret--;
     rotate(unrelated, 20, 0);
-    store_marker(unrelated, FIXTURE_CLUSTER);
+    store_owner(unrelated, FIXTURE_CLUSTER);
     assert_false(is_stopped(world));
     world_close(unrelated);
 
     struct world *successor = world_open(DAY); /* it starts with the same secret */
     rotate(successor, 21, 1);
-    store_marker(successor, FIXTURE_CLUSTER);
+    store_owner(successor, FIXTURE_CLUSTER);
     world_close(successor);
     assert_true(is_stopped(world));
 
     char name[SR_OBJECT_NAME_BYTES_MAX];
-    (void)snprintf(name, sizeof(name), "%016" PRIx64 SR_SUCCESSOR_OBJECT,
-                   (uint64_t)FIXTURE_CLUSTER);
+    (void)snprintf(name, sizeof(name), "owner/%016" PRIx64 "-%016" PRIx64 "-%016x", epoch, OTHER,
+                   0U);
     struct sr_buf file = uploaded_read(world, name);
     for (size_t i = 0; i < file.size; i += 3) {
         file.data[i] ^= 1;
@@ -152,7 +153,7 @@ static void a_retired_key_is_trusted_until_the_standbys_have_the_next(void **sta
 {
     struct world *world = *state;
     add_standby(world);
-    store_marker(world, FIXTURE_CLUSTER);
+    store_owner(world, FIXTURE_CLUSTER);
     rotate(world, 20, 0);
     Strongroom__BackupCatalog *earlier = world_record(world);
     rotate(world, 21, 0);
@@ -174,14 +175,14 @@ static void a_removed_member_cannot_stop_the_cluster(void **state)
     struct world *world = *state;
     add_standby(world);
     rotate(world, 20, 0);
-    store_marker(world, FIXTURE_CLUSTER);
+    store_owner(world, FIXTURE_CLUSTER);
     applied(&world->fixture, remove_member(3));
     assert_false(is_stopped(world)); /* even before the rotation */
     rotate(world, 21, 3);
     assert_false(is_stopped(world));
     rotate(world, 22, 0);
     assert_false(is_stopped(world));
-    store_marker(world, FIXTURE_CLUSTER);
+    store_owner(world, FIXTURE_CLUSTER);
     assert_true(is_stopped(world));
 }
 
@@ -225,7 +226,7 @@ static enum sr_api_error adopt(struct world *world, uint64_t cluster_id, bool re
     request.cluster_id = &cluster_id;
     request.n_cluster_id = 1;
     request.retire = retire;
-    request.forced_ms = force ? test_clock_ms() : 0;
+    request.forced = force;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT;
     change.adopt = &request;
     return world_apply(world, &change);
@@ -289,8 +290,10 @@ static void backups_with_other_writes_are_deleted_only_by_force(void **state)
     assert_int_equal(adopt(world, OTHER, true, true), SR_API_NONE);
     expect(world, true, 0, "");
 
-    plant(world, SR_ARCHIVE_FULL, 2, 3, 0); /* the force covered only earlier backups */
-    expect(world, false, 1, "may still be running");
+    plant(world, SR_ARCHIVE_FULL, 2, 3, 0);
+    store_owner(world, FIXTURE_CLUSTER + 1); /* it takes the target, which ends the request */
+    sr_ownership_step(&ownership);
+    expect(world, false, 1, "owns the target");
 }
 
 /* After a restore that skips no revisions, new writes reuse those of the lost ones. */
@@ -323,7 +326,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(only_a_marker_from_the_clusters_own_key_stops_it),
+        TEST(only_a_successor_with_the_clusters_own_key_stops_it),
         TEST(a_retired_key_is_trusted_until_the_standbys_have_the_next),
         TEST(a_removed_member_cannot_stop_the_cluster),
         TEST(adopted_backups_expire_and_retired_ones_are_deleted),

@@ -13,8 +13,8 @@ struct threads {
     struct world *world;
     pthread_mutex_t log;
     struct sr_backup_scheduler *scheduler;
-    char key_path[96];
-    char *key_paths[1];
+    char key_text[SR_RECOVERY_TEXT_CHARS_MAX];
+    char *key_texts[1];
 };
 
 static enum sr_backup_rank rank(void *arg)
@@ -40,18 +40,11 @@ static enum sr_api_error change(void *arg, const Strongroom__BackupChange *wante
     return error;
 }
 
-static void write_key(struct threads *threads)
+static void set_key(struct threads *threads)
 {
-    char text[SR_RECOVERY_TEXT_CHARS_MAX];
-    sr_recovery_public_format(&threads->world->recovery->public_half, text);
-    (void)snprintf(threads->key_path, sizeof(threads->key_path), "%s/recovery.pub",
-                   threads->world->dir);
-    FILE *out = fopen(threads->key_path, "w");
-    assert_non_null(out);
-    fprintf(out, "%s\n", text);
-    fclose(out);
-    threads->key_paths[0] = threads->key_path;
-    threads->world->config.recovery_keys = threads->key_paths;
+    sr_recovery_public_format(&threads->world->recovery->public_half, threads->key_text);
+    threads->key_texts[0] = threads->key_text;
+    threads->world->config.recovery_keys = threads->key_texts;
     threads->world->config.recovery_keys_count = 1;
 }
 
@@ -62,7 +55,7 @@ static void start(struct threads *threads)
     threads->world->config.incremental_interval_ms = 200;
     threads->world->config.claim_timeout_ms = 1000;
     pthread_mutex_init(&threads->log, NULL);
-    write_key(threads);
+    set_key(threads);
     struct sr_backup_scheduler_options options = {
         .config = &threads->world->config,
         .cluster_name = "records",

@@ -165,7 +165,6 @@ static inline void world_start(struct world *world, unsigned number)
     context->recovery[0] = world->recovery->public_half;
     context->recovery_count = 1;
     fixture_ok(sr_recovery_keys_id(context->recovery, 1, context->recovery_keys_id, &err), &err);
-    context->samples = sr_time_samples_new();
     sr_schedule_init(&context->schedule, &world->config, FIXTURE_CLUSTER);
     fixture_ok(sr_backup_job_open(&member->full, context, &world->target, SR_ARCHIVE_FULL, &err),
                &err);
@@ -180,8 +179,6 @@ static inline void world_stop(struct world *world, unsigned number)
     struct member *member = &world->members[number - 1];
     sr_backup_job_close(&member->full);
     sr_backup_job_close(&member->changes);
-    sr_time_samples_free(member->context.samples);
-    member->context.samples = NULL;
     member->dead = true;
 }
 
@@ -210,6 +207,7 @@ static inline struct world *world_open(uint64_t every_ms)
         test_clock_reset();
     }
     fixture_init(&world->fixture);
+    world->fixture.leader_ms = test_clock_ms;
     fixture_open(&world->fixture);
     test_directory_create(world->dir);
     (void)snprintf(world->url, sizeof(world->url), "file://%s", world->dir);
@@ -289,8 +287,6 @@ static inline void world_run(struct world *world, uint64_t span_ms, uint64_t ste
             struct member *member = &world->members[i];
             test_clock_skew((int64_t)member->clock_ahead_ms);
             if (!member->dead) {
-                sr_time_samples_add(member->context.samples,
-                                    sr_store_revision(world->fixture.store), sr_clock_wall_ms());
                 sr_backup_job_renew(&member->full);
                 sr_backup_job_renew(&member->changes);
                 sr_backup_job_step(&member->full);

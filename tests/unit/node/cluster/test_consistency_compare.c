@@ -14,13 +14,19 @@
 static struct sr_hash_report reports[SR_MEMBERS_MAX];
 static uint64_t odd[SR_MEMBERS_MAX];
 static size_t odd_count;
+static Strongroom__MemberInfo infos[SR_MEMBERS_MAX];
+static Strongroom__MemberInfo *members[SR_MEMBERS_MAX];
+static Strongroom__Membership membership = {.members = members};
+static size_t standbys; /* the last members */
 
 static enum sr_consistency_result evaluate(const char *text, size_t member_count, bool complete)
 {
-    uint64_t members[SR_MEMBERS_MAX];
     size_t count = 0;
+    membership.n_members = member_count;
     for (size_t i = 0; i < member_count; i++) {
-        members[i] = i + 1;
+        infos[i] = (Strongroom__MemberInfo){
+            .id = i + 1, .feature_level = 1, .voter = i < member_count - standbys};
+        members[i] = &infos[i];
     }
     for (const char *at = text; *at != 0; at += at[2] == 0 ? 2 : 3) {
         reports[count] = (struct sr_hash_report){
@@ -29,8 +35,7 @@ static enum sr_consistency_result evaluate(const char *text, size_t member_count
         count++;
     }
     odd_count = 0;
-    return sr_consistency_compare(reports, count, INDEX, members, member_count, complete, odd,
-                                  &odd_count);
+    return sr_consistency_compare(reports, count, INDEX, &membership, complete, odd, &odd_count);
 }
 
 static void all_equal(void **state)
@@ -81,28 +86,39 @@ static void other_reports_do_not_count(void **state)
 {
     (void)state;
     assert_int_equal(evaluate("1a 2a 3a 9b", 3, false), SR_CONSISTENCY_EQUAL); /* no member */
-    uint64_t members[] = {1, 2, 3};
     (void)evaluate("1a 2a 3b", 3, false);
     reports[2].index = INDEX - 1; /* of an earlier check */
-    assert_int_equal(sr_consistency_compare(reports, 3, INDEX, members, 3, false, odd, &odd_count),
+    assert_int_equal(sr_consistency_compare(reports, 3, INDEX, &membership, false, odd, &odd_count),
                      SR_CONSISTENCY_PENDING);
 }
 
 static void the_revision_counts_too(void **state)
 {
     (void)state;
-    uint64_t members[] = {1, 2, 3};
     (void)evaluate("1a 2a 3a", 3, false);
     reports[0].revision = 6;
-    assert_int_equal(sr_consistency_compare(reports, 3, INDEX, members, 3, false, odd, &odd_count),
+    assert_int_equal(sr_consistency_compare(reports, 3, INDEX, &membership, false, odd, &odd_count),
                      SR_CONSISTENCY_DIVERGED);
     assert_int_equal(odd[0], 1);
+}
+
+static void only_voters_form_the_majority(void **state)
+{
+    (void)state;
+    standbys = 3;
+    assert_int_equal(evaluate("1a 2a 3a 4b 5b 6b", 6, false), SR_CONSISTENCY_DIVERGED);
+    assert_int_equal(odd_count, 3);
+    assert_int_equal(evaluate("1a 2b 3b 4b", 4, false), SR_CONSISTENCY_DIVERGED);
+    assert_int_equal(odd[0], 2);
+    assert_int_equal(evaluate("1a 2b 4b 5b 6b", 6, true), SR_CONSISTENCY_INCONCLUSIVE);
+    standbys = 0;
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_equal),
+        cmocka_unit_test(only_voters_form_the_majority),
         cmocka_unit_test(waits_for_more_reports),
         cmocka_unit_test(the_diverged_member_is_identified),
         cmocka_unit_test(a_minority_quarantines_no_member),

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "node/config/config.h"
+#include "storage/policy/diff.h"
 #include "tests/unit/cmocka.h"
 
 static const char good[] =
@@ -192,7 +193,9 @@ static void test_ids(void **state)
 static void test_id_covers_roles_but_not_regions(void **state)
 {
     (void)state;
-    char *one = edited("      zone: a\n", "      zone: a\n      region: east\n");
+    char *one =
+        edited("  members:\n    - name: n1\n",
+               "  failover_operators: [a]\n  members:\n    - name: n1\n      region: east\n");
     const char *at = strstr(one, "      zone: b\n");
     struct sr_config *config = load_text(good);
     for (int is_standby = 0; is_standby < 2; is_standby++) {
@@ -242,10 +245,15 @@ struct wrong {
 #define TICK_RULE    "must be a duration from 5ms to 1s, with a unit (ms, s, m, h, d)"
 #define ENTRIES_RULE "must be an integer from 16 to 1000000"
 
-/* Lines 26 to 30 of a file. More target keys or section keys may follow. */
+#define RECOVERY_KEY                                                                               \
+    "strongroom-recovery-public-1 "                                                                \
+    "N9tP5dQB0Mdz28Bg9ymzWB/PFMB8AmVdwgWJTJxkL3b/OJ5P+Rg8pcBxYzJfD+dAooqocQVQddA8rqxhQeLUbt2gvxg="
+/* Lines 26 to 28 of a node's file. More keys of the target may follow. */
+#define ACCESS "backup:\n  targets:\n    - name: far\n"
+/* Lines 1 to 5 of a policy. More target keys or section keys may follow. */
 #define BACKUP                                                                                     \
     "backup:\n"                                                                                    \
-    "  recovery_keys: [/r/key.pub]\n"                                                              \
+    "  recovery_keys: [" RECOVERY_KEY "]\n"                                                        \
     "  targets:\n"                                                                                 \
     "    - name: far\n"                                                                            \
     "      url: s3://bucket/prefix\n"
@@ -294,8 +302,6 @@ static const struct wrong wrongs[] = {
     {NULL, "lo: {level: debug}\n", "26: lo: unknown field"},
     {NULL, "log: {level: {a: b}}\n", "26: log.level: must be a single value"},
     {NULL, "log: [debug]\n", "26: log: must be a mapping of fields"},
-    {NULL, "audit: {read_prefixes: [[a]]}\n", "26: audit.read_prefixes[0]: must be a single value"},
-    {NULL, "audit: {enabled: true, read_prefixes: ['']}\n", NULL},
 
     /* Durations and times. */
     {NULL, "raft: {tick_interval: 25}\n", "26: raft.tick_interval: " TICK_RULE},
@@ -307,8 +313,6 @@ static const struct wrong wrongs[] = {
     {NULL, "raft: {tick_interval: 4294967346ms}\n", "26: raft.tick_interval: " TICK_RULE},
     {NULL, "raft:\n  election_timeout: 300ms\n  tick_interval: 101ms\n",
      "28: raft.tick_interval: 101ms is more than a third of raft.election_timeout (300ms)"},
-    {NULL, "storage: {history_retention: 1s, history_retention_revisions: 1}\n",
-     "26: storage.history_retention_revisions: cannot be combined with storage.history_retention"},
     {"  name: records\n", "  name: records\n  clock_confirmed_at: 2030-01-31T08:00:00Z\n", NULL},
     {"  name: records\n", "  name: records\n  clock_confirmed_at: 1896076800000\n",
      "6: cluster.clock_confirmed_at: must be a time such as 2030-01-31T08:00:00Z"},
@@ -387,66 +391,15 @@ static const struct wrong wrongs[] = {
     {NULL, "admin:\n  tls: {certificate: /a, private_key: /b, ca: c}\n",
      "27: admin.tls.ca: must be an absolute path"},
 
-    /* Backups. */
-    {NULL, "backup:\n  full_interval: 1s\n", "26: backup.targets: missing"},
-    {NULL, BACKUP "  full_interval: 999ms\n",
-     "31: backup.full_interval: must be a duration from 1s to 7d, with a unit (ms, s, m, h, d)"},
-    {NULL, BACKUP "  restore_test: {min_interval: 7d1ms}\n",
-     "31: backup.restore_test.min_interval: must be a duration from 0 to 7d, with a unit (ms, s, "
-     "m, h, d)"},
-    {NULL, BACKUP "  full_times: [\"00:00\", \"24:00\"]\n",
-     "31: backup.full_times[1]: must be HH:MM, from 00:00 to 23:59"},
-    {NULL, BACKUP "  full_times: [\"07:00\", \"07:00\"]\n",
-     "31: backup.full_times[1]: must be later than the previous entry"},
-    {NULL, BACKUP "  full_interval: 5s\n  full_times: [\"07:00\"]\n",
-     "31: backup.full_interval: cannot be combined with backup.full_times"},
-    {NULL, BACKUP "  allowed_regions: [eu-west-1]\n",
-     "29: backup.targets[0].region: required when backup.allowed_regions is set"},
-    {NULL, BACKUP "      region: us-east-1\n  allowed_regions: [eu-west-1, eu-west-3]\n",
-     "31: backup.targets[0].region: \"us-east-1\" is not in backup.allowed_regions"},
-    {NULL, BACKUP "      region: eu-west-3\n  allowed_regions: [eu-west-1, eu-west-3]\n", NULL},
-    {NULL, BACKUP "      object_lock_mode: forever\n",
-     "31: backup.targets[0].object_lock_mode: must be one of none, governance, compliance"},
-    {NULL, BACKUP "      object_lock_mode: compliance\n",
-     "29: backup.targets[0].object_lock_days: must be set together with object_lock_mode"},
-    {NULL, BACKUP "  restore_test: {enabled: nope}\n",
-     "31: backup.restore_test.enabled: must be true or false"},
-    {NULL, BACKUP "  restore_test: {enabled: }\n",
-     "31: backup.restore_test.enabled: must be true or false"},
-    {NULL, BACKUP "      virtual_host: flase\n",
-     "31: backup.targets[0].virtual_host: must be true or false"},
-    {NULL, BACKUP "      checksum_sha256: 2\n",
-     "31: backup.targets[0].checksum_sha256: must be true or false"},
-    {NULL, BACKUP "      sse: rot13\n",
-     "31: backup.targets[0].sse: must be one of none, aes256, kms"},
-    {NULL, BACKUP "      part_bytes: 5\n",
-     "31: backup.targets[0].part_bytes: must be an integer from 5242880 to 67108864"},
-    {NULL, BACKUP "      credentials_file: here\n",
-     "31: backup.targets[0].credentials_file: must be an absolute path"},
-    {NULL, BACKUP "    - {name: far, url: \"s3://b\"}\n",
-     "31: backup.targets[1].name: \"far\" is already used by backup.targets[0]"},
-    {NULL, BACKUP "    - {name: near, url: \"s3://bucket/prefix/\"}\n",
-     "31: backup.targets[1].url: same location as backup.targets[0]; their backups would get the "
-     "same sequence numbers"},
-    {NULL, BACKUP "  retention: {last: 500, daily: 400, monthly: 120}\n",
-     "31: backup.retention.last: last, daily, monthly, and yearly add up to more than the limit of "
-     "1015 backups for each target"},
-    {NULL, BACKUP "    - {name: near, url: \"https://b\"}\n",
-     "31: backup.targets[1].url: must be s3://BUCKET/PREFIX or file:///DIRECTORY"},
-    {NULL, BACKUP "      endpoint: s3.example\n",
-     "29: backup.targets[0]: s3://bucket/prefix: endpoint must be https://HOST or "
-     "https://HOST:PORT"},
-    {NULL, BACKUP "      credentials_file: /c\n      credentials_command: cat /c\n",
-     "29: backup.targets[0]: s3://bucket/prefix: credentials must come from a file or from a "
-     "command, not both"},
-    {NULL, BACKUP "      storage_class: very cold\n",
-     "29: backup.targets[0]: s3://bucket/prefix: storage_class: invalid name"},
-    {NULL, BACKUP "    - {name: near, url: \"file:///tmp\", endpoint: \"https://h\"}\n",
-     "31: backup.targets[1]: file:///tmp: it has settings that only an s3:// target can have"},
-    {NULL, BACKUP "    - {name: near, url: \"file:///not/mounted\"}\n", NULL},
-    {NULL, BACKUP "  retention: {last: 0}\n",
-     "31: backup.retention.last: must be an integer from 1 to 500"},
-    {NULL, BACKUP "  retention: {weekly: 1}\n", "31: backup.retention.weekly: unknown field"},
+    /* Backups and the policy. */
+    {NULL, "auth: {required: true}\n",
+     "26: auth: belongs in the policy: see docs/operations/policy.md"},
+    {NULL, ACCESS "      url: s3://b\n",
+     "29: backup.targets[0].url: belongs in the policy: see docs/operations/policy.md"},
+    {NULL, ACCESS "      part_bytes: 5\n",
+     "29: backup.targets[0].part_bytes: must be an integer from 5242880 to 67108864"},
+    {NULL, ACCESS "      credentials_file: here\n",
+     "29: backup.targets[0].credentials_file: must be an absolute path"},
 
     /* YAML itself. */
     {"name: n2\n", "name: &n n2\n", NULL},
@@ -456,6 +409,73 @@ static const struct wrong wrongs[] = {
     {NULL, "log: [\n", "27: did not find expected node content"},
     {NULL, "log: {a: {b: {c: {d: {e: {f: {g: {h: 1}}}}}}}}\n", "26: nested too deeply"},
     {NULL, "? [a]\n: b\n", "26: the name of a field must be text"},
+};
+
+/* Each replacement is an entire policy. */
+static const struct wrong wrong_policies[] = {
+    {NULL, "audit: {read_prefixes: [[a]]}\n", "1: audit.read_prefixes[0]: must be a single value"},
+    {NULL, "audit: {enabled: true, read_prefixes: ['']}\n", NULL},
+    {NULL, "storage: {history_retention: 1s, history_retention_revisions: 1}\n",
+     "1: storage.history_retention_revisions: cannot be combined with storage.history_retention"},
+    {NULL, "backup:\n  full_interval: 1s\n", "1: backup.targets: missing"},
+    {NULL, BACKUP "  full_interval: 999ms\n",
+     "6: backup.full_interval: must be a duration from 1s to 7d, with a unit (ms, s, m, h, d)"},
+    {NULL, BACKUP "  restore_test: {min_interval: 7d1ms}\n",
+     "6: backup.restore_test.min_interval: must be a duration from 0 to 7d, with a unit (ms, s, "
+     "m, h, d)"},
+    {NULL, BACKUP "  full_times: [\"00:00\", \"24:00\"]\n",
+     "6: backup.full_times[1]: must be HH:MM, from 00:00 to 23:59"},
+    {NULL, BACKUP "  full_times: [\"07:00\", \"07:00\"]\n",
+     "6: backup.full_times[1]: must be later than the previous entry"},
+    {NULL, BACKUP "  full_interval: 5s\n  full_times: [\"07:00\"]\n",
+     "6: backup.full_interval: cannot be combined with backup.full_times"},
+    {NULL, BACKUP "  allowed_regions: [eu-west-1]\n",
+     "4: backup.targets[0].region: required when backup.allowed_regions is set"},
+    {NULL, BACKUP "      region: us-east-1\n  allowed_regions: [eu-west-1, eu-west-3]\n",
+     "6: backup.targets[0].region: \"us-east-1\" is not in backup.allowed_regions"},
+    {NULL, BACKUP "      region: eu-west-3\n  allowed_regions: [eu-west-1, eu-west-3]\n", NULL},
+    {NULL, BACKUP "      object_lock_mode: forever\n",
+     "6: backup.targets[0].object_lock_mode: must be one of none, governance, compliance"},
+    {NULL, BACKUP "      object_lock_mode: compliance\n",
+     "4: backup.targets[0].object_lock_days: must be set together with object_lock_mode"},
+    {NULL, BACKUP "  restore_test: {enabled: nope}\n",
+     "6: backup.restore_test.enabled: must be true or false"},
+    {NULL, BACKUP "  restore_test: {enabled: }\n",
+     "6: backup.restore_test.enabled: must be true or false"},
+    {NULL, BACKUP "      virtual_host: flase\n",
+     "6: backup.targets[0].virtual_host: must be true or false"},
+    {NULL, BACKUP "      checksum_sha256: 2\n",
+     "6: backup.targets[0].checksum_sha256: must be true or false"},
+    {NULL, BACKUP "      sse: rot13\n",
+     "6: backup.targets[0].sse: must be one of none, aes256, kms"},
+    {NULL, BACKUP "    - {name: far, url: \"s3://b\"}\n",
+     "6: backup.targets[1].name: \"far\" is already used by backup.targets[0]"},
+    {NULL, BACKUP "    - {name: near, url: \"s3://bucket/prefix/\"}\n",
+     "6: backup.targets[1].url: same location as backup.targets[0]; their backups would get the "
+     "same sequence numbers"},
+    {NULL, BACKUP "  retention: {last: 500, daily: 400, monthly: 120}\n",
+     "6: backup.retention.last: last, daily, monthly, and yearly add up to more than the limit of "
+     "1015 backups for each target"},
+    {NULL, BACKUP "    - {name: near, url: \"https://b\"}\n",
+     "6: backup.targets[1].url: must be s3://BUCKET/PREFIX or file:///DIRECTORY"},
+    {NULL, BACKUP "      endpoint: s3.example\n",
+     "4: backup.targets[0]: s3://bucket/prefix: endpoint must be https://HOST or "
+     "https://HOST:PORT"},
+    {NULL, BACKUP "      storage_class: very cold\n",
+     "4: backup.targets[0]: s3://bucket/prefix: storage_class: invalid name"},
+    {NULL, BACKUP "    - {name: near, url: \"file:///tmp\", endpoint: \"https://h\"}\n",
+     "6: backup.targets[1]: file:///tmp: it has settings that only an s3:// target can have"},
+    {NULL, BACKUP "    - {name: near, url: \"file:///not/mounted\"}\n", NULL},
+    {NULL, BACKUP "  retention: {last: 0}\n",
+     "6: backup.retention.last: must be an integer from 1 to 500"},
+    {NULL, BACKUP "  retention: {weekly: 1}\n", "6: backup.retention.weekly: unknown field"},
+    {NULL, BACKUP "      credentials_command: cat /c\n",
+     "6: backup.targets[0].credentials_command: belongs in each node's file"},
+    {NULL, "backup: {targets: [{name: a, url: 'file:///a'}], recovery_keys: [key]}\n",
+     "1: backup.recovery_keys[0]: must be a public recovery key, or the absolute path of a file "
+     "with one"},
+    {NULL, "client: {max_txn_ops: 127}\n",
+     "1: client.max_txn_ops: must be an integer from 128 to 4096"},
 };
 
 static void check_wrong(const struct wrong *wrong)
@@ -486,6 +506,34 @@ static void test_invalid_files(void **state)
     for (size_t i = 0; i < sizeof(wrongs) / sizeof(wrongs[0]); i++) {
         check_wrong(&wrongs[i]);
     }
+}
+
+static void test_invalid_policies(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof(wrong_policies) / sizeof(wrong_policies[0]); i++) {
+        const struct wrong *wrong = &wrong_policies[i];
+        char *path = write_file(wrong->replace);
+        struct sr_policy policy;
+        struct sr_err err = {0};
+        int status = sr_config_load_policy(path, &policy, &err);
+        assert_string_equal(status == SR_OK ? "" : err.text + strlen(path) + 1,
+                            wrong->text != NULL ? wrong->text : "");
+        sr_policy_close(&policy);
+        remove_file(path);
+    }
+}
+
+/* Loads the node's file @text with the policy @policy. */
+static int load_both(const char *text, const char *policy, struct sr_config **ret,
+                     struct sr_err *err)
+{
+    char *path = write_file(text);
+    char *policy_path = write_file(policy);
+    int status = sr_config_load_with_policy(path, policy_path, ret, err);
+    remove_file(policy_path);
+    remove_file(path);
+    return status;
 }
 
 static void expect_text(const char *text, const char *expected)
@@ -557,14 +605,18 @@ static void test_missing_file(void **state)
 static void test_backup(void **state)
 {
     (void)state;
-    char *text = edited(NULL, BACKUP "      region: eu-west-3\n"
-                                     "      object_lock_mode: governance\n"
-                                     "      object_lock_days: 30\n"
-                                     "      upload_concurrency: 2\n"
-                                     "  full_times: [\"00:10\", \"12:00\"]\n"
-                                     "  restore_test: {enabled: off}\n"
-                                     "  retention: {daily: 3}\n");
-    struct sr_config *config = load_text(text);
+    char *text = edited(NULL, ACCESS "      upload_concurrency: 2\n");
+    struct sr_config *config = NULL;
+    struct sr_err err = {0};
+    assert_int_equal(load_both(text,
+                               BACKUP "      region: eu-west-3\n"
+                                      "      object_lock_mode: governance\n"
+                                      "      object_lock_days: 30\n"
+                                      "  full_times: [\"00:10\", \"12:00\"]\n"
+                                      "  restore_test: {enabled: off}\n"
+                                      "  retention: {daily: 3}\n",
+                               &config, &err),
+                     SR_OK);
     const struct sr_config_backup *backup = config->backup;
     assert_int_equal(backup->targets_count, 1);
     assert_string_equal(backup->targets[0].name, "far");
@@ -583,8 +635,10 @@ static void test_backup(void **state)
     assert_int_equal(backup->retention.daily, 3);
     sr_config_free(config);
     free(text);
-    text = edited(NULL, BACKUP);
-    config = load_text(text);
+    text = edited(NULL, ACCESS "      credentials_file: /c\n      credentials_command: cat /c\n");
+    assert_int_equal(load_both(text, BACKUP, &config, &err), SR_INVALID);
+    assert_non_null(strstr(err.text, "credentials must come from a file or from a command"));
+    assert_int_equal(load_both(good, BACKUP, &config, &err), SR_OK);
     assert_int_equal(config->backup->full_interval_ms, 86400000 / 5);
     assert_true(config->backup->restore_test_enabled);
     sr_config_free(config);
@@ -600,7 +654,7 @@ static void test_documented_file(void **state)
     (void)state;
     struct sr_config *config = NULL;
     struct sr_err err = {0};
-    int status = sr_config_load(DOCUMENTED_FILE, &config, &err);
+    int status = sr_config_load_with_policy(DOCUMENTED_FILE, DOCUMENTED_POLICY, &config, &err);
     if (status != SR_OK) {
         fail_msg("%s", err.text);
     }
@@ -614,33 +668,49 @@ static void test_documented_file(void **state)
     assert_int_equal(config->client.request_timeout_ms, defaults->client.request_timeout_ms);
     assert_int_equal(config->client.drain_timeout_ms, defaults->client.drain_timeout_ms);
     assert_memory_equal(&config->raft, &defaults->raft, sizeof(config->raft));
-    assert_memory_equal(&config->auth, &defaults->auth, sizeof(config->auth));
     assert_memory_equal(&config->encryption, &defaults->encryption, sizeof(config->encryption));
-    assert_int_equal(config->audit.retention_ms, defaults->audit.retention_ms);
-    assert_int_equal(config->erasure.grace_period_ms, defaults->erasure.grace_period_ms);
+    assert_int_equal(sr_policy_compare(&config->policy, &defaults->policy, NULL, NULL),
+                     SR_POLICY_SAME);
     assert_memory_equal(&config->log, &defaults->log, sizeof(config->log));
     sr_config_free(defaults);
     sr_config_free(config);
 }
 
-/* So is its backup section, which is commented out there because it needs a target. */
-static void test_documented_backup(void **state)
+/* Returns the file @path with its backup section, which is commented out because it needs a target.
+ */
+static char *with_backup_section(const char *path)
 {
-    (void)state;
     char line[256];
     char *text = NULL;
     size_t size = 0;
     bool in_section = false;
-    FILE *in = fopen(DOCUMENTED_FILE, "r");
+    FILE *in = fopen(path, "r");
     FILE *out = open_memstream(&text, &size);
     assert_non_null(in);
     while (fgets(line, sizeof(line), in) != NULL) {
         in_section = in_section || strcmp(line, "# backup:\n") == 0;
-        fputs(in_section && strncmp(line, "# ", 2) == 0 ? line + 2 : line, out);
+        if (strstr(line, "- /etc/strongroom/recovery.pub") != NULL) {
+            fputs("    - " RECOVERY_KEY "\n", out);
+        } else {
+            fputs(in_section && strncmp(line, "# ", 2) == 0 ? line + 2 : line, out);
+        }
     }
     fclose(in);
     fclose(out);
-    struct sr_config *config = load_text(text);
+    return text;
+}
+
+static void test_documented_backup(void **state)
+{
+    (void)state;
+    char *text = with_backup_section(DOCUMENTED_FILE);
+    char *policy = with_backup_section(DOCUMENTED_POLICY);
+    struct sr_config *config = NULL;
+    struct sr_err err = {0};
+    if (load_both(text, policy, &config, &err) != SR_OK) {
+        fail_msg("%s", err.text);
+    }
+    free(policy);
     assert_non_null(config->backup);
     assert_int_equal(config->backup->targets_count, 2);
     assert_int_equal(config->backup->full_times_count, 5);
@@ -658,6 +728,7 @@ int main(void)
         cmocka_unit_test(test_reads_overrides_of_defaults),
         cmocka_unit_test(test_loopback_admin_needs_no_tls),
         cmocka_unit_test(test_backup),
+        cmocka_unit_test(test_invalid_policies),
         cmocka_unit_test(test_documented_backup),
         cmocka_unit_test(test_ids),
         cmocka_unit_test(test_id_covers_roles_but_not_regions),

@@ -105,7 +105,7 @@ static void begin(void)
     sim.snapshot_bytes = 500;
     sim.trailing_bytes = 100;
     sim_start(&sim);
-    for (int i = 0; i < 40; i++) {
+    for (int i = 0; i < 43; i++) {
         sim_propose(&sim, 0);
         sim_run(&sim, 50, NULL);
     }

@@ -508,7 +508,7 @@ static void test_sole_term(void **state)
         lose_what_the_learner_has(0, seed);
         assert_string_equal(sim.violation, "");
         finish();
-        lose_what_the_learner_has(SR_GUARD_SOLE_TERM, seed);
+        lose_what_the_learner_has(SR_GUARD_SOLE_TERM | SR_GUARD_TERM_RUNS, seed);
         broken += strstr(sim.violation, "has another entry") != NULL;
         sim_close(&sim);
     }

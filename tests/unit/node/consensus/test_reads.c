@@ -191,9 +191,47 @@ static void test_a_renewal_waits_for_what_the_leader_had_applied(void **state)
     finish();
 }
 
+/* Returns the time that node @at promises for a lease, and checks that a plain read succeeds. */
+static uint64_t renew_at(size_t at)
+{
+    size_t number = sim_read(&sim, at);
+    assert_true(sim_run(&sim, 2000, sim_all_completed));
+    assert_int_equal(sim.reads[number].error, SR_API_NONE);
+    struct sr_read *renewal = sr_zalloc(sizeof(*renewal));
+    *renewal = (struct sr_read){.origin = (uint64_t)1 << 32,
+                                .sequence = number,
+                                .leases = sr_zalloc(sizeof(*renewal->leases)),
+                                .lease_count = 1,
+                                .renews = true};
+    sim.reads[number].waits = true;
+    sr_core_read(sim.nodes[at].core, renewal);
+    assert_true(sim_run(&sim, 2000, sim_all_completed));
+    return sim.reads[number].left_ms;
+}
+
+/* Until then, the deposed leader could return and commit an expiry. */
+static void test_a_leader_renews_only_after_a_commit_in_its_term(void **state)
+{
+    (void)state;
+    sim_init(&sim, 5, 3);
+    sim_start(&sim);
+    sim_run(&sim, 5000, NULL);
+    sim.watched = sim_leader(&sim);
+    size_t others[] = {(sim.watched + 1) % 3, (sim.watched + 2) % 3};
+    sim_isolate(&sim, sim.watched, true);
+    sim.nodes[others[0]].backlog_entries = sim.nodes[others[1]].backlog_entries = 100000;
+    assert_true(sim_run(&sim, 10000, another_leads));
+    assert_true(renew_at(others[0]) == 0 && renew_at(others[1]) == 0);
+    sim.nodes[others[0]].backlog_entries = sim.nodes[others[1]].backlog_entries = 0;
+    sim_run(&sim, 3000, NULL);
+    assert_true(renew_at(others[0]) > 0 && renew_at(others[1]) > 0);
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_leader_renews_only_after_a_commit_in_its_term),
         cmocka_unit_test(test_reads_complete_after_their_index_was_replaced),
         cmocka_unit_test(test_a_stream_of_reads_completes_after_its_index_was_replaced),
         cmocka_unit_test(test_a_follower_of_three_needs_no_round),

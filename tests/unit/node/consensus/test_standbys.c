@@ -3,6 +3,8 @@
  * Tests three voters and three learners that are a round trip of 100 ms apart: the lag, catching
  * up, and the switchover of the roles.
  */
+#include <string.h>
+
 #include "base/log.h"
 #include "node/consensus/core/internal.h"
 #include "sim.h"
@@ -328,6 +330,55 @@ static void test_standbys_do_not_let_the_rollback_check_time_out(void **state)
     finish();
 }
 
+/* Rolls all voters back while the standbys are cut off. With @skipped_terms, the voters do not
+ * reuse a term. */
+static void check_rollback_of_all_voters(size_t memory_bytes, unsigned write_ms,
+                                         uint64_t skipped_terms)
+{
+    begin(memory_bytes);
+    for (size_t i = 0; i < STANDBY; i++) {
+        sim_crash(&sim, i);
+        sim_disk_copy(&sim.nodes[i].copy, &sim.nodes[i].disk);
+    }
+    sim_start_members(&sim);
+    write_for(8000, 50);
+    for (size_t i = 0; i < STANDBY; i++) {
+        sim_isolate(&sim, STANDBY + i, true);
+        sim_crash(&sim, i);
+        sim_disk_copy(&sim.nodes[i].disk, &sim.nodes[i].copy);
+        sim.nodes[i].disk.term += skipped_terms;
+    }
+    sim_run(&sim, 1000, NULL);
+    sim_crash(&sim, STANDBY); /* this one has only its disk as evidence */
+    start(STANDBY);
+    sim_run(&sim, 1000, NULL);
+    memset(sim.history, 0, sim.history_count * sizeof(*sim.history));
+    memset(sim.leaders, 0, sim.leader_count);
+    sim_start_members(&sim);
+    write_for(write_ms, 50);
+    const struct sim_disk *standby = &sim.nodes[STANDBY].disk;
+    uint64_t end = standby->first + standby->count;
+    assert_int_equal(sim.nodes[0].disk.term, standby->term + skipped_terms);
+    sim_heal(&sim);
+    sim_run(&sim, 5000, NULL);
+    for (size_t i = 0; i < 6; i++) {
+        assert_int_equal(sim.nodes[i].failure.status, i < STANDBY ? SR_OK : SR_DIVERGED);
+    }
+    assert_int_equal(standby->first + standby->count, end);
+    sim_close(&sim);
+}
+
+static void test_standbys_stop_if_all_voters_were_rolled_back(void **state)
+{
+    (void)state;
+    for (uint64_t skipped_terms = 0; skipped_terms < 2; skipped_terms++) {
+        check_rollback_of_all_voters(0, 4000, skipped_terms);
+        check_rollback_of_all_voters(0, 16000, skipped_terms);
+        check_rollback_of_all_voters(500, 4000, skipped_terms);
+    }
+    check_rollback_of_all_voters(500, 16000, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -342,6 +393,7 @@ int main(void)
         cmocka_unit_test(test_a_switchover_under_load_and_back),
         cmocka_unit_test(test_voters_stay_until_a_majority_of_their_successors_votes),
         cmocka_unit_test(test_standbys_do_not_let_the_rollback_check_time_out),
+        cmocka_unit_test(test_standbys_stop_if_all_voters_were_rolled_back),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

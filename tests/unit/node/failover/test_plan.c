@@ -21,19 +21,38 @@ struct fixture {
     sr_failover_status statuses[MEMBERS];
     Etcdserverpb__ResponseHeader headers[MEMBERS];
     struct sr_failover_survey survey;
+    struct sr_failover_run run;
 };
+
+static struct sr_arena arena;
+
+static Strongroom__Signature *omit_signature(void *arg, const struct sr_statement *statement,
+                                             struct sr_arena *memory)
+{
+    (void)arg;
+    (void)statement;
+    (void)memory;
+    return NULL;
+}
+
+static struct sr_failover_step plan(struct fixture *fixture)
+{
+    return sr_failover_plan(&fixture->run, &fixture->survey, &arena);
+}
 
 static void init(struct fixture *fixture)
 {
     static char east[] = "east";
     static char west[] = "west";
     *fixture = (struct fixture){.membership = STRONGROOM__MEMBERSHIP__INIT,
-                                .survey = {.region = west, .waited_ms = 60000}};
+                                .survey.now_ms = 60000,
+                                .run = {.region = west, .actor = "a", .sign = omit_signature}};
     fixture->membership.epoch = 1;
     fixture->membership.members = fixture->pointers;
     for (size_t i = 0; i < MEMBERS; i++) {
         Strongroom__MemberInfo *member = &fixture->members[i];
         strongroom__member_info__init(member);
+        member->name = west;
         member->id = i + 1;
         member->region = i == 0 ? east : west;
         member->voter = i == 0;
@@ -53,7 +72,6 @@ static sr_failover_status *respond(struct fixture *fixture, uint64_t id,
     status->header->cluster_id = OLD_CLUSTER;
     status->header->member_id = id;
     status->membership = &fixture->membership;
-    status->detached = true;
     status->term = position.term;
     status->last_index = position.last_index;
     status->last_term = position.last_term;
@@ -63,16 +81,38 @@ static sr_failover_status *respond(struct fixture *fixture, uint64_t id,
     return status;
 }
 
-static uint64_t source_of(const struct fixture *fixture)
+static uint64_t source_of(struct fixture *fixture)
 {
-    struct sr_failover_step step = sr_failover_plan(&fixture->survey);
-    assert_int_equal(step.action, SR_FAILOVER_PROMOTE);
-    return step.members[0]->header->member_id;
+    struct sr_failover_step step = plan(fixture);
+    assert_int_equal(step.action, SR_FAILOVER_CALL);
+    return step.request.decision->voters[0];
 }
 
-static void assert_rejected(const struct fixture *fixture, const char *reason)
+/* Runs the next step, which must be a call of @method, at all of its members but @failing. */
+static const Strongroom__Promotion *run_step(struct fixture *fixture,
+                                             enum sr_failover_method method, uint64_t failing)
 {
-    struct sr_failover_step step = sr_failover_plan(&fixture->survey);
+    struct sr_failover_step step = plan(fixture);
+    assert_int_equal(step.action, SR_FAILOVER_CALL);
+    assert_int_equal(step.method, method);
+    for (size_t i = 0; i < step.members.count; i++) {
+        uint64_t id = step.members.of[i]->header->member_id;
+        sr_failover_status *status = &fixture->statuses[id - 1];
+        if (id != failing && method == SR_FAILOVER_DECIDE) {
+            status->accepted_round = status->round;
+            status->accepted = status->proposal;
+        } else if (id != failing) {
+            status->round = step.request.round;
+            status->proposal = step.request.decision;
+            status->detached = method != SR_FAILOVER_ATTACH;
+        }
+    }
+    return step.request.decision;
+}
+
+static void assert_rejected(struct fixture *fixture, const char *reason)
+{
+    struct sr_failover_step step = plan(fixture);
     assert_int_equal(step.action, SR_FAILOVER_REJECT);
     assert_non_null(strstr(step.reason, reason));
 }
@@ -107,34 +147,34 @@ static void a_promotion_needs_a_majority_and_no_leader(void **state)
     init(&fixture);
     respond(&fixture, 2, position);
     assert_rejected(&fixture, "majority");
-    respond(&fixture, 3, position)->detached = false;
+    respond(&fixture, 3, position);
     respond(&fixture, 1, position)->leader = 1; /* only the command reaches it */
     assert_rejected(&fixture, "still has a quorum");
-    fixture.survey.waited_ms = 0;
-    assert_int_equal(sr_failover_plan(&fixture.survey).action, SR_FAILOVER_WAIT);
-    fixture.survey.force = true;
-    struct sr_failover_step step = sr_failover_plan(&fixture.survey);
-    assert_int_equal(step.action, SR_FAILOVER_DETACH);
-    assert_int_equal(step.count, 1);
-    assert_int_equal(step.members[0]->header->member_id, 3);
-    fixture.survey.region = "east";
+    fixture.survey.now_ms = 0;
+    assert_int_equal(plan(&fixture).action, SR_FAILOVER_WAIT);
+    fixture.run.force = true;
+    assert_true(run_step(&fixture, SR_FAILOVER_DETACH, 0)->forced);
+    fixture.run.region = "east";
     assert_rejected(&fixture, "is the primary");
 }
 
-/* Members 2 and 3 may be the quorum of a promotion in which 4 has detached too. */
-static void a_quorum_of_the_new_voters_is_a_majority_of_the_region(void **state)
+static void the_standbys_of_all_regions_count_even_if_only_a_voter_knows_them(void **state)
 {
     struct fixture fixture;
     struct sr_position position = {2, 9, 2, 9, 2};
     (void)state;
     init(&fixture);
-    fixture.membership.n_members = MEMBERS;
-    for (uint64_t id = 4; id <= MEMBERS; id++) {
-        respond(&fixture, id, position);
-    }
-    assert_rejected(&fixture, "too few");
+    Strongroom__Membership newer = fixture.membership;
+    newer.epoch++;
+    newer.n_members = MEMBERS;
+    fixture.members[4].region = fixture.members[5].region = (char[]){"north"};
+    respond(&fixture, 2, position);
     respond(&fixture, 3, position);
-    assert_int_equal(source_of(&fixture), 4);
+    respond(&fixture, 1, position)->membership = &newer;
+    assert_rejected(&fixture, "too few");
+    respond(&fixture, 6, position)->membership = &newer;
+    assert_int_equal(plan(&fixture).members.count, 3);
+    assert_int_equal(plan(&fixture).request.decision->n_voters, 2);
 }
 
 static void a_member_that_cannot_detach_is_left_out_of_a_majority(void **state)
@@ -142,15 +182,15 @@ static void a_member_that_cannot_detach_is_left_out_of_a_majority(void **state)
     struct fixture fixture;
     (void)state;
     init(&fixture);
-    respond(&fixture, 2, (struct sr_position){2, 9, 2, 9, 2})->detached = false;
+    respond(&fixture, 2, (struct sr_position){2, 9, 2, 9, 2});
     respond(&fixture, 3, (struct sr_position){2, 8, 2, 8, 2});
-    fixture.survey.detaching_ms = 60000;
-    assert_int_equal(sr_failover_plan(&fixture.survey).action, SR_FAILOVER_DETACH);
     respond(&fixture, 4, (struct sr_position){2, 7, 2, 7, 2});
+    run_step(&fixture, SR_FAILOVER_DETACH, 2);
+    assert_int_equal(source_of(&fixture), 2);
+    fixture.survey.now_ms += 60000;
+    run_step(&fixture, SR_FAILOVER_DETACH, 2);
+    assert_int_equal(run_step(&fixture, SR_FAILOVER_DECIDE, 2)->n_voters, 2);
     assert_int_equal(source_of(&fixture), 3);
-    assert_int_equal(sr_failover_plan(&fixture.survey).count, 2);
-    fixture.survey.detaching_ms = 1000;
-    assert_int_equal(sr_failover_plan(&fixture.survey).action, SR_FAILOVER_DETACH);
 }
 
 /* The operator means the standbys, and must not be advised to promote this voter alone. */
@@ -160,72 +200,43 @@ static void a_survivor_of_the_primary_region_refers_to_the_other(void **state)
     (void)state;
     init(&fixture);
     fixture.members[1].region = fixture.members[0].region;
-    fixture.survey.region = "east";
+    fixture.members[1].voter = true;
+    fixture.run.region = "east";
     respond(&fixture, 1, (struct sr_position){2, 9, 2, 9, 2});
     assert_rejected(&fixture, "--region");
 }
 
-/* Member 1 is still in the old cluster, 2 leads the new one, and 3 is detached from that. */
-static void a_cancel_ignores_the_old_cluster_once_the_new_one_has_a_leader(void **state)
+static void another_run_finishes_the_same_decision_and_only_all_can_cancel_it(void **state)
 {
-    static char west[] = "west";
-    Strongroom__Promotion first = {
-        .from_cluster_id = OLD_CLUSTER, .cluster_id = 8, .term = 1000, .region = west};
-    Strongroom__Promotion second = {.from_cluster_id = 8, .cluster_id = 9, .term = 2000};
-    Strongroom__Promotion *promotions[] = {&first, &second};
-    Strongroom__Lineage lineage = {.promotions = promotions, .n_promotions = 1};
-    Strongroom__Lineage later = {.promotions = promotions, .n_promotions = 2};
     struct fixture fixture;
     (void)state;
     init(&fixture);
-    fixture.membership.lineage = &lineage;
-    sr_failover_status *old = respond(&fixture, 1, (struct sr_position){0});
-    sr_failover_status *leader = respond(&fixture, 2, (struct sr_position){0});
-    sr_failover_status *detached = respond(&fixture, 3, (struct sr_position){0});
-    leader->header->cluster_id = detached->header->cluster_id = 8;
-    leader->lineage = detached->lineage = &lineage;
-    leader->detached = false;
-    assert_int_equal(sr_failover_plan_cancel(&fixture.survey).action, SR_FAILOVER_REJECT);
-
-    leader->leader = 2;
-    assert_rejected(&fixture, "with --cancel");
-    struct sr_failover_step step = sr_failover_plan_cancel(&fixture.survey);
-    assert_int_equal(step.action, SR_FAILOVER_ATTACH);
-    assert_int_equal(step.count, 1);
-    assert_ptr_equal(step.members[0], detached);
-
-    old->header->cluster_id = 9; /* another region was promoted from the new cluster */
-    old->lineage = &later;
-    assert_int_equal(sr_failover_plan_cancel(&fixture.survey).action, SR_FAILOVER_REJECT);
-}
-
-/* Members 2 and 3 serve as cluster 8. Member 4 was the source of an earlier run, and member 1, in
- * the other region, has followed it. */
-static void members_of_other_regions_do_not_decide_between_two_successors(void **state)
-{
-    static char west[] = "west";
-    Strongroom__Promotion siblings[] = {
-        {.from_cluster_id = OLD_CLUSTER, .cluster_id = 8, .term = 1000, .region = west},
-        {.from_cluster_id = OLD_CLUSTER, .cluster_id = 9, .term = 1000, .region = west}};
-    Strongroom__Promotion *promotions[] = {&siblings[0], &siblings[1]};
-    Strongroom__Lineage lineages[] = {{.promotions = &promotions[0], .n_promotions = 1},
-                                      {.promotions = &promotions[1], .n_promotions = 1}};
-    struct fixture fixture;
-    (void)state;
-    init(&fixture);
-    fixture.membership.lineage = &lineages[0];
-    for (uint64_t id = 4; id > 0; id--) {
-        sr_failover_status *status = respond(&fixture, id, (struct sr_position){0});
-        size_t sibling = id == 1 || id == 4;
-        status->header->cluster_id = siblings[sibling].cluster_id;
-        status->lineage = &lineages[sibling];
-        status->detached = false;
-        status->leader = sibling == 0 ? 2 : 0;
-        status->voters_ready = 2;
+    for (uint64_t id = 2; id <= 4; id++) {
+        respond(&fixture, id, (struct sr_position){2, id, 2, id, 2});
     }
-    struct sr_failover_step step = sr_failover_plan(&fixture.survey);
-    assert_int_equal(step.action, SR_FAILOVER_DONE);
-    assert_int_equal(step.members[0]->header->cluster_id, 8);
+    const Strongroom__Promotion *first = run_step(&fixture, SR_FAILOVER_DETACH, 2);
+    fixture.run.actor = "b";
+    assert_true(sr_decision_equals(run_step(&fixture, SR_FAILOVER_DETACH, 0), first));
+    run_step(&fixture, SR_FAILOVER_DECIDE, 2);
+    fixture.survey.count--; /* the source is restarting */
+    assert_int_equal(plan(&fixture).action, SR_FAILOVER_WAIT);
+    fixture.run.replaces_source = true;
+    assert_true(sr_decision_equals(plan(&fixture).request.decision, first));
+    run_step(&fixture, SR_FAILOVER_DECIDE, 0);
+    assert_int_equal(plan(&fixture).method, SR_FAILOVER_PROMOTE);
+    fixture.survey.count--; /* that call restarts the others */
+    assert_int_equal(plan(&fixture).action, SR_FAILOVER_WAIT);
+    fixture.survey.count++;
+
+    fixture.run.cancels = true;
+    assert_rejected(&fixture, "too few");
+    fixture.survey.count++;
+    assert_null(run_step(&fixture, SR_FAILOVER_DETACH, 0));
+    run_step(&fixture, SR_FAILOVER_DECIDE, 0);
+    run_step(&fixture, SR_FAILOVER_ATTACH, 0);
+    assert_int_equal(plan(&fixture).action, SR_FAILOVER_DONE);
+    fixture.run.cancels = false;
+    assert_false(sr_decision_equals(run_step(&fixture, SR_FAILOVER_DETACH, 0), first));
 }
 
 static void only_a_member_that_loses_nothing_follows(void **state)
@@ -274,12 +285,14 @@ int main(void)
         cmocka_unit_test(the_most_advanced_log_is_the_source),
         cmocka_unit_test(a_later_term_that_may_lack_an_applied_entry_is_no_source),
         cmocka_unit_test(a_promotion_needs_a_majority_and_no_leader),
-        cmocka_unit_test(a_quorum_of_the_new_voters_is_a_majority_of_the_region),
+        cmocka_unit_test(the_standbys_of_all_regions_count_even_if_only_a_voter_knows_them),
         cmocka_unit_test(a_member_that_cannot_detach_is_left_out_of_a_majority),
         cmocka_unit_test(a_survivor_of_the_primary_region_refers_to_the_other),
-        cmocka_unit_test(a_cancel_ignores_the_old_cluster_once_the_new_one_has_a_leader),
-        cmocka_unit_test(members_of_other_regions_do_not_decide_between_two_successors),
+        cmocka_unit_test(another_run_finishes_the_same_decision_and_only_all_can_cancel_it),
         cmocka_unit_test(only_a_member_that_loses_nothing_follows),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    sr_arena_init(&arena, SIZE_MAX / 2);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    sr_arena_close(&arena);
+    return failed;
 }

@@ -98,6 +98,25 @@ static void a_stream_pauses_for_a_client_that_does_not_read(void **state)
     test_client_close(&client);
 }
 
+/* An application may have to make another call before it reads on. */
+static void paused_streams_do_not_delay_other_calls(void **state)
+{
+    enum { COUNT = 4 * (SR_CONNECTION_WRITE_BYTES_MAX / SR_STREAM_BYTES_WAITING_MAX) };
+    struct test_client client;
+    (void)state;
+    test_client_open(&client, server.port, server.dir, 10);
+    for (unsigned i = 0; i < COUNT; i++) {
+        test_client_call(&client, "/test.S/Feed", "", 0);
+    }
+    WAIT_UNTIL(
+        (test_client_pump(&client, 10), sr_gauge_read(&sr_rpc_metrics(server.rpc)->response_bytes) >
+                                            (int64_t)SR_CONNECTION_WRITE_BYTES_MAX * 3 / 2));
+    int32_t id = test_client_call(&client, "/test.S/Echo", "a", 1);
+    WAIT_UNTIL((test_client_pump(&client, 10), test_client_response(&client, id)->closed));
+    assert_int_equal(test_client_response(&client, id)->grpc_status, 0);
+    test_client_close(&client);
+}
+
 /* ---- Requests ---- */
 
 static int32_t chat(struct test_client *client, const char *first)
@@ -227,6 +246,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(messages_come_in_order_and_end, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stream_pauses_for_a_client_that_does_not_read, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(paused_streams_do_not_delay_other_calls, setup, teardown),
         cmocka_unit_test_setup_teardown(messages_are_delivered_one_by_one, setup, teardown),
         cmocka_unit_test_setup_teardown(a_deferred_message_is_delivered_again, setup, teardown),
         cmocka_unit_test_setup_teardown(a_client_may_send_indefinitely, setup, teardown),

@@ -119,7 +119,7 @@ static void archives_do_not_contain_the_backup_secret(void **state)
     assert_true(has_secret(chunk.data)); /* a Raft snapshot does contain it */
     sr_snapshot_reader_close(snapshot);
     struct sr_buf archives[] = {archive_full(fixture, &info),
-                                archive_incremental(fixture, 1, 0, NULL, 0, 5, &info)};
+                                archive_incremental(fixture, 1, 0, &info)};
     for (size_t i = 0; i < 2; i++) {
         struct archive_bytes from = {.bytes = archive_of(&archives[i])};
         struct sr_archive_source source = {.get = archive_get, .arg = &from};
@@ -140,7 +140,7 @@ static void the_header_is_readable_without_keys(void **state)
     struct sr_archive_header header = {0};
     struct sr_err err = {0};
     archive_fill(fixture, 2, 20);
-    struct sr_buf archive = archive_incremental(fixture, 3, 0, NULL, 0, 5, &info);
+    struct sr_buf archive = archive_incremental(fixture, 3, 0, &info);
     fixture_ok(sr_archive_peek(archive.data, archive.size, &header, &err), &err);
     assert_int_equal(header.kind, SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(header.since, 3);
@@ -274,7 +274,7 @@ static void every_bit_flip_and_truncation_is_rejected(void **state)
     struct sr_err err = {0};
     archive_fill(fixture, 5, 45);
     struct sr_buf full = archive_full(fixture, &info);
-    struct sr_buf incremental = archive_incremental(fixture, 4, 0, NULL, 0, 5, &info);
+    struct sr_buf incremental = archive_incremental(fixture, 4, 0, &info);
     sweep(&full, 1);
     sweep(&incremental, 2);
     fixture_ok(archive_verify(archive_of(&full), &info, &err), &err);
@@ -574,33 +574,29 @@ static void chunk_order_of_a_full_archive_is_checked(void **state)
     list_close(&list);
 }
 
-/* The valid order is header, time marker, versions, time marker, versions, requests, trailer. */
+/* The valid order is header, versions, requests, trailer. */
 static void chunk_order_of_an_incremental_archive_is_checked(void **state)
 {
-    static const int valid[] = {0, 1, 2, 3, 4, 5, 6, -1};
-    static const int bad[][9] = {
-        {0, 2, 3, 4, 5, 6, -1},       {0, 1, 3, 4, 5, 6, -1},       {0, 1, 2, 4, 5, 6, -1},
-        {0, 1, 2, 3, 5, 6, -1},       {0, 1, 2, 3, 4, 5, -1},       {0, 3, 4, 1, 2, 5, 6, -1},
-        {0, 1, 2, 2, 3, 4, 5, 6, -1}, {0, 1, 1, 2, 3, 4, 5, 6, -1}, {0, 1, 2, 3, 5, 4, 6, -1},
-        {0, 1, 2, 3, 4, 5, 5, 6, -1}, {1, 2, 3, 4, 5, 6, -1},       {0, 1, 2, 6, -1}};
+    static const int valid[] = {0, 1, 2, 3, -1};
+    static const int bad[][6] = {{1, 2, 3, -1},      {0, 2, 3, -1},    {0, 1, 3, -1},
+                                 {0, 1, 2, -1},      {0, 2, 1, 3, -1}, {0, 1, 1, 2, 3, -1},
+                                 {0, 1, 2, 2, 3, -1}};
     struct fixture *fixture = *state;
     struct sr_archive_info info;
-    struct sr_time_marker marker = {.revision = 15, .time_ms = 1000};
     struct sr_err err = {0};
     struct list list = {0};
     for (int i = 0; i < 30; i++) {
         (void)apply(fixture, with_id(put_text("k", "v"), (uint64_t)i + 1));
     }
     fixture_flush(fixture);
-    struct sr_buf archive = archive_incremental(fixture, 5, 0, &marker, 1, 2000, &info);
+    struct sr_buf archive = archive_incremental(fixture, 5, 0, &info);
     list_read(&list, &archive);
-    assert_int_equal(list.count, 7);
+    assert_int_equal(list.count, 4);
     sr_buf_close(&archive);
     archive = list_encrypt(&list, valid);
     fixture_ok(archive_verify(archive_of(&archive), &info, &err), &err);
     assert_int_equal(info.versions, 26);
     assert_int_equal(info.requests, 27); /* includes the request at the starting revision */
-    assert_int_equal(info.newest_time_ms, 2000);
     sr_buf_close(&archive);
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         assert_list_rejected(&list, bad[i]);

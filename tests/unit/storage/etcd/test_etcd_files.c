@@ -127,11 +127,12 @@ static void an_export_keeps_the_revision_of_a_restore(void **state)
     }
     fixture_open(&stores[0]);
     archive_fill(&stores[0], 5, 30);
-    int64_t restored = sr_store_revision(stores[0].store) + 1000;
+    int64_t restored = 1000;
     for (int i = 1; i < 3; i++) {
         struct file file = export_store(&stores[i - 1]);
         struct sr_import import = {.fd = file.fd, .staged = archive_staged_options(&stores[i])};
-        import.staged.revision_bump = i == 1 ? 1000 : 0;
+        import.staged.skips_revisions = i == 1;
+        import.staged.origin.time_ms = 1;
         fixture_ok(sr_import_run(&import, &result, &err), &err);
         open_imported(&stores[i]);
         assert_int_equal(sr_store_revision(stores[i].store), restored);
@@ -142,6 +143,36 @@ static void an_export_keeps_the_revision_of_a_restore(void **state)
     for (int i = 0; i < 3; i++) {
         fixture_close(&stores[i]);
     }
+}
+
+static void a_lease_with_too_many_keys_is_rejected(void **state)
+{
+    static uint8_t key[SR_KEY_BYTES_MAX];
+    struct fixture source;
+    struct fixture target;
+    struct sr_staged_result result = {0};
+    struct sr_err err = {0};
+    (void)state;
+    fixture_init(&source);
+    fixture_init(&target);
+    fixture_open(&source);
+    sr_lease_add(source.store, &(struct sr_lease){.id = 7, .ttl = 60, .revision = 1});
+    for (uint32_t i = 0;
+         i <= SR_LEASE_WEIGHT_MAX / sr_key_weight((struct sr_bytes){key, sizeof(key)}); i++) {
+        sr_put_u32(key, i);
+        sr_writer_add(
+            source.store, (struct sr_bytes){key, sizeof(key)}, (struct sr_bytes){key, 0},
+            &(struct sr_version){
+                .create_revision = 2, .mod_revision = 2, .version = 1, .sub = i, .lease = 7});
+    }
+    fixture_publish(&source);
+    fixture_flush(&source);
+    struct file file = export_store(&source);
+    assert_int_equal(import_file(&file, &target, &result, &err), SR_LIMIT);
+    assert_non_null(strstr(err.text, "lease 7 has too many keys"));
+    close(file.fd);
+    fixture_close(&source);
+    fixture_close(&target);
 }
 
 /* The digest covers the entire file, so a corrupt file is never imported. */
@@ -203,6 +234,7 @@ int main(void)
         cmocka_unit_test(a_store_round_trips_through_an_etcd_snapshot),
         cmocka_unit_test(an_export_keeps_the_revision_of_a_restore),
         cmocka_unit_test(a_corrupt_file_is_rejected),
+        cmocka_unit_test(a_lease_with_too_many_keys_is_rejected),
         cmocka_unit_test(a_file_without_a_digest_needs_an_option),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -129,7 +129,7 @@ static int read_incremental(struct sr_store *store, struct sr_buf *out, struct s
                                                sr_store_audit_span(store).head.number - 5};
     struct sr_incremental_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_incremental_reader_open(store, bounds, NULL, 0, 1, &reader, err);
+    int status = sr_incremental_reader_open(store, bounds, &reader, err);
     while (status == SR_OK && !chunk.last) {
         status = sr_incremental_reader_next(reader, &chunk, err);
         sr_buf_append(out, chunk.data.data, status == SR_OK ? chunk.data.size : 0);

@@ -135,7 +135,7 @@ static struct backups back_up(void)
     int64_t since = sr_store_revision(source.store);
     script_replay(&source, script.late);
     fixture_flush(&source);
-    backups.incremental = archive_incremental(&source, since, 0, NULL, 0, 2, &info);
+    backups.incremental = archive_incremental(&source, since, 0, &info);
     applied(&source, erase("p/2/"));
     pack_subject_keys(source.store, &backups.subject_keys);
     backups.records = records_of(&source);

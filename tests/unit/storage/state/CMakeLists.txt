@@ -18,3 +18,4 @@ strongroom_test(membership_check cluster/test_membership_check.c sr_archive LABE
 strongroom_test(state_backups backup/test_backups.c sr_archive LABELS single-threaded)
 strongroom_test(key_ranges auth/test_key_ranges.c sr_archive LABELS single-threaded)
 strongroom_test(state_users auth/test_users.c sr_archive LABELS single-threaded)
+strongroom_test(state_policy policy/test_policy.c sr_archive LABELS single-threaded)

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "node/api/auth/password_rules.h"
+#include "node/api/core/core.h"
 #include "proto/auth.pb-c.h"
 #include "proto/lease.pb-c.h"
 #include "proto/level.h"
@@ -315,15 +316,36 @@ static void token_uses_are_replicated(void **state)
 
 /* ---- Lockout ---- */
 
+/* Applies a policy with one setting, and without a grace period. */
+static void set_policy(struct world *world, bool is_initial, const char *path, const char *value)
+{
+    uint8_t random[SR_POLICY_RANDOM_BYTES] = {0};
+    Strongroom__V1__PolicySetting setting = STRONGROOM__V1__POLICY_SETTING__INIT;
+    Strongroom__V1__PolicySetting grace = STRONGROOM__V1__POLICY_SETTING__INIT;
+    Strongroom__V1__PolicyApplyRequest request = STRONGROOM__V1__POLICY_APPLY_REQUEST__INIT;
+    Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    setting.path = text(path);
+    setting.value = text(value);
+    grace.path = text("erasure.grace_period");
+    grace.value = text("0");
+    request.settings = (Strongroom__V1__PolicySetting *[]){&setting, &grace};
+    request.n_settings = 2;
+    change.change_case = is_initial ? STRONGROOM__V1__POLICY_CHANGE__CHANGE_INIT
+                                    : STRONGROOM__V1__POLICY_CHANGE__CHANGE_APPLY;
+    change.apply = &request;
+    change.random = (ProtobufCBinaryData){sizeof(random), random};
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_POLICY;
+    command.policy = &change;
+    assert_int_equal(api_propose_internal(world->api, &command, NULL), SR_API_NONE);
+    commit(world);
+}
+
 /* Three wrong passwords lock anna out. */
 static void configure_lockout(struct world *world)
 {
-    world->env.login_rules.max_login_attempts = 3;
-    world->env.login_rules.lockout_duration_ms = 3600000;
+    set_policy(world, true, "auth.max_login_attempts", "3");
     configure(world);
-    consensus.info.is_leader = true;
-    advance(world, 2000); /* the leader's rules count */
-    commit(world);
 }
 
 static const char *new_guess(void)
@@ -647,21 +669,13 @@ static void login_required_serves_no_record_before_authentication_is_on(void **s
     expect_error(add_user(world, "", "mine", "mine"), SR_API_AUTH_PENDING);
     expect_error(log_in(world, "root", "root"), SR_API_AUTH_PENDING);
 
-    consensus.info.is_leader = true;
-    world->env.audit.enabled = true; /* configured, but not started */
-    advance(world, 2000);
-    assert_null(consensus.proposals);
-    world->env.audit.enabled = false;
-    advance(world, 2000);
-    commit(world);
+    set_policy(world, true, "auth.required", "true");
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
     const char *root = token_of(log_in(world, "root", "root"));
     succeeds(put_as(world, root, "a"));
     expect_error(call_as(world, root, AUTH "AuthDisable", &disable.base), SR_API_AUTH_REQUIRED);
 
-    world->env.login_rules.required = false;
-    advance(world, 2000);
-    commit(world);
+    set_policy(world, false, "auth.required", "false");
     expect_error(put_as(world, "", "a"), SR_API_USER_EMPTY);
     succeeds(call_as(world, root, AUTH "AuthDisable", &disable.base));
 }

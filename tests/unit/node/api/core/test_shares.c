@@ -9,6 +9,7 @@
 #include "proto/budgets.h"
 #include "proto/lease.pb-c.h"
 #include "proto/watch.pb-c.h"
+#include "storage/encryption/aead.h"
 #include "storage/mvcc/shares/shares.h"
 
 static uint64_t write_ms;
@@ -80,7 +81,7 @@ static void keep_neighbor_busy(struct world *world, unsigned ticks)
 
 static int open_world(void **state)
 {
-    static struct sr_config config = {.client.share_percent = 75};
+    static struct sr_config config = {.policy.client.share_percent = 75};
     int status = world_open(state);
     struct world *world = *state;
     world->env.config = &config;
@@ -118,6 +119,26 @@ static void expensive_writes_wait_only_while_others_are_busy(void **state)
     expect_status(
         delayed, SR_GRPC_UNAVAILABLE,
         "strongroom: the identity is throttled for exceeding its share: apply_time of \"jobs\"");
+}
+
+/* 50 MB a second, beside 200 calls a second. */
+static void a_few_cheap_calls_do_not_delay_bulk_writes(void **state)
+{
+    static uint8_t value[1000000];
+    struct world *world = *state;
+    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
+    sr_random_bytes(value, sizeof(value));
+    request.key = bytes("scan");
+    request.value = (ProtobufCBinaryData){sizeof(value), value};
+    for (unsigned tick = 0; tick < 65; tick++) {
+        for (unsigned i = 0; i < 20; i++) {
+            expect_served(world, put_as(world, "care", 0));
+        }
+        for (unsigned i = 0; tick >= 60 && i < 5; i++) {
+            expect_served(world, call_as(world, "jobs", "/etcdserverpb.KV/Put", &request.base));
+        }
+        advance(world, 100);
+    }
 }
 
 static void a_neighbor_that_waits_still_counts_as_busy(void **state)
@@ -264,6 +285,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(expensive_writes_wait_only_while_others_are_busy),
         TEST(a_neighbor_that_waits_still_counts_as_busy),
+        TEST(a_few_cheap_calls_do_not_delay_bulk_writes),
         TEST(no_one_yields_to_a_user_without_a_role),
         TEST(a_trickle_of_calls_leaves_time_for_bulk_work),
         TEST(equally_expensive_identities_do_not_limit_each_other),

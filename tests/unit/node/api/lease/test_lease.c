@@ -128,13 +128,13 @@ static void time_to_live_is_reported(void **state)
     struct world *world = *state;
     consensus.now_ms = 1000;
     grant(world, 7, 60);
-    expect_time_to_live(world, 7, false, 60, 60, 0);
-    consensus.now_ms = 1001;
     expect_time_to_live(world, 7, false, 59, 60, 0); /* as etcd rounds */
+    consensus.now_ms = 2001;
+    expect_time_to_live(world, 7, false, 58, 60, 0);
     put_under(world, "a", 7);
     put_under(world, "b", 7);
-    expect_time_to_live(world, 7, true, 59, 60, 2);
-    expect_time_to_live(world, 7, false, 59, 60, 0);
+    expect_time_to_live(world, 7, true, 58, 60, 2);
+    expect_time_to_live(world, 7, false, 58, 60, 0);
     expect_time_to_live(world, 8, true, -1, 0, 0);
     struct test_call *test = call_time_to_live(world, 7, true);
     complete_reads(world, SR_API_NO_LEADER);
@@ -154,10 +154,10 @@ static void many_keys_are_listed(void **state)
         snprintf(key, sizeof(key), "k%05d", i);
         put_under(world, key, 7);
     }
-    expect_time_to_live(world, 7, true, 60, 60, KEYS);
+    expect_time_to_live(world, 7, true, 59, 60, KEYS);
     (void)sr_store_freeze(world->store, true);
     assert_int_equal(sr_store_flush(world->store, NULL), SR_OK);
-    expect_time_to_live(world, 7, true, 60, 60, KEYS);
+    expect_time_to_live(world, 7, true, 59, 60, KEYS);
 }
 
 static void all_leases_are_listed(void **state)

@@ -17,8 +17,8 @@ struct tester {
     struct sr_restore_tests *restore_tests;
     char data_dir[96];
     char away[96];
-    char key_path[128];
-    char *key_paths[1];
+    char key_text[SR_RECOVERY_TEXT_CHARS_MAX];
+    char *key_texts[1];
     unsigned rejections; /* number of result proposals to reject */
 };
 
@@ -572,19 +572,12 @@ static void test_external_results_are_imported(void **state)
 {
     struct tester *tester = begin(2);
     uint8_t unknown_signer[SR_SIGNING_BYTES] = {1};
-    char text[SR_RECOVERY_TEXT_CHARS_MAX];
     (void)state;
     sr_restore_tests_free(tester->restore_tests);
     tester->world->config.restore_test_enabled = false;
-    (void)snprintf(tester->key_path, sizeof(tester->key_path), "%s/recovery.pub",
-                   tester->world->dir);
-    sr_recovery_public_format(&tester->world->recovery->public_half, text);
-    FILE *out = fopen(tester->key_path, "w");
-    assert_non_null(out);
-    fprintf(out, "%s\n", text);
-    fclose(out);
-    tester->key_paths[0] = tester->key_path;
-    tester->world->config.recovery_keys = tester->key_paths;
+    sr_recovery_public_format(&tester->world->recovery->public_half, tester->key_text);
+    tester->key_texts[0] = tester->key_text;
+    tester->world->config.recovery_keys = tester->key_texts;
     tester->world->config.recovery_keys_count = 1;
     open_tester(tester);
 

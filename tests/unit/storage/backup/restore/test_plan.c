@@ -398,6 +398,7 @@ static void test_a_gap_followed_by_a_full_backup(void **state)
     for (unsigned i = 0; i < 50; i++) {
         applied(&world->fixture, put_text("again", "and again"));
     }
+    test_clock_advance(SECOND);
     applied(&world->fixture, compact(sr_store_revision(world->fixture.store)));
     write_keys(world, 5);
     fixture_finish_compaction(&world->fixture);
@@ -546,7 +547,7 @@ static void test_a_duplicate_incremental_hides_no_others(void **state)
     (void)state;
     memset(seed, 7, sizeof(seed));
     again->sequence = 99;
-    again->started_ms = again->finished_ms = again->newest_change_ms = last_ms + MINUTE;
+    again->started_ms = again->finished_ms = last_ms + MINUTE;
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 99, again->until_revision,
                    SR_OBJECT_ARCHIVE, object);
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_INCREMENTAL, 99, again->until_revision,

@@ -94,7 +94,7 @@ static void test_every_few_seconds(void **state)
     }
     world_run(world, MINUTE, SECOND);
     for (size_t i = 0; i < count; i += 7) {
-        struct sr_restore_options options = {.time_ms = times[i] + 300};
+        struct sr_restore_options options = {.time_ms = times[i] - 300};
         struct staging staging;
         staging_open(&staging, world, &options);
         struct sr_stage_result result = staging_run(&staging);
@@ -106,7 +106,7 @@ static void test_every_few_seconds(void **state)
     world_close(world);
 }
 
-static void test_the_revision_can_be_bumped(void **state)
+static void test_the_first_revision_follows_the_time(void **state)
 {
     const struct sr_restore_options anything = {0};
     struct world *world = backup_world();
@@ -114,11 +114,12 @@ static void test_the_revision_can_be_bumped(void **state)
     enum sr_api_error error = SR_API_NONE;
     (void)state;
     staging_open(&staging, world, &anything);
-    staging.stage.staged.revision_bump = 1000000;
+    staging.stage.staged.skips_revisions = true;
+    staging.stage.staged.origin.time_ms = test_clock_ms();
     staging.stage.staged.mark_compacted = true;
     struct sr_stage_result result = staging_run(&staging);
     assert_true(result.state_hash_is_verified);
-    assert_int_equal(result.staged.final_revision, result.staged.revision + 1000000);
+    assert_int_equal(result.staged.final_revision, test_clock_ms() * 1000);
     assert_int_equal(sr_store_revision(staging.to.store), result.staged.final_revision);
     struct sr_buf old = archive_dump(&staging.to, result.staged.revision, &error);
     assert_int_equal(error, SR_API_COMPACTED);
@@ -253,7 +254,7 @@ int main(void)
         cmocka_unit_test(test_with_the_backup_secret),
         cmocka_unit_test(test_every_revision),
         cmocka_unit_test(test_every_few_seconds),
-        cmocka_unit_test(test_the_revision_can_be_bumped),
+        cmocka_unit_test(test_the_first_revision_follows_the_time),
         cmocka_unit_test(test_wrong_keys_are_rejected),
         cmocka_unit_test(test_a_swapped_archive_is_rejected),
         cmocka_unit_test(test_a_corrupt_archive_is_rejected),

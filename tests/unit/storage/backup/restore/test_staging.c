@@ -27,7 +27,7 @@ static void chain_add_full(struct chain *chain, struct fixture *source)
 static void chain_add_incremental(struct chain *chain, struct fixture *source, int64_t since)
 {
     chain->archives[chain->count] =
-        archive_incremental(source, since, 0, NULL, 0, chain->count, &chain->infos[chain->count]);
+        archive_incremental(source, since, 0, &chain->infos[chain->count]);
     chain->count++;
 }
 
@@ -126,7 +126,6 @@ static void incrementals_restore_the_latest_state(void **state)
     assert_int_equal(result.compact_revision, sr_store_compact_revision(source->store));
     assert_true(result.compact_revision > 1);
     assert_true(result.state_hash_is_original);
-    assert_int_equal(result.time_ms, chain.count - 1);
     check_hash(source, &target);
     archive_check_same(source, &target, 1, result.revision);
     /* Compaction removes the same versions from both stores. */
@@ -278,7 +277,7 @@ static void a_deletion_is_not_lost_to_compaction(void **state)
     assert_non_null(strstr(err.text, "compaction to revision 6 has removed required history"));
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
     struct sr_archive_info info;
-    struct sr_buf later = archive_incremental(source, 6, 0, NULL, 0, 1, &info);
+    struct sr_buf later = archive_incremental(source, 6, 0, &info);
     assert_int_equal(info.versions, 1);
     sr_buf_close(&later);
     fixture_close(&target);
@@ -384,7 +383,6 @@ static void every_key_has_its_lease(void **state)
     chain_close(&chain);
 }
 
-/* A time marker states that all revisions up to its own existed at its time. */
 static void restores_to_any_time(void **state)
 {
     struct fixture *source = *state;
@@ -392,14 +390,13 @@ static void restores_to_any_time(void **state)
     archive_fill(source, 11, 10);
     int64_t first = sr_store_revision(source->store);
     chain.archives[0] = archive_full(source, &chain.infos[0]);
-    while (sr_store_revision(source->store) < first + 20) {
-        (void)apply(source, put_text("k", "v"));
+    for (int i = 1; i <= 20; i++) {
+        Strongroom__Command *command = put_text("k", "v");
+        command->wall_ms = i <= 4 ? 1000 : i == 5 ? 2000 : i == 6 ? 4000 : i <= 10 ? 1500 : 4500;
+        (void)apply(source, command);
     }
     fixture_flush(source);
-    struct sr_time_marker markers[] = {{first - 3, 900},   {first + 4, 1000}, {first + 5, 2000},
-                                       {first + 5, 2500},  {first + 9, 1500}, {first + 10, 4000},
-                                       {first + 20, 4500}, {first + 30, 4600}};
-    chain.archives[1] = archive_incremental(source, first, 0, markers, 8, 5000, &chain.infos[1]);
+    chain.archives[1] = archive_incremental(source, first, 0, &chain.infos[1]);
     static const struct {
         uint64_t until_ms;
         int64_t more;
@@ -432,9 +429,9 @@ static void an_incremental_may_end_before_the_latest_revision(void **state)
     chain.archives[0] = archive_full(source, &chain.infos[0]);
     archive_fill(source, 13, 40);
     int64_t last = sr_store_revision(source->store);
-    chain.archives[1] = archive_incremental(source, first, last - 7, NULL, 0, 1, &chain.infos[1]);
+    chain.archives[1] = archive_incremental(source, first, last - 7, &chain.infos[1]);
     assert_int_equal(chain.infos[1].header.revision, last - 7);
-    chain.archives[2] = archive_incremental(source, last - 9, last, NULL, 0, 2, &chain.infos[2]);
+    chain.archives[2] = archive_incremental(source, last - 9, last, &chain.infos[2]);
     fixture_init(&target);
     struct sr_staged_options options = archive_staged_options(&target);
     struct sr_staged_result result = restore(&chain, &target, &options);
@@ -445,7 +442,7 @@ static void an_incremental_may_end_before_the_latest_revision(void **state)
     chain_close(&chain);
 }
 
-static void a_revision_bump_compacts_old_revisions(void **state)
+static void skipped_revisions_are_compacted(void **state)
 {
     struct fixture *source = *state;
     struct fixture target;
@@ -457,28 +454,29 @@ static void a_revision_bump_compacts_old_revisions(void **state)
     chain_add_incremental(&chain, source, chain.infos[0].header.revision);
     fixture_init(&target);
     struct sr_staged_options options = archive_staged_options(&target);
-    options.revision_bump = 1000000;
+    options.skips_revisions = true;
+    options.origin.time_ms = 1000;
     options.mark_compacted = true;
     struct sr_staged_result result = restore(&chain, &target, &options);
     int64_t last = sr_store_revision(source->store);
     assert_int_equal(result.revision, last);
-    assert_int_equal(sr_store_revision(target.store), last + 1000000);
-    assert_int_equal(sr_store_compact_revision(target.store), last + 1000000);
+    assert_int_equal(sr_store_revision(target.store), 1000000);
+    assert_int_equal(sr_store_compact_revision(target.store), 1000000);
     struct sr_buf old = archive_dump(&target, last, &error);
     assert_int_equal(error, SR_API_COMPACTED);
     sr_buf_close(&old);
-    assert_int_equal(applied(&target, put_text("new", "1")), last + 1000001);
+    assert_int_equal(applied(&target, put_text("new", "1")), 1000001);
     assert_non_null(strstr(pair_of(&target, "new"), "new=1 "));
     fixture_finish_compaction(&target); /* compacts what is superseded */
     fixture_reopen(&target);
-    assert_int_equal(sr_store_revision(target.store), last + 1000001);
+    assert_int_equal(sr_store_revision(target.store), 1000001);
     /* The restored store can be backed up and restored in turn. */
     struct fixture again;
     struct chain second = {0};
     chain_add_full(&second, &target);
     (void)apply(&target, put_text("new", "2"));
     fixture_flush(&target);
-    chain_add_incremental(&second, &target, last + 1000001);
+    chain_add_incremental(&second, &target, 1000001);
     fixture_init(&again);
     struct sr_staged_options third = archive_staged_options(&again);
     third.from_cluster_id = ARCHIVE_NEW_CLUSTER;
@@ -644,7 +642,7 @@ static int put_crafted(struct sr_staged *staged, struct sr_snapshot_chunk *chunk
     return rc;
 }
 
-/* Starts a handcrafted incremental archive for revision 3, up to and including its time marker. */
+/* Starts a handcrafted incremental archive for revision 3, up to and including its header. */
 static void begin_crafted(struct sr_staged *staged, struct sr_snapshot_chunk *chunk)
 {
     struct sr_incremental_header header = {
@@ -656,13 +654,10 @@ static void begin_crafted(struct sr_staged *staged, struct sr_snapshot_chunk *ch
                                         .revision = 3,
                                         .index = 9,
                                         .term = 1};
-    struct sr_time_marker marker = {.revision = 3, .time_ms = 1};
     struct sr_buf data = {0};
     struct sr_err err = {0};
     fixture_ok(sr_staged_begin(staged, &archive, &err), &err);
     sr_incremental_header_pack(&header, &data);
-    fixture_ok(put_crafted(staged, chunk, &data, &err), &err);
-    sr_time_marker_pack(&marker, &data);
     fixture_ok(put_crafted(staged, chunk, &data, &err), &err);
     sr_buf_close(&data);
 }
@@ -713,7 +708,7 @@ static void invalid_content_is_rejected(void **state)
             sr_snapshot_request_pack(&item, &data);
             assert_int_equal(put_crafted(staged, &chunk, &data, &err), SR_CORRUPT);
             assert_string_equal(
-                err.text, "stage an archive: chunk 3: deduplication entry -1 is out of order");
+                err.text, "stage an archive: chunk 2: deduplication entry -1 is out of order");
         }
         sr_buf_close(&data);
         sr_staged_close(staged);
@@ -722,23 +717,20 @@ static void invalid_content_is_rejected(void **state)
     chain_close(&chain);
 }
 
-static void a_bump_that_would_overflow_is_rejected(void **state)
+static void a_revision_that_would_overflow_is_rejected(void **state)
 {
     struct fixture target;
     struct sr_archive_header header = {.kind = SR_ARCHIVE_FULL,
                                        .cluster_id = FIXTURE_CLUSTER,
-                                       .revision = INT64_MAX - 1000,
+                                       .revision = INT64_MAX / 2,
                                        .index = 9};
     struct sr_err err = {0};
     (void)state;
     fixture_init(&target);
     struct sr_staged_options options = archive_staged_options(&target);
-    options.revision_bump = 1000;
     struct sr_staged *staged = archive_staged(&options);
     assert_int_equal(sr_staged_begin(staged, &header, &err), SR_REJECTED);
-    assert_string_equal(
-        err.text,
-        "stage an archive: revision 9223372036854774807 would overflow with a bump of 1000");
+    assert_string_equal(err.text, "stage an archive: revision 4611686018427387903 is too large");
     header.revision--;
     fixture_ok(sr_staged_begin(staged, &header, &err), &err);
     sr_staged_close(staged);
@@ -880,12 +872,12 @@ int main(void)
         commands_test(every_key_has_its_lease),
         commands_test(restores_to_any_time),
         commands_test(an_incremental_may_end_before_the_latest_revision),
-        commands_test(a_revision_bump_compacts_old_revisions),
+        commands_test(skipped_revisions_are_compacted),
         commands_test(archives_out_of_sequence_are_rejected),
         commands_test(an_incremental_without_revisions_is_an_error),
         commands_test(unexpected_chunks_are_rejected),
         commands_test(invalid_content_is_rejected),
-        commands_test(a_bump_that_would_overflow_is_rejected),
+        commands_test(a_revision_that_would_overflow_is_rejected),
         commands_test(staging_resumes_after_a_full_disk),
         commands_test(staged_data_is_verified),
         commands_test(verification_can_be_canceled),

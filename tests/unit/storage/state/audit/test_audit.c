@@ -52,7 +52,9 @@ static const char *entries_of(struct fixture *fixture, const Strongroom__Command
 static void each_command_has_its_entry(void **state)
 {
     assert_entries(put_text("a", "secret"), "");
-    assert_entries(audit_on(), "audit.extend ok enabled=1 was_enabled=0 was_authenticated=0 ");
+    assert_entries(
+        audit_on(),
+        "audit.replace ok enabled=1 was_enabled=0 was_authenticated=0 max_staleness_ms=0 ");
     assert_entries(audit_on(), "");
     assert_entries(with_id(put_text("a", "secret"), 1), "put ok p:a ");
     assert_entries(with_id(put_text("a", "secret"), 1), "");

@@ -323,7 +323,7 @@ static enum sr_api_error model_apply(const Strongroom__Command *command)
         error = model_compact(command->compaction->revision);
         break;
     default:
-        error = sr_validate_txn(command->txn);
+        error = sr_validate_txn(command->txn, SR_TXN_OPS_MAX);
         error = error != SR_API_NONE ? error : ops_error(command->txn, true);
         error = error != SR_API_NONE ? error : ops_error(command->txn, false);
         if (error == SR_API_NONE) {

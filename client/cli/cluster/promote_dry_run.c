@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Compares the source of a promotion with the other members and with the backups.
+ */
+#include "client/cli/cluster/promote_dry_run.h"
+
+#include <inttypes.h>
+
+#include "base/rfc3339.h"
+
+/* Longer than any wait of the plan for a leader. */
+#define SETTLED_MS 3600000
+
+struct loss {
+    const sr_failover_status *source;
+    uint64_t unapplied;      /* entries of its log after its revision; a promotion keeps them */
+    int64_t member_revision; /* the highest that a member has applied */
+    int64_t backup_revision; /* 0: unknown */
+    int64_t revisions;       /* how far the higher of those two is ahead of the source */
+};
+
+static int64_t larger(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
+static struct loss loss_of(const struct sr_failover_survey *survey,
+                           const sr_failover_status *source)
+{
+    struct loss loss = {.source = source, .unapplied = source->last_index - source->applied_index};
+    for (size_t i = 0; i < survey->count; i++) {
+        const sr_failover_status *status = survey->statuses[i];
+        if (status->header->cluster_id == source->header->cluster_id) {
+            loss.member_revision = larger(loss.member_revision, status->revision);
+            loss.backup_revision = larger(loss.backup_revision, status->backed_up_revision);
+        }
+    }
+    loss.revisions = larger(loss.member_revision, loss.backup_revision) - source->revision;
+    return loss;
+}
+
+/* Returns why the command would not promote if the members stayed as they are, or NULL. The result
+ * can point to @text. */
+static const char *find_obstacle(struct sr_failover_survey survey, struct sr_failover_run *run,
+                                 char text[SR_ERR_TEXT_MAX])
+{
+    struct sr_arena arena;
+    sr_arena_init(&arena, SIZE_MAX / 2);
+    (void)sr_failover_plan(run, &survey, &arena); /* starts its timers */
+    survey.now_ms += SETTLED_MS;
+    struct sr_failover_step step = sr_failover_plan(run, &survey, &arena);
+    sr_arena_close(&arena);
+    if (step.owner != NULL) {
+        (void)snprintf(text, SR_ERR_TEXT_MAX, "%s. It is %s", step.reason, step.owner);
+        return text;
+    }
+    if (step.action != SR_FAILOVER_CALL) {
+        return step.action == SR_FAILOVER_DONE ? "there is nothing left to do" : step.reason;
+    }
+    return NULL;
+}
+
+static void print_text(const struct loss *loss, const char *name, const char *time,
+                       const char *obstacle)
+{
+    int64_t revision = loss->source->revision;
+    printf("source         %s\nlast revision  %" PRId64 ", written at %s\n", name, revision, time);
+    if (loss->unapplied > 0) {
+        printf("               its log has %" PRIu64
+               " more entries, which are kept, and may reduce the loss\n",
+               loss->unapplied);
+    }
+    printf("members        revision %" PRId64 " (%+" PRId64 ")\n", loss->member_revision,
+           loss->member_revision - revision);
+    if (loss->backup_revision > 0) {
+        printf("backups        revision %" PRId64 " (%+" PRId64 ")\n", loss->backup_revision,
+               loss->backup_revision - revision);
+    } else {
+        printf("backups        unknown: no standby has read a target\n");
+    }
+    printf("lost           %" PRId64
+           " known revisions, and any that only unreachable members have\n",
+           loss->revisions);
+    if (loss->backup_revision > revision) {
+        printf("The backups are ahead: a restore takes longer, but may lose less.\n");
+    }
+    printf("Nothing was changed. A promotion would %s%s.\n",
+           obstacle != NULL ? "not proceed: " : "proceed", obstacle != NULL ? obstacle : "");
+}
+
+int promote_dry_run(struct survey *survey, struct sr_failover_run *run)
+{
+    const sr_failover_status *source = sr_failover_source(run->region, &survey->result);
+    char text[SR_ERR_TEXT_MAX];
+    const char *obstacle = find_obstacle(survey->result, run, text);
+    survey_warn_of_missing(survey, "");
+    if (source == NULL) {
+        return output_failure(survey->remote->command, EXIT_FAILED,
+                              "see docs/operations/failover.md", "%s",
+                              obstacle != NULL ? obstacle : "the decided source does not respond");
+    }
+    struct loss loss = loss_of(&survey->result, source);
+    const char *name = survey_peer(survey, source->header->member_id)->name;
+    char time[SR_RFC3339_CHARS];
+    (void)sr_rfc3339_text(source->revision_time_ms, time);
+    if (!output_is_json()) {
+        print_text(&loss, name, time, obstacle);
+        return EXIT_DONE;
+    }
+    output_object(
+        json_pack("{ss ss sI ss sI sI so sI ss?}", "region", run->region, "source", name,
+                  "last_revision", (json_int_t)source->revision, "last_revision_time", time,
+                  "unapplied_entries", (json_int_t)loss.unapplied, "member_revision",
+                  (json_int_t)loss.member_revision, "backup_revision",
+                  loss.backup_revision > 0 ? json_integer(loss.backup_revision) : json_null(),
+                  "lost_revisions", (json_int_t)loss.revisions, "obstacle", obstacle));
+    return EXIT_DONE;
+}

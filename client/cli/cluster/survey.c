@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Calls each member on its own thread, and adds the members that their responses reveal.
+ */
+#include "client/cli/cluster/survey.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "proto/lineage.h"
+#include "storage/state/cluster/cluster_command.h"
+
+/* libstrongroom drops a connection, and fails its calls, after five seconds without a leader. */
+#define CONNECTION_MS_MAX 2000
+
+/* A member must not get the operator to sign the promotion of another cluster. */
+static bool is_own(const sr_failover_status *status, const Strongroom__Promotion *promotion)
+{
+    return promotion == NULL || (sr_promotion_is_valid(promotion) &&
+                                 promotion->from_cluster_id == status->header->cluster_id);
+}
+
+static bool is_valid(const sr_failover_status *status)
+{
+    return status->header != NULL && status->membership != NULL &&
+           status->membership->n_members <= SR_MEMBERS_MAX &&
+           sr_lineage_is_valid(status->lineage) &&
+           sr_lineage_is_valid(status->membership->lineage) && is_own(status, status->proposal) &&
+           is_own(status, status->accepted);
+}
+
+const sr_failover_status *survey_call(struct sr_remote *remote, const char *method,
+                                      const ProtobufCMessage *request, struct sr_err *err)
+{
+    char path[64];
+    (void)snprintf(path, sizeof(path), "/strongroom.v1.Failover/%s", method);
+    const sr_failover_status *status = (const sr_failover_status *)sr_remote_call(
+        remote, path, REMOTE_IDEMPOTENT, request,
+        &strongroom__v1__failover_status_response__descriptor, NULL, err);
+    if (status != NULL && !is_valid(status)) {
+        sr_err_set(err, SR_INVALID, "%s: invalid response", remote->last_endpoint);
+        return NULL;
+    }
+    return status;
+}
+
+const sr_failover_status *survey_status(struct sr_remote *remote, struct sr_err *err)
+{
+    Strongroom__V1__FailoverStatusRequest request = STRONGROOM__V1__FAILOVER_STATUS_REQUEST__INIT;
+    return survey_call(remote, "Status", &request.base, err);
+}
+
+struct survey_peer *survey_peer(struct survey *survey, uint64_t id)
+{
+    for (size_t i = 0; i < survey->count; i++) {
+        if (survey->peers[i].id == id) {
+            return &survey->peers[i];
+        }
+    }
+    return NULL;
+}
+
+static void add_peer(struct survey *survey, const Strongroom__MemberInfo *member, char *const *urls,
+                     size_t url_count)
+{
+    if (url_count == 0 || url_count > SR_CLIENT_URLS_MAX || survey->count == SR_SURVEY_MAX ||
+        survey_peer(survey, member->id) != NULL) {
+        return;
+    }
+    struct survey_peer *peer = &survey->peers[survey->count++];
+    peer->id = member->id;
+    peer->is_standby = member->standby || strcmp(member->region, survey->region) == 0;
+    (void)snprintf(peer->name, sizeof(peer->name), "%s", member->name);
+    sr_remote_open_like(&peer->remote, survey->remote);
+    sr_remote_redirect(&peer->remote, urls, url_count);
+}
+
+static void add_members(struct survey *survey, const Strongroom__Membership *membership)
+{
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        add_peer(survey, member, member->client_urls, member->n_client_urls);
+    }
+}
+
+/* The node that responded is called at the address that worked, which need not be its own URL. */
+void survey_open(struct survey *survey, const struct sr_remote *remote,
+                 const sr_failover_status *first, const char *region)
+{
+    char *endpoint = (char *)(uintptr_t)remote->last_endpoint;
+    survey->remote = remote;
+    survey->region = region;
+    survey->start_ns = sr_clock_monotonic_ns();
+    add_peer(survey, sr_cluster_member(first->membership, first->header->member_id), &endpoint, 1);
+    add_members(survey, first->membership);
+}
+
+static void *query(void *arg)
+{
+    struct survey_peer *peer = arg;
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    if (now_ns - peer->connected_ns > CONNECTION_MS_MAX * UINT64_C(1000000)) {
+        strongroom_close(peer->remote.client);
+        peer->remote.client = NULL;
+        peer->connected_ns = now_ns;
+    }
+    sr_arena_reset(&peer->remote.arena);
+    peer->remote.timeout_ms = SURVEY_TIMEOUT_MS;
+    peer->status = peer->is_skipped ? NULL : survey_status(&peer->remote, &peer->err);
+    if (peer->status != NULL && peer->status->header->member_id != peer->id) {
+        sr_err_set(&peer->err, SR_INVALID, "another member responds at its address");
+        peer->status = NULL;
+    }
+    peer->is_skipped = peer->status == NULL && !peer->is_standby;
+    return NULL;
+}
+
+void survey_run(struct survey *survey)
+{
+    struct sr_failover_survey *result = &survey->result;
+    size_t started = 0;
+    result->count = 0;
+    for (size_t i = 0; i < survey->count; i++) {
+        for (; started < survey->count; started++) {
+            struct survey_peer *peer = &survey->peers[started];
+            sr_check(pthread_create(&peer->thread, NULL, query, peer) == 0);
+        }
+        pthread_join(survey->peers[i].thread, NULL);
+        const sr_failover_status *status = survey->peers[i].status;
+        if (status != NULL) {
+            result->statuses[result->count++] = status;
+            add_members(survey, status->membership);
+        }
+    }
+    result->now_ms = (sr_clock_monotonic_ns() - survey->start_ns) / 1000000;
+}
+
+void survey_warn_of_missing(const struct survey *survey, const char *consequence)
+{
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct survey_peer *peer = &survey->peers[i];
+        if (peer->status == NULL && peer->is_standby) {
+            output_warning("%s did not respond (%s)%s", peer->name, peer->err.text, consequence);
+        }
+    }
+}
+
+void survey_close(struct survey *survey)
+{
+    for (size_t i = 0; i < survey->count; i++) {
+        sr_remote_close(&survey->peers[i].remote);
+    }
+}

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Collects the failover status of every member that any reachable member knows of. Needs no leader.
+ */
+#ifndef SR_CLIENT_CLI_CLUSTER_SURVEY_H
+#define SR_CLIENT_CLI_CLUSTER_SURVEY_H
+
+#include <pthread.h>
+
+#include "client/cli/rpc/remote.h"
+#include "node/failover/plan.h"
+#include "proto/member.h"
+
+/* A lost region does not respond at all, and the first survey waits this long for it. */
+#define SURVEY_TIMEOUT_MS 1500
+
+struct survey_peer {
+    uint64_t id;
+    char name[SR_NAME_BYTES_MAX + 1];
+    bool is_standby; /* or in the promoted region; others are not called again after a failure */
+    bool is_skipped;
+    struct sr_remote remote;
+    const sr_failover_status *status; /* NULL: no response in the last survey; see err */
+    struct sr_err err;
+    uint64_t connected_ns;
+    pthread_t thread;
+};
+
+struct survey {
+    const struct sr_remote *remote;
+    const char *region;
+    uint64_t start_ns;
+    struct survey_peer peers[SR_SURVEY_MAX];
+    size_t count;
+    struct sr_failover_survey result; /* valid until the next survey_run */
+};
+
+/* Call a method of strongroom.v1.Failover. They return the validated status in the arena of
+ * @remote, or NULL with @err set. */
+const sr_failover_status *survey_call(struct sr_remote *remote, const char *method,
+                                      const ProtobufCMessage *request, struct sr_err *err);
+const sr_failover_status *survey_status(struct sr_remote *remote, struct sr_err *err);
+
+/* Starts from @first, the last response of @remote. @survey is zeroed, and borrows the rest. */
+void survey_open(struct survey *survey, const struct sr_remote *remote,
+                 const sr_failover_status *first, const char *region);
+/* Calls the members in parallel, and sets the result. */
+void survey_run(struct survey *survey);
+/* Returns the member @id, or NULL. */
+struct survey_peer *survey_peer(struct survey *survey, uint64_t id);
+/* Prints a warning, which ends with @consequence, for each standby that did not respond. */
+void survey_warn_of_missing(const struct survey *survey, const char *consequence);
+void survey_close(struct survey *survey);
+
+#endif

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Implements `strongroom node unfence`, which makes a stopped node ignore the promotion that fenced
+ * it (decision 0136).
+ */
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "client/cli/core/command.h"
+#include "client/cli/util/output.h"
+#include "node/backup/owner_lookup.h"
+#include "node/config/config.h"
+#include "node/datadir/audit_spool.h"
+#include "node/datadir/destination.h"
+#include "node/datadir/lineage_file.h"
+#include "node/datadir/lock.h"
+#include "proto/lineage.h"
+
+#define LOOKUP_MS 5000
+
+/* Returns the promotion that superseded the node's cluster, or NULL. */
+static const Strongroom__Promotion *fence_of(const Strongroom__V1__LineageFile *file)
+{
+    for (size_t i = 0; file->successor != NULL && i < file->successor->n_promotions; i++) {
+        if (file->successor->promotions[i]->term > sr_lineage_term(file->lineage)) {
+            return file->successor->promotions[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns the lineage that would fence the node at its next start, or NULL. */
+static Strongroom__Lineage *pending_successor(const struct sr_owner_lookup *lookup,
+                                              Strongroom__V1__LineageFile file)
+{
+    for (unsigned i = 0; i < lookup->count; i++) {
+        file.successor = lookup->results[i].owner.lineage;
+        if (fence_of(&file) != NULL &&
+            !sr_is_dismissed(file.dismissed, file.n_dismissed, fence_of(&file)->cluster_id)) {
+            return file.successor;
+        }
+    }
+    return NULL;
+}
+
+/* SR_REJECTED: a cluster other than @cluster_id has a recent heartbeat at a target. */
+static int check_no_other_runs(const struct sr_owner_lookup *lookup, uint64_t cluster_id,
+                               struct sr_err *err)
+{
+    char text[SR_OWNER_TEXT_BYTES];
+    for (unsigned i = 0; i < lookup->count; i++) {
+        const struct sr_owner *owner = &lookup->results[i].owner;
+        if (lookup->results[i].err.status != SR_OK) {
+            output_warning("cannot check whether the successor runs: %s",
+                           lookup->results[i].err.text);
+        } else if (owner->current.cluster_id != cluster_id &&
+                   sr_owner_is_live(owner, 0, sr_clock_wall_ms())) {
+            return sr_err_set(err, SR_REJECTED,
+                              "%s may be running: stop it, and wait for its heartbeat to time out",
+                              sr_owner_text(owner, text));
+        }
+    }
+    return SR_OK;
+}
+
+/* The audit event is stored first, so that no crash leaves an unfenced node without one. */
+static int dismiss(const struct sr_config *config, const struct sr_owner_lookup *lookup,
+                   Strongroom__V1__LineageFile file, const char *reason, struct sr_err *err)
+{
+    char detail[512];
+    char now[SR_AUDIT_SPOOL_TIME_BYTES];
+    if (file.detached) {
+        return sr_err_set(err, SR_REJECTED, "this node took part in the promotion: rebuild it");
+    }
+    int status = check_no_other_runs(lookup, fence_of(&file)->from_cluster_id, err);
+    uint64_t successor_id = fence_of(&file)->cluster_id;
+    uint64_t dismissed[SR_DISMISSED_MAX];
+    file.n_dismissed = sr_dismiss(file.dismissed, file.n_dismissed, successor_id, dismissed);
+    file.dismissed = dismissed;
+    file.successor = NULL;
+    (void)snprintf(detail, sizeof(detail), "from cluster %016" PRIx64 " by uid %u %s: %s",
+                   successor_id, (unsigned)getuid(), sr_audit_spool_now(now), reason);
+    if (status == SR_OK) {
+        status = sr_audit_spool_add(config->data_dir, true, "node.unfence", detail, err);
+    }
+    status = status == SR_OK ? sr_lineage_file_write(config->data_dir, &file, err) : status;
+    return status == SR_OK
+               ? sr_destination_restore_owner(config->data_dir, config->master_key_file, err)
+               : status;
+}
+
+static bool is_valid_reason(const char *reason)
+{
+    size_t size = 0;
+    while (reason[size] >= ' ' && reason[size] <= '~') {
+        size++;
+    }
+    return reason[size] == 0 && size > 0 && size <= 200;
+}
+
+static int unfence(struct command_context *ctx)
+{
+    const char *reason = option_text(ctx, "--reason", "");
+    if (!is_valid_reason(reason)) {
+        return command_usage(ctx, "--reason is required, with up to 200 ASCII characters");
+    }
+    const struct sr_config *config = command_config(ctx);
+    if (config->cluster.initial_policy == NULL) {
+        return command_usage(ctx, "set cluster.initial_policy to a copy of the cluster's policy, "
+                                  "so that the owners of its backup targets can be checked");
+    }
+    Strongroom__V1__LineageFile *file = NULL;
+    int lock_fd = -1;
+    sr_destination_become_owner(config->data_dir, config->master_key_file);
+    int status = sr_datadir_lock(config->data_dir, &lock_fd, &ctx->err);
+    status = status == SR_OK ? sr_lineage_file_read(config->data_dir, &file, &ctx->err) : status;
+    bool was_fenced = false;
+    if (status == SR_OK) {
+        Strongroom__V1__LineageFile fenced = *file;
+        struct sr_owner_lookup lookup;
+        (void)signal(SIGPIPE, SIG_IGN);
+        sr_owner_lookup(config->backup, LOOKUP_MS, &lookup);
+        if (fence_of(file) == NULL) {
+            fenced.successor = pending_successor(&lookup, *file);
+        }
+        was_fenced = fence_of(&fenced) != NULL;
+        status = was_fenced ? dismiss(config, &lookup, fenced, reason, &ctx->err) : SR_OK;
+        sr_owner_lookup_close(&lookup);
+    }
+    sr_lineage_file_free(file);
+    if (lock_fd >= 0) {
+        close(lock_fd);
+    }
+    if (status != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED, "see docs/operations/failover.md", "%s",
+                              ctx->err.text);
+    }
+    output_result(json_pack("{ss sb}", "member", config->name, "was_fenced", was_fenced),
+                  "%s: %s\n", config->name, was_fenced ? "unfenced; start it" : "was not fenced");
+    return EXIT_DONE;
+}
+
+const struct command unfence_commands[] = {
+    COMMAND(
+        "node unfence", "", unfence, "let a node serve again after a mistaken promotion",
+        "Makes this machine's stopped node ignore the promotion that fenced it. Stop the promoted "
+        "cluster for good first; its writes are lost. Run it as root or as the node's user.",
+        OPTIONS(OPTION("--reason TEXT", "why, for the audit log")), config_options),
+    {0}};

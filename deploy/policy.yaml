@@ -1,0 +1,179 @@
+# The policy of a Strongroom cluster: the settings that are the same on every node. This file lists every
+# key, with its default if it has one. A new cluster reads it from cluster.initial_policy. Afterward, change
+# it with `strongroom policy apply FILE`: see docs/operations/policy.md.
+
+# Who operates the cluster, and how it is checked.
+cluster:
+  # Up to 9 preferred zones for the leader, best first. A leader elsewhere transfers leadership to a
+  # voter there that has been healthy for a while. Default: no preference.
+  # preferred_zones: [a, b]
+  # Up to 64 common names of the client certificates that may change members, drain nodes, move the
+  # leader, set alarms, compact, and manage backups. By default every client may, and each node logs
+  # a warning. Only they can confirm a pending action, so list at least two.
+  # administrators: [operations]
+  # Up to 64 common names that may seal a node; never the name of a node. Default: the names in
+  # administrators. Without either list, no client can seal.
+  # sealers: [security-officer]
+  # How many zones the cluster must be able to lose, 1 to 4. Membership changes and drains that would
+  # reduce the tolerance below this are rejected unless they are forced.
+  zone_failure_tolerance: 1
+  # How often the leader makes all members compare their state, 1s to 1d.
+  consistency_check_interval: 1m
+
+# Keys are rotated at their max_age or max_uses, where 0 means never, or with `strongroom key rotate`.
+encryption:
+  # Each node has its own master key.
+  master_key:
+    # A node cannot generate a master key. At this age it checks the source for a new key every hour,
+    # and reports the key as overdue until it finds one.
+    max_age: 365d
+  # A use is one encrypted record or log frame. Each node lowers both limits by up to a tenth, so that
+  # the nodes do not rotate at the same time.
+  data_key:
+    max_age: 365d # the age at which the key is rotated
+    max_uses: 4294967296 # the number of uses at which it is rotated
+  # The backup secret encrypts and signs backups; a use is one backup. Each
+  # rotation changes the fingerprint, and --signed-by with an old fingerprint finds only old backups.
+  # Set max_age only if an operator records each new fingerprint.
+  backup_secret:
+    max_age: 0 # the age at which the secret is rotated
+    max_uses: 100000000 # the number of uses at which it is rotated
+
+# Limits on requests and identities.
+client:
+  # The largest write that the cluster accepts, 65536 to 3670016 (etcd's --max-request-bytes).
+  # Kubernetes can send objects of up to 3 MiB.
+  max_request_bytes: 1572864
+  # The most operations in a branch of a transaction, and the most comparisons, 128 to 4096 (etcd's
+  # --max-txn-ops). The C library and the command build transactions of at most 128.
+  max_txn_ops: 128
+  # How much one identity may take of the space that the others leave, up to 99
+  # (docs/operations/shares.md). 0 turns off all limits per identity, including those on time.
+  share_percent: 75
+
+# The size and the history of the database.
+storage:
+  # Puts are rejected when more of the database than this is in use. 0: only the disk limits it.
+  quota_bytes: 0
+  # How much history is kept: a duration of up to 366d, or a number of revisions. Set at most one. With
+  # 0 for both, only clients compact. The leader compacts every hour, or every tenth of the duration if
+  # that is shorter, or every 5 minutes by revisions.
+  history_retention: 30d
+  # The number of revisions that are kept, instead of history_retention.
+  history_retention_revisions: 0
+
+# The audit log (docs/operations/audit.md).
+audit:
+  # Record every write, login, denial, and administrative action. `strongroom cluster init` writes true.
+  enabled: false
+  # Also record reads of keys with these prefixes, at most 64; "" matches all. Each such read costs a commit.
+  read_prefixes: []
+  # How long entries are kept. The default is six years.
+  retention: 2192d
+  # Above three quarters of this size, the oldest entries are moved to the backup targets. The full
+  # size is the largest share of one identity. No entry is deleted to meet the budget.
+  # 0: half of the size that the disk or storage.quota_bytes allows the database.
+  budget_bytes: 0
+
+# The login rules, once authentication is enabled (docs/operations/users.md).
+auth:
+  # Authentication is always on: the policy enables it, no node serves records without it, and
+  # `auth disable` is rejected. The user root is created without a password: a client certificate with
+  # that common name is the administrator. `strongroom cluster init` writes true.
+  required: false
+  # The minimum length of new passwords, at most 128. Unless it is 0, common passwords and the user's name
+  # are rejected too. `strongroom cluster init` writes 12.
+  password_min_length: 0
+  # How many of lowercase letters, uppercase letters, digits, and other characters a new password must use,
+  # 0 to 4. `strongroom cluster init` writes 3.
+  password_min_classes: 0
+  # A user is locked out after this many consecutive wrong passwords, at most 1000. 0: never.
+  max_login_attempts: 10
+  # How long a lockout lasts, 1s to 1d. `strongroom user unlock` lifts a lockout early.
+  lockout_duration: 15m
+  # A token expires when it has not been used for this long, 1s to 365d.
+  token_idle_timeout: 15m
+  # A token expires at this age even if it is in use, 1s to 365d.
+  token_max_age: 1d
+  # How long a node serves users after it last confirmed with a quorum that its permissions are current,
+  # 1s to 365d. A node that is cut off serves stale reads, also to a revoked user, for at most this long.
+  max_staleness: 15s
+
+# The values below a subject are encrypted with that subject's own key, which `strongroom erase` destroys
+# (docs/operations/erasure.md).
+erasure:
+  # Up to 16 patterns, in which a star matches one segment between slashes. A pattern cannot be removed.
+  subjects: [] # such as ["person/*/"]
+  # An erased subject is hidden at once. Its key is destroyed after this time, or when a second name in
+  # cluster.administrators confirms. Until then the erasure can be canceled. A policy that weakens protection and
+  # `backup adopt --retire` wait in the same way. With 0, one administrator can change any setting, and
+  # make all backups of all subjects unreadable in seconds.
+  grace_period: 7d
+
+# Encrypted and signed full backups, and incremental backups between them, are uploaded to the targets.
+# Without this section nothing is backed up. One node makes each
+# backup, and another takes over if it fails.
+# backup:
+#   # The public parts of 1 to 8 recovery keys (`strongroom key generate recovery`). Any one of the private
+#   # keys is enough to restore, without any node. An entry is the key itself, or the absolute path of its
+#   # file, which is read when the policy is loaded. Required.
+#   recovery_keys:
+#     - /etc/strongroom/recovery.pub
+#   # A target or a member in another region, or a target without one, is rejected. Default: any region.
+#   allowed_regions: [eu-central-1, eu-west-3]
+#   # When full backups are made: at up to 24 ascending times of day in UTC.
+#   # The default is five a day. A missed backup is made as soon as a node is available.
+#   full_times: ["01:00", "06:00", "11:00", "16:00", "21:00"]
+#   # The interval between full backups, 1s to 7d, instead of full_times.
+#   # full_interval: 4h48m
+#   # The schedule is shifted by up to this much, 0 to 1h. The offset is derived from the cluster's names,
+#   # so that clusters that share a target do not upload at the same time.
+#   jitter: 30m
+#   # The interval between incremental backups, 200ms to 1d. About this much is lost with all zones (the RPO).
+#   incremental_interval: 10s
+#   # Another node takes over a backup whose claim has not been renewed for this long, 1s to 1h.
+#   # The cluster's heartbeat at a target has the same timeout.
+#   claim_timeout: 30s
+#   # After each full backup, the node that made it downloads it, restores it below its data directory,
+#   # and compares the result (decision 0022). This temporarily needs three times the backup's size on
+#   # disk; with less, the test is postponed and a metric reports that. Results of
+#   # `strongroom backup test` on another machine are imported even if this is disabled.
+#   restore_test:
+#     enabled: true # whether the nodes run restore tests
+#     min_interval: 0 # the shortest time between two tests of one target, 0 to 7d
+#   # The full backups that are kept: the last few, and one for each of the most recent days, months, and
+#   # years that have any (the newest, or the newest tested one). The newest tested backup and locked
+#   # objects are always kept. Incremental backups and their full backup are kept for incremental_days, so
+#   # that any time in that period can be restored, and longer while no newer full backup is tested.
+#   retention:
+#     last: 10 # the most recent full backups, 1 to 500
+#     daily: 14 # days with one full backup each, 0 to 400
+#     monthly: 12 # months with one full backup each, 0 to 400
+#     yearly: 10 # years with one full backup each, 0 to 100
+#     incremental_days: 35 # days of point-in-time restore, 0 to 36500
+#   # 1 to 8 targets, each of which gets every backup. The backup catalog identifies a target by its name:
+#   # after a rename, a new series starts beside the existing backups. Credentials are in each node's file.
+#   targets:
+#     - name: paris # identifies the target in the catalog and in metrics
+#       url: s3://records-backups/strongroom # s3://BUCKET/PREFIX, or file:///DIRECTORY
+#       region: eu-west-3 # the target's region, also used to sign requests; default us-east-1
+#       # The server. Default: https://s3.REGION.amazonaws.com. Only a loopback address may use http://.
+#       endpoint: https://s3.eu-west-3.example
+#       virtual_host: false # true: https://BUCKET.HOST/KEY instead of https://HOST/BUCKET/KEY
+#       storage_class: STANDARD_IA # the storage class of uploaded objects; default: the bucket's
+#       # If the bucket belongs to another account, its owner can read the backups only with a suitable
+#       # ACL: bucket-owner-full-control, bucket-owner-read, private, or none to send no ACL.
+#       acl: bucket-owner-full-control
+#       sse: none # server-side encryption, in addition to Strongroom's: none, aes256, or kms
+#       # sse_kms_key: KEY # the key for sse: kms; default: the bucket's
+#       # Object lock prevents the deletion of a backup for object_lock_days, even by this cluster. The mode
+#       # is none, governance, or compliance. The bucket must have been created with object lock.
+#       object_lock_mode: governance
+#       object_lock_days: 30 # how long a backup is locked, 1 to 36500; only with a mode
+#       # Subject keys must never be locked. If the bucket locks objects by default, they need another
+#       # location. The other settings of this target apply to it too.
+#       # subject_keys_url: s3://records-keys/strongroom
+#       checksum_sha256: true # make the server store a checksum too
+#     - name: vault # mounted storage
+#       url: file:///mnt/vault/strongroom # the directory must exist
+#       region: eu-central-1 # not verified

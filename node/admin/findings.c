@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Derives findings from the membership, the leader's progress report, and this node's own state.
+ * Thresholds are those of deploy/alerts.yaml.
+ */
+#include "node/admin/findings.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "node/admin/members_view.h"
+#include "node/cluster/member_health.h"
+#include "proto/rpc.pb-c.h"
+#include "storage/state/policy/policy_state.h"
+
+/* More than the largest cluster can have at once. */
+#define FINDINGS_MAX       160
+#define TEXT_BYTES         512
+#define NAME_BYTES         64
+#define STANDBY_LAG_MS_MAX 30000
+
+SR_FINDING_KIND(
+    no_leader, SR_CRITICAL,
+    "start the voters that are down, and check the network between the peer ports; if a majority "
+    "is lost, see docs/operations/troubleshooting.md");
+SR_FINDING_KIND(no_quorum, SR_CRITICAL,
+                "start the voters that are down, or wait until they have caught up");
+SR_FINDING_KIND(rollback_check, SR_WARNING,
+                "start the other voters; see docs/operations/rollback.md");
+SR_FINDING_KIND(
+    detached, SR_CRITICAL,
+    "run `strongroom cluster promote` to finish the promotion, or add --cancel to end it");
+SR_FINDING_KIND(
+    member_down, SR_WARNING,
+    "start or unseal it, and check its log and its peer port; if its machine is lost, see "
+    "docs/operations/replace-a-dead-node.md");
+SR_FINDING_KIND(member_unclaimed, SR_WARNING,
+                "install and start its node, or run `strongroom member remove`");
+SR_FINDING_KIND(member_reserved, SR_WARNING,
+                "start its node with an empty data directory; see docs/operations/disaster.md");
+SR_FINDING_KIND(member_rolled_back, SR_WARNING,
+                "wait until it has caught up; see docs/operations/rollback.md");
+SR_FINDING_KIND(
+    member_lagging, SR_WARNING,
+    "run `strongroom member wait`; if it does not catch up, check its disk and network");
+SR_FINDING_KIND(member_restarting, SR_WARNING,
+                "run `strongroom member wait` before you stop another node");
+SR_FINDING_KIND(standby_lag, SR_WARNING, "check the standby, and the link between the regions");
+SR_FINDING_KIND(too_few_zones, SR_NOTICE, "use three or five voters in at least three zones");
+SR_FINDING_KIND(action_pending, SR_NOTICE,
+                "review it with `strongroom pending list`, and confirm or cancel it");
+SR_FINDING_KIND(disk_full, SR_CRITICAL, "free disk space; see docs/operations/space.md");
+SR_FINDING_KIND(disk_stalled, SR_CRITICAL, "repair the disk; the node resumes when it responds");
+SR_FINDING_KIND(diverged, SR_CRITICAL,
+                "keep its data directory, and see Alarms in docs/operations/troubleshooting.md");
+SR_FINDING_KIND(store_failed, SR_CRITICAL,
+                "see its log, and the exit codes in docs/operations/README.md");
+SR_FINDING_KIND(certificate_expiring, SR_WARNING, "renew it; see docs/operations/certificates.md");
+SR_FINDING_KIND(certificate_rejected, SR_WARNING,
+                "correct the files before it restarts; its log has the reason");
+SR_FINDING_KIND(restart_check_failed, SR_WARNING,
+                "run `strongroomd --check` on it, and correct the cause before it stops");
+SR_FINDING_KIND(reload_rejected, SR_WARNING,
+                "correct its file, and run `strongroom cluster reload`");
+SR_FINDING_KIND(restart_needed, SR_NOTICE, "see docs/operations/rolling-restart.md");
+SR_FINDING_KIND(clock_jumped, SR_WARNING, "see StrongroomClockJumped in docs/operations/alerts.md");
+SR_FINDING_KIND(key_overdue, SR_WARNING, "run `strongroom key list`; see docs/operations/keys.md");
+
+static char *copy_text(struct sr_arena *arena, const char *text)
+{
+    return memcpy(sr_arena_alloc(arena, strlen(text) + 1), text, strlen(text) + 1);
+}
+
+void sr_findings_add(struct sr_findings *findings, const struct sr_finding_kind *kind,
+                     const char *subject, const char *format, ...)
+{
+    bool is_new = findings->count < FINDINGS_MAX;
+    for (size_t i = 0; is_new && i < findings->count; i++) {
+        is_new = strcmp(findings->items[i]->name, kind->name) != 0 ||
+                 strcmp(findings->items[i]->subject, subject) != 0;
+    }
+    if (!is_new) {
+        return;
+    }
+    char text[TEXT_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    Strongroom__V1__Finding *finding = sr_arena_alloc(findings->arena, sizeof(*finding));
+    strongroom__v1__finding__init(finding);
+    finding->name = copy_text(findings->arena, kind->name);
+    finding->subject = copy_text(findings->arena, subject);
+    finding->severity = copy_text(findings->arena, kind->severity);
+    finding->text = copy_text(findings->arena, text);
+    finding->remedy = copy_text(findings->arena, kind->remedy);
+    findings->items[findings->count++] = finding;
+}
+
+/* Adds the finding "@member @predicate" if @is_found. */
+static void add_if(struct sr_findings *findings, bool is_found, const struct sr_finding_kind *kind,
+                   const char *member, const char *predicate)
+{
+    if (is_found) {
+        sr_findings_add(findings, kind, member, "%s %s", member, predicate);
+    }
+}
+
+/* ---- The cluster ---- */
+
+/* Returns the name of member @id, or its ID if it has none. */
+static const char *name_of(const Strongroom__Membership *membership, uint64_t id,
+                           char out[NAME_BYTES])
+{
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->id == id && membership->members[i]->name[0] != 0) {
+            return membership->members[i]->name;
+        }
+    }
+    (void)snprintf(out, NAME_BYTES, "%" PRIx64, id);
+    return id == 0 ? "all members" : out;
+}
+
+static void check_alarms(const Strongroom__Membership *membership, struct sr_findings *findings)
+{
+    for (size_t i = 0; i < membership->n_alarms; i++) {
+        const char *name =
+            name_of(membership, membership->alarms[i]->member_id, (char[NAME_BYTES]){0});
+        if (membership->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
+            sr_findings_add(findings, &diverged, name,
+                            "alarm CORRUPT on %s: its state differs from the others", name);
+        } else {
+            sr_findings_add(findings, &disk_full, name,
+                            "alarm NOSPACE on %s: puts are rejected for lack of space", name);
+        }
+    }
+}
+
+/* Without a leader's report, only this node's own links show which members are down. */
+static bool has_link(const struct sr_admin_options *node, uint64_t member)
+{
+    const struct sr_peers *peers = sr_consensus_peers(node->consensus);
+    const struct sr_peer_metrics *links[SR_PEERS_MAX];
+    size_t count = sr_peers_metrics(peers, links);
+    bool is_up = member == node->member_id;
+    for (size_t i = 0; i < count; i++) {
+        is_up |= links[i]->member == member && sr_gauge_read(&links[i]->up) != 0;
+    }
+    sr_peers_metrics_done(peers);
+    return is_up;
+}
+
+static void check_member(const struct sr_admin_options *node, const struct sr_admin_members *view,
+                         const Strongroom__MemberInfo *member, struct sr_findings *findings)
+{
+    char id[NAME_BYTES];
+    const char *name = name_of(view->membership, member->id, id);
+    const struct sr_member_progress *progress =
+        view->info.leader != 0 && view->has_zones ? sr_admin_progress(view, member->id) : NULL;
+    bool is_up = progress != NULL ? progress->up : has_link(node, member->id);
+    if (!is_up && member->feature_level == 0) {
+        sr_findings_add(findings, &member_unclaimed, name, "no node has joined as %s", name);
+        return;
+    }
+    if (progress == NULL) {
+        if (!is_up) {
+            sr_findings_add(findings, &member_down, name, "%s is unreachable from %s", name,
+                            node->node_name);
+        }
+        return;
+    }
+    add_if(findings, !is_up, &member_down, name, "is down");
+    add_if(findings, is_up && progress->rolled_back, &member_rolled_back, name,
+           "was rolled back, and does not vote");
+    add_if(findings, is_up && !progress->rolled_back && !progress->caught_up, &member_lagging, name,
+           progress->snapshot_total > 0 ? "is receiving a snapshot" : "has not caught up");
+    add_if(findings, is_up && member->id == view->membership->restarting, &member_restarting, name,
+           "holds the restart lock for a planned stop");
+    if (member->standby && progress->lag_ms > STANDBY_LAG_MS_MAX) {
+        sr_findings_add(findings, &standby_lag, name,
+                        "%s lacks the writes of the last %" PRIu64 " seconds", name,
+                        progress->lag_ms / 1000);
+    }
+}
+
+static void check_members(const struct sr_admin_options *node, const struct sr_admin_members *view,
+                          struct sr_findings *findings)
+{
+    const Strongroom__Membership *membership = view->membership;
+    check_alarms(membership, findings);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        check_member(node, view, membership->members[i], findings);
+    }
+    for (size_t i = 0; i < membership->n_reserved; i++) {
+        add_if(findings, sr_clock_wall_ms() < membership->reserved_until_ms, &member_reserved,
+               membership->reserved[i]->name, "has not claimed its reserved member slot");
+    }
+    if (view->has_zones) {
+        struct sr_zone_member zones[SR_MEMBERS_MAX];
+        sr_member_health(membership, view->progress, view->progress_count, zones);
+        if (sr_zones_survivable_at_best(zones, membership->n_members) < 1) {
+            sr_findings_add(findings, &too_few_zones, "",
+                            "the failure of one zone can stop the cluster");
+        }
+    }
+}
+
+static void check_quorum(const struct sr_admin_options *node, const struct sr_admin_members *view,
+                         struct sr_findings *findings)
+{
+    const char *name = node->node_name;
+    if (view->info.is_detached) {
+        add_if(findings, true, &detached, name,
+               "is detached for a promotion, and receives no writes");
+    } else if (view->info.leader == 0) {
+        add_if(findings, true, &no_leader, name, "has no leader");
+        add_if(findings, view->info.is_unverified, &rollback_check, name,
+               "does not start an election until its rollback check ends");
+    } else if (!view->has_zones || view->zones_survivable < 0) {
+        sr_findings_add(findings, &no_quorum, "", "no quorum of voters is known to be caught up");
+    }
+}
+
+/* Omits erasures, which are routine and can be many. */
+static void check_pending(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    for (size_t i = 0; i < state->n_pending; i++) {
+        char id[NAME_BYTES];
+        (void)snprintf(id, sizeof(id), "%" PRIu64, state->pending[i]->id);
+        sr_findings_add(findings, &action_pending, id, "pending action %s will %s", id,
+                        state->pending[i]->n_retire > 0 ? "delete the backups of another cluster"
+                                                        : "weaken the policy");
+    }
+    sr_policy_state_free(state);
+}
+
+/* ---- This node ---- */
+
+static void check_certificates(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    struct sr_certificate_expiry expiries[SR_CERTIFICATE_EXPIRIES_MAX];
+    size_t count = sr_certificates_expiries(node->certificates, expiries);
+    for (size_t i = 0; i < count; i++) {
+        char text[SR_CERTIFICATE_WARNING_BYTES];
+        char subject[2 * NAME_BYTES];
+        (void)snprintf(subject, sizeof(subject), "%s/%s/%s", node->node_name, expiries[i].port,
+                       expiries[i].kind);
+        if (sr_certificate_warning(&expiries[i], text)) {
+            sr_findings_add(findings, &certificate_expiring, subject, "%s: %s", node->node_name,
+                            text);
+        }
+    }
+    add_if(findings, sr_certificates_are_failing(node->certificates), &certificate_rejected,
+           node->node_name, "has TLS files that fail a check");
+}
+
+static void check_keys(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    struct sr_key_list *list = node->list_keys(node->arg);
+    for (const struct sr_key_info *key = list->keys; key < list->keys + list->count; key++) {
+        add_if(findings, key->state == NULL && key->due_ms != 0 && key->due_ms < sr_clock_wall_ms(),
+               &key_overdue, node->node_name, "has a key that is overdue for rotation");
+    }
+    sr_free(list);
+}
+
+static void check_node(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    const char *name = node->node_name;
+    struct sr_err err = {0};
+    struct sr_health health = sr_admin_health(node, &err);
+    struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
+    add_if(findings, health.store_status != SR_OK, &store_failed, name, "has a failed store");
+    add_if(findings, health.quarantined, &diverged, name, "is quarantined");
+    add_if(findings, !health.has_space || health.log_full, &disk_full, name, "is out of space");
+    add_if(findings, health.disk_stall_ms >= SR_DISK_STALL_TIMEOUT_MS, &disk_stalled, name,
+           "has a stalled disk");
+    add_if(findings, health.stopping, &member_restarting, name, "is stopping");
+    add_if(findings, node->is_restart_check_failing != NULL && *node->is_restart_check_failing,
+           &restart_check_failed, name, "may fail to restart");
+    add_if(findings, node->reloads != NULL && node->reloads->is_rejected, &reload_rejected, name,
+           "has rejected its new configuration");
+    add_if(findings, node->reloads != NULL && node->reloads->need_restart > 0, &restart_needed,
+           name, "has changed settings that need a restart");
+    add_if(findings, now.earliest_ms != now.latest_ms, &clock_jumped, name,
+           "has a wall clock that has jumped");
+    if (node->certificates != NULL) {
+        check_certificates(node, findings);
+    }
+    if (node->list_keys != NULL) {
+        check_keys(node, findings);
+    }
+}
+
+void sr_findings_collect(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    struct sr_admin_members view;
+    sr_admin_members_get(node, &view);
+    findings->items =
+        sr_arena_alloc(findings->arena, FINDINGS_MAX * sizeof(Strongroom__V1__Finding *));
+    check_quorum(node, &view, findings);
+    if (view.membership != NULL) {
+        check_members(node, &view, findings);
+    }
+    check_pending(node, findings);
+    check_node(node, findings);
+    if (view.info.leader != 0 && !view.info.is_detached) {
+        sr_backup_findings(node, findings);
+    }
+    sr_admin_members_free(&view);
+}

@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads the policy, and proposes changes of it. Apply decides what they may do
+ * (storage/state/policy).
+ */
+#include "node/api/policy/policy.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/secret.h"
+#include "node/config/config.h"
+#include "storage/encryption/aead.h"
+
+static unsigned flags_for_get(unsigned flags, const ProtobufCMessage *message)
+{
+    return ((const Strongroom__V1__PolicyGetRequest *)message)->local ? flags | ON_ANY
+                                                                      : flags | LINEARIZABLE;
+}
+
+static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Strongroom__V1__PolicyGetResponse response = STRONGROOM__V1__POLICY_GET_RESPONSE__INIT;
+    (void)message;
+    response.state = sr_store_policy(api->env->store);
+    response.active_version = api->env->config != NULL ? api->env->config->policy_version : 0;
+    if (response.state->version == 0) {
+        sr_call_fail_api(call, SR_API_POLICY_UNKNOWN);
+    } else {
+        api_reply(api, call, sr_store_revision(api->env->store), &response.base);
+    }
+    sr_policy_state_free(response.state);
+}
+
+static void propose(struct sr_api *api, struct sr_call *call, Strongroom__V1__PolicyChange change)
+{
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    uint8_t random[SR_POLICY_RANDOM_BYTES];
+    sr_random_bytes(random, sizeof(random));
+    change.random = (ProtobufCBinaryData){sizeof(random), random};
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_POLICY;
+    command.policy = &change;
+    api_propose(api, call, &command);
+    sr_secret_wipe(random, sizeof(random));
+}
+
+/* Validates the settings here too, because apply cannot name the invalid one. */
+static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
+    struct sr_policy policy;
+    struct sr_err err = {0};
+    change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_APPLY;
+    change.apply = (Strongroom__V1__PolicyApplyRequest *)message;
+    int status = sr_policy_unpack(change.apply->settings, change.apply->n_settings, &policy, &err);
+    sr_policy_close(&policy);
+    if (status == SR_OK) {
+        propose(api, call, change);
+    } else {
+        char text[SR_ERR_TEXT_MAX + 16];
+        (void)snprintf(text, sizeof(text), "strongroom: %s", err.text);
+        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, text);
+    }
+}
+
+static void decide(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message,
+                   Strongroom__V1__PolicyChange__ChangeCase kind)
+{
+    Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
+    change.change_case = kind;
+    change.confirm = (Strongroom__V1__PendingActionRequest *)message; /* or cancel: a union */
+    if (strlen(change.confirm->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
+        sr_call_fail_api(call, SR_API_ERASURE_REASON);
+    } else {
+        propose(api, call, change);
+    }
+}
+
+static void handle_confirm(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    decide(api, call, message, STRONGROOM__V1__POLICY_CHANGE__CHANGE_CONFIRM);
+}
+
+static void handle_cancel(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    decide(api, call, message, STRONGROOM__V1__POLICY_CHANGE__CHANGE_CANCEL);
+}
+
+static const struct api_method methods[] = {
+    {"/strongroom.v1.Policy/Get", &strongroom__v1__policy_get_request__descriptor, handle_get,
+     .flags = ADMIN_ONLY | READS_AUDIT, .flags_for = flags_for_get},
+    {"/strongroom.v1.Policy/Apply", &strongroom__v1__policy_apply_request__descriptor, handle_apply,
+     .flags = ADMIN_ONLY},
+    {"/strongroom.v1.Policy/Confirm", &strongroom__v1__pending_action_request__descriptor,
+     handle_confirm, .flags = ADMIN_ONLY, .audit_name = "pending.confirm"},
+    {"/strongroom.v1.Policy/Cancel", &strongroom__v1__pending_action_request__descriptor,
+     handle_cancel, .flags = ADMIN_ONLY, .audit_name = "pending.cancel"},
+    {0},
+};
+
+const struct api_service api_policy_service = {.methods = methods};

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Detects backups of a history that this cluster has lost (decision 0141). Voters that were rolled
+ * back together reuse revisions and sequences, so a restore would splice the two histories.
+ *
+ * A backup whose claim was lost is not in the catalog either. But it follows one that is, and its
+ * last revision has the same commit time in the store.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "node/backup/job_internal.h"
+#include "node/backup/prefix.h"
+#include "storage/state/history/time_search.h"
+
+/* Incremental backups are many, so only those near the chain's end are listed. The names in a
+ * block differ in the last three of the sequence's ten digits. */
+#define BLOCK_SEQUENCES 1000
+
+static int keep_newest(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct sr_object_parts *newest = arg;
+    struct sr_object_parts parts;
+    (void)err;
+    if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST &&
+        parts.sequence > newest->sequence) {
+        *newest = parts;
+    }
+    return SR_OK;
+}
+
+/* Replaces @newest if the target has a later manifest of its cluster and kind. */
+static int find_newer(struct sr_target *target, struct sr_object_parts *newest, struct sr_err *err)
+{
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    sr_object_prefix(newest->cluster_id, newest->kind, prefix);
+    if (newest->kind == SR_ARCHIVE_FULL) {
+        return sr_target_list(target, prefix, keep_newest, newest, err);
+    }
+    size_t length = strlen(prefix);
+    uint64_t first = newest->sequence / BLOCK_SEQUENCES;
+    int status = SR_OK;
+    for (uint64_t block = first; status == SR_OK && block <= first + 1; block++) {
+        (void)snprintf(prefix + length, sizeof(prefix) - length, "%07" PRIu64, block);
+        status = sr_target_list(target, prefix, keep_newest, newest, err);
+    }
+    return status;
+}
+
+/* @last: the sequence of the last such backup in the catalog; 0: none. */
+static bool is_of_another_history(struct sr_store *store, const Strongroom__Manifest *body,
+                                  uint64_t last)
+{
+    return sr_history_lacks(store, body->until_revision, body->newest_change_ms) ||
+           (last != 0 && body->previous != NULL && body->previous->sequence > last);
+}
+
+static int check_chain(const struct sr_backup_job *job, const struct sr_backup *backup,
+                       enum sr_archive_kind kind, struct sr_err *err)
+{
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(backup->catalog, job->config->name, kind);
+    uint64_t last = chain != NULL ? chain->last_sequence : 0;
+    struct sr_object_parts newest = {
+        .cluster_id = backup->prefix_id, .kind = kind, .sequence = last};
+    int status = find_newer(job->target, &newest, err);
+    if (status != SR_OK || newest.sequence == last) {
+        return status;
+    }
+    struct sr_manifest *manifest = NULL;
+    status = sr_prefix_read_own(job->target, &newest, backup->catalog, job->config->name, &manifest,
+                                err);
+    /* The catalog is as recent as the claim. Another member may have made backups since. */
+    uint64_t claimed_ms =
+        sr_backup_claim(backup->catalog, job->config->name, job->kind)->started_ms;
+    if (manifest != NULL && manifest->body->finished_ms < claimed_ms &&
+        is_of_another_history(job->context->store, manifest->body, last)) {
+        status = sr_err_set(
+            err, SR_CORRUPT,
+            "the voters were rolled back (docs/operations/diverged.md): %s is of another history",
+            manifest->body->object);
+    }
+    sr_manifest_free(manifest);
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+int job_check_history(const struct sr_backup_job *job, const struct sr_backup *backup,
+                      struct sr_err *err)
+{
+    int status = check_chain(job, backup, SR_ARCHIVE_FULL, err);
+    return status == SR_OK ? check_chain(job, backup, SR_ARCHIVE_INCREMENTAL, err) : status;
+}

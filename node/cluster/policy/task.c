@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Proposes the initial policy, and the time that has elapsed. A failed proposal is retried in the
+ * next round.
+ */
+#include "node/cluster/policy/task.h"
+
+#include "base/clock.h"
+#include "base/secret.h"
+#include "storage/encryption/aead.h"
+#include "storage/policy/diff.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/erasure/erasure.h"
+#include "storage/state/erasure/grace_period.h"
+#include "storage/state/policy/policy_state.h"
+
+#define CHANGE_TIMEOUT_MS 5000
+/* How often the grace periods advance. An interruption extends them by up to this much more. */
+#define ELAPSE_INTERVAL_MS 10000
+/* The most that one round counts. A longer one may have waited for a stalled cluster. */
+#define ROUND_MS_MAX    2000
+#define NOTHING_PENDING UINT64_MAX
+
+static enum sr_api_error propose(const struct sr_controller_loop_options *node,
+                                 Strongroom__V1__PolicyChange change)
+{
+    uint8_t random[SR_POLICY_RANDOM_BYTES];
+    sr_random_bytes(random, sizeof(random));
+    change.random = (ProtobufCBinaryData){sizeof(random), random};
+    enum sr_api_error error =
+        sr_proposer_policy(node->proposer, &change, node->config->name, CHANGE_TIMEOUT_MS);
+    sr_secret_wipe(random, sizeof(random));
+    return error;
+}
+
+static void init(const struct sr_controller_loop_options *node)
+{
+    Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
+    struct sr_policy_settings settings;
+    sr_policy_settings_open(&settings, &node->config->policy);
+    change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_INIT;
+    change.init = &settings.request;
+    (void)propose(node, change);
+    sr_policy_settings_close(&settings);
+}
+
+/* Returns the shortest rest of a grace period, or NOTHING_PENDING. */
+static uint64_t next_due_ms(struct sr_store *store, const Strongroom__V1__PolicyState *state)
+{
+    Strongroom__ErasureState *erasure = sr_store_erasure(store);
+    uint64_t min_ms = NOTHING_PENDING;
+    for (size_t i = 0; i < erasure->n_hidden; i++) {
+        uint64_t left_ms = sr_grace_period_left_ms(erasure->hidden[i]);
+        min_ms = left_ms < min_ms ? left_ms : min_ms;
+    }
+    for (size_t i = 0; i < state->n_pending; i++) {
+        uint64_t left_ms = state->pending[i]->grace_period_ms - state->pending[i]->elapsed_ms;
+        min_ms = left_ms < min_ms ? left_ms : min_ms;
+    }
+    sr_erasure_free(erasure);
+    return min_ms;
+}
+
+/* Whether this node is the leader, and knows of nothing that would block a cancellation. */
+static bool can_commit(const struct sr_controller_loop_options *node,
+                       const struct sr_consensus_info *info)
+{
+    return info->is_leader && !info->log_full && info->disk_stall_ms < ROUND_MS_MAX &&
+           (sr_store_alarms(node->store) & SR_ALARM_CORRUPT) == 0;
+}
+
+/* Advances the grace periods. Time counts only between two of these commands that succeed in one
+ * term, because whatever blocks a cancellation also blocks them. */
+static void count_time(struct sr_policy_task *task, const struct sr_controller_loop_options *node,
+                       const struct sr_consensus_info *info, uint64_t left_ms)
+{
+    if (left_ms == NOTHING_PENDING || !can_commit(node, info)) {
+        task->counting_term = 0;
+        return;
+    }
+    uint64_t round_ms = sr_clock_monotonic_ns() / 1000000 - task->last_round_ms;
+    bool is_first = task->counting_term != info->term;
+    task->counted_ms =
+        is_first ? 0 : task->counted_ms + (round_ms < ROUND_MS_MAX ? round_ms : ROUND_MS_MAX);
+    if (is_first || task->counted_ms >= ELAPSE_INTERVAL_MS || task->counted_ms >= left_ms) {
+        Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
+        change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE;
+        change.elapse = task->counted_ms;
+        task->counting_term = propose(node, change) == SR_API_NONE ? info->term : 0;
+        task->counted_ms = 0;
+    }
+    task->last_round_ms = sr_clock_monotonic_ns() / 1000000;
+}
+
+void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller_loop_options *node)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(node->consensus, &info);
+    if (!info.is_leader) {
+        task->counting_term = 0;
+        return;
+    }
+    Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    if (sr_policy_needs_init(node->store, state)) {
+        init(node);
+    } else {
+        count_time(task, node, &info, next_due_ms(node->store, state));
+    }
+    sr_policy_state_free(state);
+}

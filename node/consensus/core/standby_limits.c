@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Keeps a standby from acting as a voter (decision 0140). Raft follows any member with a higher
+ * term, because this node may have missed the entry that made it a voter. For a standby, another
+ * member must confirm that. Each lists its voters in RollbackCheck.
+ *
+ * Messages are only dropped, which never affects Raft's safety.
+ */
+#include <inttypes.h>
+
+#include "base/log.h"
+#include "node/consensus/core/internal.h"
+
+/* An honest standby has a higher term only after its demotion, or a rollback of the voters. */
+#define TERM_JUMP_MAX    1024
+#define TERM_PAUSE_MS    60000
+#define WARNING_PAUSE_MS 10000
+
+static bool lists_voter(const struct sr_core_peer *peer, uint64_t member)
+{
+    for (size_t i = 0; i < peer->rollback.voter_count; i++) {
+        if (peer->rollback.voters[i] == member) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether this node's own log, membership, or leader shows that @member is not a standby. */
+static bool is_primary(const struct sr_core *core, uint64_t member)
+{
+    const struct sr_core_member *desired = sr_core_desired(core, member);
+    const struct raft_configuration *committed = &core->raft.configuration_committed;
+    for (unsigned i = 0; i < committed->n; i++) {
+        if (committed->servers[i].id == member && committed->servers[i].role == RAFT_VOTER) {
+            return true;
+        }
+    }
+    return (desired != NULL && !desired->standby) || sr_core_is_voter(core, member) ||
+           member == core->leader;
+}
+
+static bool has_other_standbys(const struct sr_core *core)
+{
+    for (size_t i = 0; i < core->members.desired_count; i++) {
+        const struct sr_core_member *member = &core->members.desired[i];
+        if (member->standby && member->id != core->options.self) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A member that is known only from a hint may be a standby's invention, and confirms nothing. */
+bool sr_core_is_standby(const struct sr_core *core, uint64_t member)
+{
+    if (!has_other_standbys(core) || is_primary(core, member) || !sr_core_has_promotion(core)) {
+        return false;
+    }
+    unsigned standbys = 0;
+    for (size_t i = 0; i < core->peer_count; i++) {
+        const struct sr_core_peer *peer = &core->peers[i];
+        if (lists_voter(peer, member)) {
+            if (is_primary(core, peer->id)) {
+                return false;
+            }
+            standbys += sr_core_desired(core, peer->id) != NULL;
+        }
+    }
+    return standbys < 2;
+}
+
+bool sr_core_standby_admits_term(struct sr_core *core, struct sr_core_peer *peer, uint64_t term)
+{
+    uint64_t own = raft_current_term(&core->raft);
+    if (term <= own) {
+        return true;
+    }
+    if (term - own > TERM_JUMP_MAX || core->now_ms < peer->next_term_ms) {
+        return false;
+    }
+    peer->next_term_ms = core->now_ms + TERM_PAUSE_MS;
+    return true;
+}
+
+bool sr_core_standby_admits(struct sr_core *core, struct sr_core_peer *peer,
+                            const Strongroom__Envelope *envelope)
+{
+    switch (envelope->message_case) {
+    case STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES_RESULT:
+        return sr_core_standby_admits_term(core, peer, envelope->append_entries_result->term);
+    case STRONGROOM__ENVELOPE__MESSAGE_APPEND_ENTRIES:
+        if (core->now_ms >= peer->next_warning_ms) {
+            peer->next_warning_ms = core->now_ms + WARNING_PAUSE_MS;
+            sr_log(SR_LOG_WARN, "consensus",
+                   "ignoring a leader until another member confirms that it is a voter",
+                   "member=%016" PRIx64, peer->id);
+        }
+        return false;
+    case STRONGROOM__ENVELOPE__MESSAGE_PROGRESS:
+    case STRONGROOM__ENVELOPE__MESSAGE_REQUEST_VOTE:
+    case STRONGROOM__ENVELOPE__MESSAGE_REQUEST_VOTE_RESULT:
+    case STRONGROOM__ENVELOPE__MESSAGE_TIMEOUT_NOW:
+        return false;
+    default:
+        return true;
+    }
+}

@@ -1,0 +1,378 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Enforces the rules of a promotion. A node stores one proposal in each round, so only one can
+ * reach a majority, even if two operators use the same round.
+ */
+#include "node/failover/acceptor.h"
+
+#include <string.h>
+
+#include "node/datadir/lineage_file.h"
+#include "node/failover/quorum.h"
+#include "proto/lineage.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/state/cluster/cluster_command.h"
+#include "storage/state/cluster/promotion.h"
+
+/* For how long a status shows that its member has no leader. Includes the clocks' difference. */
+#define STATUS_AGE_MS_MAX 30000
+
+void sr_failover_describe(const Strongroom__V1__LineageFile *file,
+                          const struct sr_consensus_info *info, struct sr_store *store,
+                          sr_failover_status *status)
+{
+    struct sr_store_point point;
+    sr_store_point(store, &point);
+    sr_buf_close(&point.configuration);
+    status->lineage = file->lineage;
+    status->detached = file->detached;
+    status->round = file->round;
+    status->proposal = file->proposal;
+    status->accepted_round = file->accepted_round;
+    status->accepted = file->accepted;
+    status->term = info->term;
+    /* Until the node is detached, the store can have advanced since @info was read. */
+    status->last_index = info->last_index > point.index ? info->last_index : point.index;
+    status->last_term = info->last_term;
+    status->leader = info->active_leader;
+    status->starting = info->is_starting;
+    status->contact_ms =
+        status->time_ms > info->leader_silence_ms ? status->time_ms - info->leader_silence_ms : 0;
+    status->applied_index = point.index;
+    status->applied_term = point.term;
+    status->revision = point.revision;
+    status->revision_time_ms = point.commit_ms;
+    status->audit_entry = sr_store_audit_span(store).head.number;
+}
+
+/* A call that is being checked. */
+struct check {
+    const struct sr_failover_call *call;
+    const sr_failover_request *request;
+    const sr_failover_status *own;
+    const struct sr_verifier *verifier;
+    const char *region;           /* of this node */
+    struct sr_statuses acceptors; /* the request's statuses that this node has verified */
+    /* The same, and those of members that were added after this node's membership. These can be
+     * voters of the new cluster, but count toward no majority. */
+    struct sr_statuses members;
+    struct sr_err *err;
+};
+
+static int reject(const struct check *check, const char *reason)
+{
+    return sr_err_set(check->err, SR_REJECTED, "%s", reason);
+}
+
+/* ---- Checks of every call ---- */
+
+static int check_request(struct check *check)
+{
+    const sr_failover_request *request = check->request;
+    const sr_failover_status *own = check->own;
+    const Strongroom__Promotion *decision = request->decision;
+    const Strongroom__MemberInfo *self = sr_cluster_member(own->membership, own->header->member_id);
+    if (request->cluster_id != own->header->cluster_id) {
+        return reject(check, "this node belongs to another cluster");
+    }
+    if (self == NULL || !sr_is_acceptor(own->membership, self->region, self->id) ||
+        !sr_membership_allows_promotion(own->membership)) {
+        return reject(check, "this node is not a standby");
+    }
+    check->region = self->region;
+    /* The clock bounds the round, so that no caller can use up all rounds. */
+    if (request->round == 0 || request->round > own->time_ms ||
+        request->n_statuses > SR_MEMBERS_MAX ||
+        check->call->method == (decision == NULL ? SR_FAILOVER_PROMOTE : SR_FAILOVER_ATTACH) ||
+        (decision != NULL &&
+         (!sr_promotion_is_valid(decision) || decision->from_cluster_id != request->cluster_id ||
+          decision->term <= sr_lineage_term(own->lineage) ||
+          sr_lineage_successor(own->lineage, decision->cluster_id) != NULL))) {
+        return reject(check, "the request is malformed");
+    }
+    return request->round < own->round ? reject(check, "a later round has begun") : SR_OK;
+}
+
+/* A status that does not verify is skipped, so that one member cannot block the others. */
+static void read_statuses(struct check *check)
+{
+    const Strongroom__Membership *membership = check->own->membership;
+    for (size_t i = 0; i < check->request->n_statuses; i++) {
+        const sr_failover_status *status = check->request->statuses[i];
+        if (status->header == NULL || status->header->cluster_id != check->request->cluster_id ||
+            sr_statuses_find(&check->members, status->header->member_id) != NULL) {
+            continue;
+        }
+        uint64_t id = status->header->member_id;
+        const Strongroom__MemberInfo *member = sr_cluster_member(membership, id);
+        bool is_known = member != NULL && member->name[0] != 0;
+        if (status->signature == NULL ||
+            (is_known && !sr_is_acceptor(membership, check->region, id)) ||
+            sr_statement_verify(check->verifier, status->signature, sr_statement_of_status(status),
+                                is_known ? member->name : status->signature->name,
+                                &(struct sr_err){0}) != SR_OK) {
+            continue;
+        }
+        check->members.of[check->members.count++] = status;
+        if (is_known) {
+            check->acceptors.of[check->acceptors.count++] = status;
+        }
+    }
+}
+
+static bool is_primary_alive(const struct check *check)
+{
+    bool is_alive = check->own->leader != 0;
+    for (size_t i = 0; i < check->acceptors.count; i++) {
+        is_alive = is_alive || check->acceptors.of[i]->leader != 0;
+    }
+    return is_alive;
+}
+
+/* The caller may have omitted this node's status, or sent an old one. */
+static bool has_live_owner(const struct check *check)
+{
+    struct sr_statuses statuses = {{check->own}, 1};
+    for (size_t i = 0; i < check->acceptors.count; i++) {
+        if (check->acceptors.of[i]->header->member_id != check->own->header->member_id) {
+            statuses.of[statuses.count++] = check->acceptors.of[i];
+        }
+    }
+    return sr_find_live_owner(&statuses) != NULL;
+}
+
+static int check_approval(const struct check *check)
+{
+    const sr_failover_request *request = check->request;
+    if (request->approval != NULL) {
+        if (strcmp(request->approval->name, check->call->actor) == 0) {
+            return sr_err_set(check->err, SR_KEY, "the second certificate must have another name");
+        }
+        if (sr_statement_verify(check->verifier, request->approval,
+                                sr_statement_of_approval(request), NULL, check->err) != SR_OK) {
+            check->err->status = SR_KEY;
+            return sr_err_prefix(check->err, "the second certificate");
+        }
+        return SR_OK;
+    }
+    if (request->allows_minority) {
+        return sr_err_set(check->err, SR_KEY, "a minority needs a second certificate");
+    }
+    if (request->decision != NULL && is_primary_alive(check)) {
+        return sr_err_set(check->err, SR_KEY,
+                          "the primary region still has a quorum, so a promotion needs a second "
+                          "certificate");
+    }
+    if (request->decision != NULL && !request->decision->rehearsal && has_live_owner(check)) {
+        return sr_err_set(
+            check->err, SR_KEY,
+            "a running cluster owns a backup target, so a promotion needs a second certificate");
+    }
+    return request->decision != NULL && check->own->starting
+               ? reject(check, "this node has just started, and may yet hear from a leader")
+               : SR_OK;
+}
+
+static int check_region(const struct check *check)
+{
+    const Strongroom__Promotion *decision = check->request->decision;
+    const Strongroom__Membership *membership = check->own->membership;
+    const Strongroom__MemberInfo *leader = sr_cluster_member(membership, check->own->leader);
+    if (leader != NULL && strcmp(leader->region, check->region) == 0) {
+        return reject(check, "this region has a leader");
+    }
+    for (size_t i = 0; i < decision->n_voters; i++) {
+        const Strongroom__MemberInfo *voter = sr_cluster_member(membership, decision->voters[i]);
+        if (voter != NULL && strcmp(voter->region, decision->region) != 0) {
+            return reject(check, "the voters must be members of the promoted region");
+        }
+    }
+    return SR_OK;
+}
+
+static size_t count_all(const struct check *check)
+{
+    return sr_count_acceptors(check->own->membership, check->region, &check->acceptors);
+}
+
+static int check_majority(const struct check *check, size_t count, const char *what)
+{
+    return count > (check->request->allows_minority ? 0 : count_all(check) / 2)
+               ? SR_OK
+               : sr_err_set(check->err, SR_REJECTED,
+                            "no majority: %zu of %zu standbys have signed that they %s", count,
+                            count_all(check), what);
+}
+
+/* Statuses from a past outage must not promote a standby after the primary region has returned. */
+static int check_recent(const struct check *check)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < check->acceptors.count; i++) {
+        count += check->acceptors.of[i]->time_ms + STATUS_AGE_MS_MAX >= check->own->time_ms;
+    }
+    return count > count_all(check) / 2 || check->request->decision == NULL ||
+                   check->request->approval != NULL
+               ? SR_OK
+               : sr_err_set(check->err, SR_REJECTED,
+                            "the statuses are too old: correct the standbys' clocks, or use "
+                            "--force and a second certificate");
+}
+
+/* ---- The steps ---- */
+
+static int check_signature(const struct check *check, enum sr_statement_kind kind)
+{
+    const Strongroom__Promotion *decision = check->request->decision;
+    if (sr_statement_verify(check->verifier, decision->signature,
+                            sr_statement_of_promotion(kind, decision), NULL, check->err) != SR_OK) {
+        return sr_err_prefix(check->err, "the decision");
+    }
+    const char *signer = kind == SR_STATEMENT_PROPOSAL ? decision->decided_by : check->call->actor;
+    return strcmp(decision->signature->name, signer) == 0
+               ? SR_OK
+               : reject(check, "the decision is signed by another operator");
+}
+
+static int check_detach(const struct check *check)
+{
+    const sr_failover_request *request = check->request;
+    if (request->round == check->own->round &&
+        !sr_decision_equals(request->decision, check->own->proposal)) {
+        return reject(check, "this round has another proposal");
+    }
+    /* An accepted decision must be finished, even if its operator was revoked since. */
+    bool is_new = request->decision != NULL &&
+                  !sr_decision_equals(request->decision, sr_latest_accepted(&check->acceptors));
+    int status = is_new ? check_signature(check, SR_STATEMENT_PROPOSAL) : SR_OK;
+    return status == SR_OK ? check_majority(check, check->acceptors.count, "take part") : status;
+}
+
+static bool is_omitted(const struct check *check, const sr_failover_status *status)
+{
+    const Strongroom__Promotion *decision = check->request->decision;
+    const Strongroom__MemberInfo *member =
+        sr_cluster_member(check->own->membership, status->header->member_id);
+    return strcmp(member->region, decision->region) == 0 &&
+           !sr_promotion_has_voter(decision, member->id);
+}
+
+/* Otherwise the caller could make any standby the source, by naming no other voter. */
+static bool omits_voter(const struct check *check, const struct sr_statuses *stored)
+{
+    bool omits = is_omitted(check, check->own);
+    for (size_t i = 0; i < stored->count; i++) {
+        omits = omits || is_omitted(check, stored->of[i]);
+    }
+    return omits;
+}
+
+static int check_decide(const struct check *check)
+{
+    const sr_failover_request *request = check->request;
+    const Strongroom__Promotion *decision = request->decision;
+    struct sr_statuses stored = sr_statuses_proposing(&check->acceptors, request->round, decision);
+    struct sr_statuses members = sr_statuses_proposing(&check->members, request->round, decision);
+    const Strongroom__Promotion *earlier = sr_latest_accepted(&stored);
+    if (check->own->round != request->round ||
+        !sr_decision_equals(decision, check->own->proposal)) {
+        return reject(check, "this node has not stored the proposal");
+    }
+    /* Only if all reject its round is it certain that none has acted on the decision, or will. */
+    if (earlier != NULL && decision == NULL && stored.count < count_all(check) &&
+        !request->allows_minority) {
+        return reject(check, "only all standbys together can cancel a decision");
+    }
+    if (earlier != NULL && decision != NULL && !sr_decision_equals(decision, earlier)) {
+        return reject(check, "another promotion is already decided");
+    }
+    if (earlier == NULL && decision != NULL && !sr_decision_fits(decision, &members)) {
+        return reject(check, "the source is not the most advanced of the detached voters");
+    }
+    if (earlier == NULL && decision != NULL && omits_voter(check, &stored)) {
+        return reject(check, "the decision omits a standby of the region that has stored it");
+    }
+    return check_majority(check, stored.count, "have stored the proposal");
+}
+
+static int check_decided(const struct check *check)
+{
+    const sr_failover_request *request = check->request;
+    int status = check_majority(
+        check, sr_statuses_accepting(&check->acceptors, request->round, request->decision).count,
+        "have accepted the decision");
+    return status == SR_OK && request->decision != NULL
+               ? check_signature(check, SR_STATEMENT_DECISION)
+               : status;
+}
+
+/* ---- The next file ---- */
+
+/* The source corrects the revision and the other members when it has applied its whole log. */
+static Strongroom__V1__LineageFile *with_successor(const struct check *check,
+                                                   Strongroom__V1__LineageFile file)
+{
+    const Strongroom__Signature *approval = check->request->approval;
+    Strongroom__Promotion promotion = *check->request->decision;
+    Strongroom__Promotion *promotions[SR_PROMOTIONS_MAX];
+    Strongroom__Lineage successor = STRONGROOM__LINEAGE__INIT;
+    uint64_t others[SR_MEMBERS_MAX];
+    size_t count = file.lineage == NULL ? 0 : file.lineage->n_promotions;
+    promotion.time_ms = check->own->time_ms;
+    promotion.approved_by = approval != NULL ? approval->name : NULL;
+    sr_promotion_complete(&promotion, check->own->membership, promotion.committed_revision, 0,
+                          others);
+    for (size_t i = count == SR_PROMOTIONS_MAX; i < count; i++) {
+        promotions[successor.n_promotions++] = file.lineage->promotions[i];
+    }
+    promotions[successor.n_promotions++] = &promotion;
+    successor.promotions = promotions;
+    file.successor = &successor;
+    file.client = check->call->client;
+    return sr_lineage_file_copy(&file);
+}
+
+static Strongroom__V1__LineageFile *with_round(const struct check *check,
+                                               Strongroom__V1__LineageFile file)
+{
+    const sr_failover_request *request = check->request;
+    enum sr_failover_method method = check->call->method;
+    if (method != SR_FAILOVER_DECIDE) {
+        file.round = request->round;
+        file.proposal = request->decision;
+    }
+    if (method != SR_FAILOVER_DETACH) {
+        file.accepted_round = file.round;
+        file.accepted = file.proposal;
+    }
+    file.detached = method != SR_FAILOVER_ATTACH && (file.detached || request->decision != NULL);
+    return sr_lineage_file_copy(&file);
+}
+
+int sr_failover_accept(const Strongroom__V1__LineageFile *file, const sr_failover_status *own,
+                       const struct sr_verifier *verifier, const struct sr_failover_call *call,
+                       Strongroom__V1__LineageFile **ret, struct sr_err *err)
+{
+    struct check check = {
+        .call = call, .request = call->request, .own = own, .verifier = verifier, .err = err};
+    int status = sr_lineage_successor(file->successor, own->header->cluster_id) != NULL
+                     ? reject(&check, "this node is restarting in the new cluster")
+                     : check_request(&check);
+    if (status != SR_OK) {
+        return status;
+    }
+    read_statuses(&check);
+    status = call->request->decision != NULL ? check_region(&check) : SR_OK;
+    status = status == SR_OK ? check_approval(&check) : status;
+    if (status == SR_OK) {
+        status = call->method == SR_FAILOVER_DETACH   ? check_detach(&check)
+                 : call->method == SR_FAILOVER_DECIDE ? check_decide(&check)
+                                                      : check_decided(&check);
+    }
+    status = status == SR_OK ? check_recent(&check) : status;
+    if (status == SR_OK) {
+        *ret = call->method == SR_FAILOVER_PROMOTE ? with_successor(&check, *file)
+                                                   : with_round(&check, *file);
+    }
+    return status;
+}

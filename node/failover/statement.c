@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Computes the digest of a statement from a label, its kind, two IDs, and a packed message.
+ */
+#include "node/failover/statement.h"
+
+#include "base/check.h"
+#include "proto/lineage.h"
+
+#define LABEL "strongroom failover"
+
+static struct sr_statement statement_of(enum sr_statement_kind kind, uint64_t cluster_id,
+                                        uint64_t member_id, const ProtobufCMessage *message)
+{
+    struct sr_statement statement = {.kind = kind};
+    struct sr_buf text = {0};
+    sr_buf_append(&text, LABEL, sizeof(LABEL));
+    sr_buf_append_u8(&text, (uint8_t)kind);
+    sr_buf_append_u64(&text, cluster_id);
+    sr_buf_append_u64(&text, member_id);
+    (void)protobuf_c_message_pack(
+        message, sr_buf_extend(&text, protobuf_c_message_get_packed_size(message)));
+    sr_check(sr_sha256((struct sr_bytes){text.data, text.size}, statement.digest, NULL) == SR_OK);
+    sr_buf_close(&text);
+    return statement;
+}
+
+struct sr_statement sr_statement_of_status(const sr_failover_status *status)
+{
+    sr_failover_status covered = *status;
+    covered.header = NULL;
+    covered.membership = NULL;
+    covered.lineage = NULL;
+    covered.signature = NULL;
+    return statement_of(SR_STATEMENT_STATUS, status->header->cluster_id, status->header->member_id,
+                        &covered.base);
+}
+
+struct sr_statement sr_statement_of_promotion(enum sr_statement_kind kind,
+                                              const Strongroom__Promotion *promotion)
+{
+    Strongroom__Promotion covered = *promotion;
+    covered.time_ms = 0;
+    covered.revision = 0;
+    covered.revision_time_ms = 0;
+    covered.n_others = 0;
+    covered.approved_by = NULL;
+    covered.signature = NULL;
+    return statement_of(kind, promotion->from_cluster_id, 0, &covered.base);
+}
+
+struct sr_statement sr_statement_of_approval(const sr_failover_request *request)
+{
+    sr_failover_request covered = *request;
+    covered.n_statuses = 0;
+    covered.approval = NULL;
+    return statement_of(SR_STATEMENT_APPROVAL, request->cluster_id, 0, &covered.base);
+}
+
+bool sr_decision_equals(const Strongroom__Promotion *a, const Strongroom__Promotion *b)
+{
+    if (a == NULL || b == NULL) {
+        return a == b;
+    }
+    struct sr_statement first = sr_statement_of_promotion(SR_STATEMENT_DECISION, a);
+    struct sr_statement second = sr_statement_of_promotion(SR_STATEMENT_DECISION, b);
+    return memcmp(first.digest, second.digest, sizeof(first.digest)) == 0;
+}
+
+int sr_statement_verify(const struct sr_verifier *verifier, const Strongroom__Signature *signature,
+                        struct sr_statement statement, const char *member, struct sr_err *err)
+{
+    return signature == NULL ? sr_err_set(err, SR_REJECTED, "it is not signed")
+                             : verifier->check(verifier->arg, signature, &statement, member, err);
+}
+
+static int check_promotion(const struct sr_verifier *verifier,
+                           const Strongroom__V1__LineageFile *file,
+                           const Strongroom__Promotion *promotion, struct sr_err *err)
+{
+    if (promotion->rehearsal && !sr_decision_equals(promotion, file->proposal)) {
+        return sr_err_set(err, SR_REJECTED, "it is a rehearsal");
+    }
+    return sr_statement_verify(verifier, promotion->signature,
+                               sr_statement_of_promotion(SR_STATEMENT_DECISION, promotion), NULL,
+                               err);
+}
+
+Strongroom__Lineage *sr_verified_successor(const struct sr_verifier *verifier,
+                                           const Strongroom__V1__LineageFile *file,
+                                           const Strongroom__Membership *membership,
+                                           const Strongroom__Lineage *lineage, uint64_t cluster_id,
+                                           struct sr_err *err)
+{
+    const Strongroom__Promotion *first = sr_lineage_successor(lineage, cluster_id);
+    if (sr_is_dismissed(file->dismissed, file->n_dismissed, first->cluster_id) ||
+        sr_is_dismissed(membership->dismissed, membership->n_dismissed, first->cluster_id)) {
+        (void)sr_err_set(err, SR_REJECTED, "an operator has undone it");
+        return NULL;
+    }
+    Strongroom__Lineage verified = *lineage;
+    for (size_t i = 0; i < verified.n_promotions; i++) {
+        const Strongroom__Promotion *promotion = lineage->promotions[i];
+        if (promotion->term >= first->term &&
+            check_promotion(verifier, file, promotion, err) != SR_OK) {
+            verified.n_promotions = i;
+        }
+    }
+    return sr_lineage_successor(&verified, cluster_id) != NULL ? sr_lineage_copy(&verified) : NULL;
+}

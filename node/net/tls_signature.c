@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Creates and verifies signatures, with the default algorithm of each type of key. What TLS 1.3
+ * signs is longer than a digest, so neither kind of signature can pass for the other.
+ */
+#include "node/net/tls_signature.h"
+
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "node/net/tls_internal.h"
+
+#define CHAIN_LENGTH_MAX 8
+
+static void *allocate(struct sr_arena *arena, size_t size)
+{
+    void *memory = sr_arena_alloc(arena, size);
+    sr_check(memory != NULL);
+    return memory;
+}
+
+static ProtobufCBinaryData encode_chain(STACK_OF(X509) * chain, struct sr_arena *arena)
+{
+    ProtobufCBinaryData encoded = {0};
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        encoded.len += (size_t)i2d_X509(sk_X509_value(chain, i), NULL);
+    }
+    uint8_t *at = encoded.data = allocate(arena, encoded.len);
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        sr_check(i2d_X509(sk_X509_value(chain, i), &at) > 0);
+    }
+    return encoded;
+}
+
+Strongroom__Signature *sr_tls_sign(const struct sr_tls_bundle *bundle, struct sr_bytes digest,
+                                   struct sr_arena *arena)
+{
+    Strongroom__Signature *signature = allocate(arena, sizeof(*signature));
+    EVP_PKEY *key = SSL_CTX_get0_privatekey(bundle->ctx);
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    size_t size = (size_t)EVP_PKEY_get_size(key);
+    sr_check(ctx != NULL);
+    strongroom__signature__init(signature);
+    signature->name = allocate(arena, SR_ACTOR_BYTES_MAX + 1);
+    sr_tls_read_identity(sk_X509_value(bundle->chain, 0), signature->name);
+    signature->certificates = encode_chain(bundle->chain, arena);
+    signature->value.data = allocate(arena, size);
+    if (EVP_DigestSignInit(ctx, NULL, NULL, NULL, key) == 1 &&
+        EVP_DigestSign(ctx, signature->value.data, &size, digest.data, digest.size) == 1) {
+        signature->value.len = size;
+    }
+    EVP_MD_CTX_free(ctx);
+    ERR_clear_error();
+    return signature;
+}
+
+static bool decode_chain(ProtobufCBinaryData encoded, STACK_OF(X509) * chain)
+{
+    const uint8_t *at = encoded.data;
+    size_t left = encoded.len;
+    while (left > 0 && sk_X509_num(chain) < CHAIN_LENGTH_MAX) {
+        X509 *certificate = d2i_X509(NULL, &at, (long)left);
+        if (certificate == NULL) {
+            return false;
+        }
+        sr_check(sk_X509_push(chain, certificate) > 0);
+        left = encoded.len - (size_t)(at - encoded.data);
+    }
+    return sk_X509_num(chain) > 0;
+}
+
+static int check_chain(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain,
+                       bool ignores_dates, struct sr_err *err)
+{
+    STACK_OF(X509) *path = NULL;
+    int result = sr_tls_verify(bundle, chain, X509_PURPOSE_SSL_CLIENT,
+                               ignores_dates ? X509_V_FLAG_NO_CHECK_TIME : 0, &path);
+    result = result == X509_V_OK ? sr_tls_check_crls(bundle, path) : result;
+    sk_X509_pop_free(path, X509_free);
+    return result == X509_V_OK || (ignores_dates && result == X509_V_ERR_CRL_HAS_EXPIRED)
+               ? SR_OK
+               : sr_err_set(err, SR_REJECTED, "%s", X509_verify_cert_error_string(result));
+}
+
+static int check_signer(X509 *certificate, const Strongroom__Signature *signature,
+                        struct sr_bytes digest, const char *member, struct sr_err *err)
+{
+    char identity[SR_ACTOR_BYTES_MAX + 1];
+    sr_tls_read_identity(certificate, identity);
+    if (member != NULL ? !sr_tls_has_dns_name(certificate, member)
+                       : strcmp(identity, signature->name) != 0) {
+        return sr_err_set(err, SR_REJECTED, "the certificate has another name");
+    }
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    sr_check(ctx != NULL);
+    bool matches =
+        signature->value.len > 0 &&
+        EVP_DigestVerifyInit(ctx, NULL, NULL, NULL, X509_get0_pubkey(certificate)) == 1 &&
+        EVP_DigestVerify(ctx, signature->value.data, signature->value.len, digest.data,
+                         digest.size) == 1;
+    EVP_MD_CTX_free(ctx);
+    return matches ? SR_OK : sr_err_set(err, SR_REJECTED, "the signature does not match");
+}
+
+int sr_tls_check_signature(const struct sr_tls_bundle *bundle,
+                           const Strongroom__Signature *signature, struct sr_bytes digest,
+                           const char *member, bool ignores_dates, struct sr_err *err)
+{
+    STACK_OF(X509) *chain = sk_X509_new_null();
+    sr_check(chain != NULL);
+    int status = decode_chain(signature->certificates, chain)
+                     ? check_chain(bundle, chain, ignores_dates, err)
+                     : sr_err_set(err, SR_REJECTED, "the certificate is malformed");
+    if (status == SR_OK) {
+        status = check_signer(sk_X509_value(chain, 0), signature, digest, member, err);
+    }
+    sk_X509_pop_free(chain, X509_free);
+    ERR_clear_error();
+    return status;
+}

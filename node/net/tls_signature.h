@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Signs a digest with the key of a TLS certificate, so that a third party can verify who made a
+ * statement (decision 0138). Any thread. Each function costs less than a handshake.
+ */
+#ifndef SR_NODE_NET_TLS_SIGNATURE_H
+#define SR_NODE_NET_TLS_SIGNATURE_H
+
+#include "node/net/tls_bundle.h"
+#include "proto/cluster.pb-c.h"
+
+/* Signs @digest with the certificate of @bundle. The signature's name is the identity that this
+ * certificate has as a client. @arena must be unlimited, and owns the result. If the key cannot
+ * sign, the value is empty. */
+Strongroom__Signature *sr_tls_sign(const struct sr_tls_bundle *bundle, struct sr_bytes digest,
+                                   struct sr_arena *arena);
+
+/* Checks that @signature is of @digest, and that the CAs and revocation lists of @bundle accept its
+ * certificate. That must have the DNS name @member or, if @member is NULL, the signature's name as
+ * its identity. With @ignores_dates, it may have expired. SR_REJECTED. */
+int sr_tls_check_signature(const struct sr_tls_bundle *bundle,
+                           const Strongroom__Signature *signature, struct sr_bytes digest,
+                           const char *member, bool ignores_dates, struct sr_err *err);
+
+#endif

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The users and the policy are in an archive's first chunk. That is within its first group, which
+ * the signed manifest authenticates on its own.
+ */
+#include "storage/backup/restore/newest_users.h"
+
+#include <string.h>
+
+#include "storage/backup/archive.h"
+#include "storage/encryption/curves.h"
+#include "storage/snapshot/format.h"
+#include "storage/snapshot/incremental_format.h"
+
+_Static_assert(SR_SNAPSHOT_CHUNK_BYTES_MAX + 3 * SR_ARCHIVE_BLOCK_BYTES <= SR_ARCHIVE_GROUP_BYTES,
+               "a reader needs only the first group for the first chunk");
+
+static int append(void *group, const void *data, size_t size, struct sr_err *err)
+{
+    (void)err;
+    sr_buf_append(group, data, size);
+    return SR_OK;
+}
+
+static int fetch_first_group(struct sr_target *target, const Strongroom__Manifest *body,
+                             struct sr_buf *group, struct sr_err *err)
+{
+    uint8_t digest[SR_SHA256_BYTES];
+    uint64_t size = body->size < SR_ARCHIVE_GROUP_BYTES ? body->size : SR_ARCHIVE_GROUP_BYTES;
+    int status = sr_target_get(target, body->object, 0, size, append, group, err);
+    if (status == SR_OK) {
+        status = sr_sha256((struct sr_bytes){group->data, group->size}, digest, err);
+    }
+    if (status == SR_OK &&
+        (body->n_groups == 0 || memcmp(digest, body->groups[0].data, sizeof(digest)) != 0)) {
+        return sr_err_set(err, SR_CORRUPT, "edited: it does not match its manifest");
+    }
+    return status;
+}
+
+static int get(void *group, void *data, size_t size, size_t *ret_size, struct sr_err *err)
+{
+    (void)err;
+    *ret_size = size < sr_reader_left(group) ? size : sr_reader_left(group);
+    sr_read_copy(group, data, *ret_size);
+    return SR_OK;
+}
+
+static int copy_users(enum sr_archive_kind kind, struct sr_bytes chunk, struct sr_newest_users *out,
+                      struct sr_err *err)
+{
+    struct sr_snapshot_header full = {0};
+    struct sr_incremental_header incremental = {0};
+    int status = kind == SR_ARCHIVE_FULL ? sr_snapshot_header_unpack(chunk, &full, err)
+                                         : sr_incremental_header_unpack(chunk, &incremental, err);
+    struct sr_bytes users = kind == SR_ARCHIVE_FULL ? full.system_records[SR_SYSTEM_USERS].packed
+                                                    : incremental.users_record;
+    struct sr_bytes policy = kind == SR_ARCHIVE_FULL ? full.system_records[SR_SYSTEM_POLICY].packed
+                                                     : incremental.policy_record;
+    if (status == SR_OK) {
+        sr_buf_append(&out->users, users.data, users.size);
+        sr_buf_append(&out->policy, policy.data, policy.size);
+    }
+    return status;
+}
+
+static int read_users(const struct sr_manifest *manifest, struct sr_reader group,
+                      const struct sr_archive_keyring *keyring, struct sr_newest_users *out,
+                      struct sr_err *err)
+{
+    struct sr_archive_source source = {.get = get, .arg = &group};
+    struct sr_archive_keys keys = sr_archive_keys_of(keyring);
+    struct sr_archive_reader *reader = NULL;
+    struct sr_snapshot_chunk chunk = {0};
+    int status = sr_archive_reader_open(&source, &keys, &reader, err);
+    if (status == SR_OK) {
+        status = sr_manifest_check_header(manifest, sr_archive_reader_header(reader), err);
+    }
+    if (status == SR_OK) {
+        status = sr_archive_reader_next(reader, &chunk, err);
+    }
+    if (status == SR_OK) {
+        status = copy_users(sr_archive_reader_header(reader)->kind, chunk.data, out, err);
+    }
+    sr_archive_reader_close(reader);
+    return status;
+}
+
+int sr_newest_users_fetch(const struct sr_plan *plan, struct sr_target *target,
+                          const struct sr_archive_keyring *keys, struct sr_newest_users *out,
+                          struct sr_err *err)
+{
+    const struct sr_manifest *newest = plan->newest;
+    if (newest->body->index <= sr_plan_last(plan)->body->index && !sr_plan_stops_within(plan)) {
+        return SR_OK;
+    }
+    struct sr_buf group = {0};
+    int status = fetch_first_group(target, newest->body, &group, err);
+    if (status == SR_OK) {
+        status = read_users(newest, sr_reader_of(group.data, group.size), keys, out, err);
+    }
+    sr_buf_close(&group);
+    return status == SR_OK
+               ? SR_OK
+               : sr_err_prefix(err, "read the newest users from %s", newest->body->object);
+}
+
+void sr_newest_users_close(struct sr_newest_users *newest)
+{
+    sr_buf_wipe(&newest->users);
+    sr_buf_wipe(&newest->policy);
+}

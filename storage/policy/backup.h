@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The backup section of the policy: targets, schedule, and retention.
+ */
+#ifndef SR_STORAGE_POLICY_BACKUP_H
+#define SR_STORAGE_POLICY_BACKUP_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "proto/limits.h"
+#include "storage/policy/fields.h"
+#include "storage/target/target.h"
+
+#define SR_BACKUP_TIMES_MAX   24
+#define SR_BACKUP_REGIONS_MAX 32
+
+struct sr_config_target {
+    char *name; /* identifies the target in the backup catalog, logs, and metrics */
+    char *url;
+    char *region;   /* struct sr_target_config describes this and the following fields */
+    char *endpoint; /* absent strings are NULL */
+    bool virtual_host;
+    char *storage_class;
+    char *acl;
+    enum sr_target_sse sse;
+    char *sse_kms_key;
+    enum sr_target_lock object_lock_mode;
+    unsigned object_lock_days;
+    char *subject_keys_url; /* the location of the subject keys; NULL: url */
+    bool checksum_sha256;
+    /* The rest is not in the policy, but in each node's file. */
+    char *credentials_file;
+    char *credentials_command;
+    char *profile;
+    char *proxy;
+    char *ca_file;
+    unsigned upload_concurrency;
+    uint64_t part_bytes;
+    uint64_t bytes_per_second; /* 0: no limit */
+    unsigned connect_timeout_ms;
+    unsigned stall_timeout_ms;
+    unsigned max_attempts;
+};
+
+struct sr_config_backup {
+    struct sr_config_target *targets;
+    unsigned targets_count;
+    char **recovery_keys; /* public keys, in their text form */
+    unsigned recovery_keys_count;
+    char **allowed_regions;
+    unsigned allowed_regions_count;
+    char **full_times; /* "HH:MM" in UTC, ascending; empty: use full_interval_ms */
+    unsigned full_times_count;
+    uint64_t full_interval_ms; /* 0: use full_times */
+    uint64_t jitter_ms;        /* the maximum offset that a cluster adds to its schedule */
+    uint64_t incremental_interval_ms;
+    uint64_t claim_timeout_ms;
+    bool restore_test_enabled;
+    uint64_t restore_test_min_interval_ms;
+    struct {
+        unsigned last;
+        unsigned daily;
+        unsigned monthly;
+        unsigned yearly;
+        unsigned incremental_days;
+    } retention;
+};
+
+/* Checks the rules that involve several keys of @backup. SR_INVALID, as from sr_config_reject. */
+int sr_config_validate_backup(const struct sr_config_source *source,
+                              const struct sr_config_backup *backup, struct sr_err *err);
+
+/* Returns the seconds after midnight for a time such as "18:30", or -1 if it is malformed. */
+int sr_config_time_of_day(const char *text);
+
+/* Returns how many backups each of @targets_count targets may keep. The catalog is bounded, and
+ * some entries stay free for backups that are made before old ones are pruned. */
+static inline size_t sr_config_backup_capacity(unsigned targets_count)
+{
+    return SR_BACKUP_ENTRIES_MAX / (targets_count > 0 ? targets_count : 1) - 8;
+}
+
+#endif

@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Lists the settings of a policy by walking its table, and compares two such lists.
+ */
+#include "storage/policy/diff.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/duration.h"
+#include "base/siphash.h"
+
+struct sr_policy_entry {
+    Strongroom__V1__PolicySetting setting;
+    const struct sr_config_key *key; /* for an entry of a list of texts, that of the list */
+    uint64_t number;
+};
+
+/* ---- Listing ---- */
+
+static void add(struct sr_policy_settings *settings, const struct sr_config_key *key,
+                const char *path, const char *text, uint64_t number)
+{
+    sr_check(settings->request.n_settings < SR_POLICY_FIELDS_MAX);
+    struct sr_policy_entry *entry = &settings->entries[settings->request.n_settings];
+    *entry = (struct sr_policy_entry){STRONGROOM__V1__POLICY_SETTING__INIT, key, number};
+    entry->setting.path = sr_strdup(path);
+    entry->setting.value = sr_strdup(text);
+    settings->request.settings[settings->request.n_settings++] = &entry->setting;
+}
+
+static void add_number(struct sr_policy_settings *settings, const struct sr_config_key *key,
+                       const char *path, const void *at)
+{
+    char text[SR_DURATION_CHARS + 24];
+    uint64_t number = key->size == sizeof(uint64_t)   ? *(const uint64_t *)at
+                      : key->size == sizeof(unsigned) ? *(const unsigned *)at
+                                                      : *(const bool *)at;
+    if (key->type == SR_CONFIG_CHOICE) {
+        const char *boolean = number != 0 ? "true" : "false";
+        add(settings, key, path, key->choices != NULL ? key->choices[number] : boolean, number);
+    } else if (number >= key->min) { /* otherwise it is absent */
+        (void)snprintf(text, sizeof(text), "%" PRIu64, number);
+        add(settings, key, path,
+            key->type == SR_CONFIG_DURATION && number > 0 ? sr_duration_text(number, text) : text,
+            number);
+    }
+}
+
+static void add_key(struct sr_policy_settings *settings, const struct sr_config_key *key,
+                    const char *path, const char *owner)
+{
+    const void *at = owner + key->offset;
+    char name[SR_CONFIG_PATH_MAX];
+    if (key->type == SR_CONFIG_STRUCT) {
+        for (const struct sr_config_key *child = key->keys; child->name != NULL; child++) {
+            (void)snprintf(name, sizeof(name), "%s%s%s", path, path[0] == 0 ? "" : ".",
+                           child->name);
+            add_key(settings, child, name, at);
+        }
+    } else if (key->type == SR_CONFIG_LIST) {
+        for (unsigned i = 0; i < sr_config_entry_count(key, owner); i++) {
+            const void *entry = *(const char *const *)at + i * key->keys->size;
+            (void)snprintf(name, sizeof(name), "%s[%u]", path, i);
+            if (key->keys->type == SR_CONFIG_TEXT) {
+                add(settings, key, name, *(const char *const *)entry, 0);
+            } else {
+                add_key(settings, key->keys, name, entry);
+            }
+        }
+    } else if (key->type != SR_CONFIG_TEXT && key->type != SR_CONFIG_OPTIONAL) {
+        add_number(settings, key, path, at);
+    } else if (*(const char *const *)at != NULL && key->type == SR_CONFIG_TEXT) {
+        add(settings, key, path, *(const char *const *)at, 0);
+    } else if (*(const char *const *)at != NULL) {
+        add_key(settings, key->keys, path, *(const char *const *)at);
+    }
+}
+
+void sr_policy_settings_open(struct sr_policy_settings *ret, const struct sr_policy *policy)
+{
+    strongroom__v1__policy_apply_request__init(&ret->request);
+    ret->entries = sr_calloc(SR_POLICY_FIELDS_MAX, sizeof(*ret->entries));
+    ret->request.settings =
+        sr_calloc(SR_POLICY_FIELDS_MAX, sizeof(Strongroom__V1__PolicySetting *));
+    add_key(ret, &sr_policy_schema, "", (const char *)policy);
+}
+
+void sr_policy_settings_close(struct sr_policy_settings *settings)
+{
+    for (size_t i = 0; i < settings->request.n_settings; i++) {
+        sr_free(settings->entries[i].setting.path);
+        sr_free(settings->entries[i].setting.value);
+    }
+    sr_free(settings->request.settings);
+    sr_free(settings->entries);
+}
+
+uint64_t sr_policy_id(const struct sr_policy *policy)
+{
+    static const uint8_t key[SR_SIPHASH_KEY_BYTES];
+    struct sr_policy_settings settings;
+    sr_policy_settings_open(&settings, policy);
+    uint8_t *packed = sr_alloc(protobuf_c_message_get_packed_size(&settings.request.base));
+    uint64_t id = sr_siphash(
+        key, (struct sr_bytes){packed, protobuf_c_message_pack(&settings.request.base, packed)});
+    sr_free(packed);
+    sr_policy_settings_close(&settings);
+    return id;
+}
+
+/* ---- Comparing ---- */
+
+/* Whether @key is a list whose order does not matter. */
+static bool is_set(const struct sr_config_key *key)
+{
+    return key->type == SR_CONFIG_LIST && key->weaker != SR_WEAKER_NEVER;
+}
+
+/* Returns the entry of @settings that corresponds to @wanted, or NULL. */
+static const struct sr_policy_entry *find(const struct sr_policy_settings *settings,
+                                          const struct sr_policy_entry *wanted)
+{
+    for (size_t i = 0; i < settings->request.n_settings; i++) {
+        const struct sr_policy_entry *entry = &settings->entries[i];
+        if (entry->key == wanted->key &&
+            (is_set(entry->key) ? strcmp(entry->setting.value, wanted->setting.value)
+                                : strcmp(entry->setting.path, wanted->setting.path)) == 0) {
+            return entry;
+        }
+    }
+    return NULL;
+}
+
+static bool has_key(const struct sr_policy_settings *settings, const struct sr_config_key *key)
+{
+    for (size_t i = 0; i < settings->request.n_settings; i++) {
+        if (settings->entries[i].key == key) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct comparison {
+    struct sr_policy_settings from, to;
+    enum sr_policy_order order;
+    sr_policy_each *each;
+    void *arg;
+};
+
+static uint64_t rank(const struct sr_policy_entry *entry)
+{
+    return entry->number == 0 && entry->key->is_zero_unlimited ? UINT64_MAX : entry->number;
+}
+
+/* One of @from and @to may be NULL. */
+static bool weakens(const struct comparison *comparison, const struct sr_config_key *key,
+                    const struct sr_policy_entry *from, const struct sr_policy_entry *to)
+{
+    bool is_higher = to != NULL;
+    if (key->weaker == SR_WEAKER_IF_CHANGED || key->weaker == SR_WEAKER_NEVER) {
+        return key->weaker == SR_WEAKER_IF_CHANGED;
+    }
+    if (key->type == SR_CONFIG_LIST) {
+        bool was_unlimited = key->is_zero_unlimited && !has_key(&comparison->from, key);
+        bool is_unlimited = key->is_zero_unlimited && !has_key(&comparison->to, key);
+        is_higher = is_unlimited || (is_higher && !was_unlimited);
+    } else if (from != NULL && to != NULL) {
+        is_higher = rank(to) > rank(from);
+    } else {
+        return to == NULL;
+    }
+    return is_higher == (key->weaker == SR_WEAKER_IF_HIGHER);
+}
+
+static void report(struct comparison *comparison, const struct sr_policy_entry *either,
+                   const struct sr_policy_entry *from, const struct sr_policy_entry *to)
+{
+    char path[SR_CONFIG_PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%s", either->setting.path);
+    if (is_set(either->key)) {
+        path[strcspn(path, "[")] = 0;
+    }
+    struct sr_policy_difference difference = {path, from != NULL ? from->setting.value : NULL,
+                                              to != NULL ? to->setting.value : NULL,
+                                              weakens(comparison, either->key, from, to)};
+    if (comparison->order != SR_POLICY_WEAKER) {
+        comparison->order = difference.weakens ? SR_POLICY_WEAKER : SR_POLICY_DIFFERENT;
+    }
+    if (comparison->each != NULL) {
+        comparison->each(comparison->arg, &difference);
+    }
+}
+
+enum sr_policy_order sr_policy_compare(const struct sr_policy *from, const struct sr_policy *to,
+                                       sr_policy_each *each, void *arg)
+{
+    struct comparison comparison = {.each = each, .arg = arg};
+    sr_policy_settings_open(&comparison.from, from);
+    sr_policy_settings_open(&comparison.to, to);
+    for (size_t i = 0; i < comparison.from.request.n_settings; i++) {
+        const struct sr_policy_entry *old = &comparison.from.entries[i];
+        const struct sr_policy_entry *next = find(&comparison.to, old);
+        if (next == NULL || strcmp(old->setting.value, next->setting.value) != 0) {
+            report(&comparison, old, old, next);
+        }
+    }
+    for (size_t i = 0; i < comparison.to.request.n_settings; i++) {
+        const struct sr_policy_entry *next = &comparison.to.entries[i];
+        if (find(&comparison.from, next) == NULL) {
+            report(&comparison, next, NULL, next);
+        }
+    }
+    sr_policy_settings_close(&comparison.from);
+    sr_policy_settings_close(&comparison.to);
+    return comparison.order;
+}

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Defines every key of the policy, and which changes of it weaken protection (decision 0151).
+ * deploy/policy.yaml documents them. No key names a file or a command: nodes would then run what
+ * one administrator has sent.
+ */
+#include <string.h>
+
+#include "proto/subject.h"
+#include "storage/encryption/archive_key.h"
+#include "storage/policy/policy.h"
+#include "storage/policy/table.h"
+
+_Static_assert(SR_SUBJECT_PATTERN_BYTES_MAX == 127, "see the rule");
+
+static const char *time_of_day(const char *text)
+{
+    return sr_config_time_of_day(text) >= 0 ? NULL : "must be HH:MM, from 00:00 to 23:59";
+}
+
+static const char *pattern(const char *text)
+{
+    return sr_subject_pattern_is_valid(text)
+               ? NULL
+               : "must be like \"person/*/\": up to 127 ASCII characters, with a trailing slash, "
+                 "and each star as an entire segment";
+}
+
+static const char *recovery_key(const char *text)
+{
+    struct sr_recovery_public key;
+    return sr_recovery_public_parse(text, strlen(text), &key, &(struct sr_err){0}) == SR_OK
+               ? NULL
+               : "must be a public recovery key, or the absolute path of a file with one";
+}
+
+/* Without one of the first three, every change weakens. */
+/* clang-format off */
+#define LOWER          .weaker = SR_WEAKER_IF_LOWER
+#define HIGHER         .weaker = SR_WEAKER_IF_HIGHER
+#define NEUTRAL        .weaker = SR_WEAKER_NEVER
+#define ZERO_UNLIMITED .is_zero_unlimited = true
+
+/* Each list is in the order of its enum. */
+static const char *const lock_modes[] = {"none", "governance", "compliance", NULL};
+static const char *const sse_modes[] = {"none", "aes256", "kms", NULL};
+
+#define OWNER struct sr_config_target
+static const struct sr_config_key target_keys[] = {
+    TEXT("name", name, .check = sr_schema_check_name, REQUIRED),
+    TEXT("url", url, REQUIRED),
+    TEXT("region", region),
+    TEXT("endpoint", endpoint),
+    BOOLEAN("virtual_host", virtual_host),
+    TEXT("storage_class", storage_class),
+    TEXT("acl", acl),
+    CHOICE("sse", sse, sse_modes),
+    TEXT("sse_kms_key", sse_kms_key),
+    CHOICE("object_lock_mode", object_lock_mode, lock_modes),
+    NUMBER("object_lock_days", object_lock_days, 1, 36500, 0),
+    TEXT("subject_keys_url", subject_keys_url),
+    BOOLEAN("checksum_sha256", checksum_sha256),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_config_backup
+static const struct sr_config_key backup_keys[] = {
+    LIST("targets", targets, OF_STRUCT(sr_config_target, target_keys), 1, SR_BACKUP_TARGETS_MAX, REQUIRED),
+    LIST("recovery_keys", recovery_keys, OF(recovery_key), 1, SR_RECOVERY_KEYS_MAX, REQUIRED),
+    LIST("allowed_regions", allowed_regions, OF(NULL), 1, SR_BACKUP_REGIONS_MAX, HIGHER, ZERO_UNLIMITED),
+    LIST("full_times", full_times, OF(time_of_day), 1, SR_BACKUP_TIMES_MAX, LOWER),
+    DURATION("full_interval", full_interval_ms, SECOND, 7 * DAY, 0, HIGHER), /* see policy.c */
+    DURATION("jitter", jitter_ms, 0, HOUR, 30 * MINUTE, HIGHER),
+    DURATION("incremental_interval", incremental_interval_ms, 200, DAY, 10 * SECOND, HIGHER),
+    DURATION("claim_timeout", claim_timeout_ms, SECOND, HOUR, 30 * SECOND, HIGHER),
+    BOOLEAN("restore_test.enabled", restore_test_enabled, .fallback = true, LOWER),
+    DURATION("restore_test.min_interval", restore_test_min_interval_ms, 0, 7 * DAY, 0, HIGHER),
+    NUMBER("retention.last", retention.last, 1, 500, 10, LOWER),
+    NUMBER("retention.daily", retention.daily, 0, 400, 14, LOWER),
+    NUMBER("retention.monthly", retention.monthly, 0, 400, 12, LOWER),
+    NUMBER("retention.yearly", retention.yearly, 0, 100, 10, LOWER),
+    NUMBER("retention.incremental_days", retention.incremental_days, 0, 36500, 35, LOWER),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_policy
+static const struct sr_config_key policy_keys[] = {
+    LIST("cluster.administrators", cluster.administrators, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
+    LIST("cluster.sealers", cluster.sealers, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
+    LIST("cluster.preferred_zones", cluster.preferred_zones, OF(sr_schema_check_name), 1, SR_MEMBERS_MAX, NEUTRAL),
+    NUMBER("cluster.zone_failure_tolerance", cluster.zone_failure_tolerance, 1, 4, 1, LOWER),
+    DURATION("cluster.consistency_check_interval", cluster.consistency_check_interval_ms, SECOND, DAY, MINUTE, HIGHER),
+
+    DURATION("encryption.master_key.max_age", encryption.master_key_max_age_ms, 0, 36500 * DAY, 365 * DAY, HIGHER, ZERO_UNLIMITED),
+    DURATION("encryption.data_key.max_age", encryption.data_key_max_age_ms, 0, 36500 * DAY, 365 * DAY, HIGHER, ZERO_UNLIMITED),
+    NUMBER("encryption.data_key.max_uses", encryption.data_key_max_uses, 0, UINT64_C(1) << 50, UINT64_C(1) << 32, HIGHER, ZERO_UNLIMITED),
+    DURATION("encryption.backup_secret.max_age", encryption.backup_secret_max_age_ms, 0, 36500 * DAY, 0, HIGHER, ZERO_UNLIMITED),
+    NUMBER("encryption.backup_secret.max_uses", encryption.backup_secret_max_uses, 0, UINT64_C(1) << 50, 100000000, HIGHER, ZERO_UNLIMITED),
+
+    NUMBER("client.max_request_bytes", client.max_request_bytes, 64 * KIB, SR_REQUEST_BYTES_CEILING, SR_REQUEST_BYTES_MAX, NEUTRAL),
+    NUMBER("client.max_txn_ops", client.max_txn_ops, SR_TXN_OPS_MAX, SR_TXN_OPS_CEILING, SR_TXN_OPS_MAX, NEUTRAL),
+    NUMBER("client.share_percent", client.share_percent, 0, 99, 75, HIGHER, ZERO_UNLIMITED),
+
+    NUMBER("storage.quota_bytes", storage.quota_bytes, 0, 64 * TIB, 0, NEUTRAL),
+    DURATION("storage.history_retention", storage.history_retention_ms, 0, 366 * DAY, 30 * DAY, LOWER, ZERO_UNLIMITED),
+    NUMBER("storage.history_retention_revisions", storage.history_retention_revisions, 0, UINT64_C(1000000000000), 0, LOWER, ZERO_UNLIMITED),
+
+    BOOLEAN("audit.enabled", audit.enabled, LOWER),
+    LIST("audit.read_prefixes", audit.read_prefixes, OF_TEXT(0, SR_AUDIT_PREFIX_BYTES_MAX, NULL), 0, SR_AUDIT_READS_MAX, LOWER),
+    DURATION("audit.retention", audit.retention_ms, SECOND, 36525 * DAY, 2192 * DAY, LOWER),
+    NUMBER("audit.budget_bytes", audit.budget_bytes, 0, 64 * TIB, 0, NEUTRAL),
+
+    BOOLEAN("auth.required", auth.required, LOWER),
+    NUMBER("auth.password_min_length", auth.password_min_length, 0, 128, 0, LOWER),
+    NUMBER("auth.password_min_classes", auth.password_min_classes, 0, 4, 0, LOWER),
+    NUMBER("auth.max_login_attempts", auth.max_login_attempts, 0, 1000, 10, HIGHER, ZERO_UNLIMITED),
+    DURATION("auth.lockout_duration", auth.lockout_duration_ms, SECOND, DAY, 15 * MINUTE, LOWER),
+    DURATION("auth.token_idle_timeout", auth.token_idle_timeout_ms, SECOND, 365 * DAY, 15 * MINUTE, HIGHER),
+    DURATION("auth.max_staleness", auth.max_staleness_ms, SECOND, 365 * DAY, 15 * SECOND, HIGHER),
+    DURATION("auth.token_max_age", auth.token_max_age_ms, SECOND, 365 * DAY, DAY, HIGHER),
+
+    LIST("erasure.subjects", erasure.subjects, OF(pattern), 0, SR_SUBJECT_PATTERNS_MAX, LOWER),
+    DURATION("erasure.grace_period", erasure.grace_period_ms, 0, 365 * DAY, 7 * DAY, LOWER),
+
+    OPTIONAL("backup", backup, OF_STRUCT(sr_config_backup, backup_keys)),
+    {0}};
+/* clang-format on */
+
+const struct sr_config_key sr_policy_schema = {
+    .type = SR_CONFIG_STRUCT, .size = sizeof(struct sr_policy), .keys = policy_keys};

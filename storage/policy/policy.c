@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Loads a policy from its fields, and checks the rules that involve several keys.
+ */
+#include "storage/policy/policy.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/subject.h"
+#include "storage/policy/diff.h"
+
+/* ---- Loading ---- */
+
+static int check_subjects(const struct sr_config_source *source, const struct sr_policy *policy,
+                          struct sr_err *err)
+{
+    char *const *patterns = policy->erasure.subjects;
+    char path[SR_CONFIG_PATH_MAX];
+    for (unsigned i = 0; i < policy->erasure.subjects_count; i++) {
+        for (unsigned k = 0; k < i; k++) {
+            if (sr_subject_patterns_overlap(patterns[k], patterns[i])) {
+                (void)snprintf(path, sizeof(path), "erasure.subjects[%u]", i);
+                return sr_config_reject(
+                    source, err, path,
+                    "overlaps erasure.subjects[%u]: a record has only one subject", k);
+            }
+        }
+    }
+    return SR_OK;
+}
+
+static size_t packed_size(const struct sr_policy *policy)
+{
+    struct sr_policy_settings settings;
+    sr_policy_settings_open(&settings, policy);
+    size_t size = strongroom__v1__policy_apply_request__get_packed_size(&settings.request);
+    sr_policy_settings_close(&settings);
+    return size;
+}
+
+static int validate(const struct sr_config_source *source, const struct sr_policy *policy,
+                    struct sr_err *err)
+{
+    if (check_subjects(source, policy, err) ||
+        (policy->backup != NULL && sr_config_validate_backup(source, policy->backup, err))) {
+        return SR_INVALID;
+    }
+    if (policy->storage.history_retention_ms > 0 &&
+        policy->storage.history_retention_revisions > 0) {
+        return sr_config_reject(source, err, "storage.history_retention_revisions",
+                                "cannot be combined with storage.history_retention");
+    }
+    if (policy->audit.read_prefixes_count > 0 && !policy->audit.enabled) {
+        return sr_config_reject(source, err, "audit.read_prefixes", "requires audit.enabled: true");
+    }
+    if (packed_size(policy) > SR_POLICY_BYTES_MAX) {
+        return sr_config_reject(source, err, "policy", "larger than %zu bytes",
+                                SR_POLICY_BYTES_MAX);
+    }
+    return SR_OK;
+}
+
+int sr_policy_load(const struct sr_config_source *source, struct sr_policy *ret, struct sr_err *err)
+{
+    *ret = (struct sr_policy){0};
+    if (sr_schema_fill(&sr_policy_schema, source, ret, err) != SR_OK) {
+        return SR_INVALID;
+    }
+    if (ret->storage.history_retention_revisions > 0 &&
+        sr_config_source_find(source, "storage.history_retention") == NULL) {
+        ret->storage.history_retention_ms = 0;
+    }
+    struct sr_config_backup *backup = ret->backup;
+    if (backup != NULL && backup->full_times_count == 0 && backup->full_interval_ms == 0) {
+        backup->full_interval_ms = 86400000 / 5;
+    }
+    return validate(source, ret, err);
+}
+
+/* Adds @setting to @source, after the mappings and lists that enclose it. */
+static int add_setting(struct sr_config_source *source,
+                       const Strongroom__V1__PolicySetting *setting, struct sr_err *err)
+{
+    char parent[SR_CONFIG_PATH_MAX];
+    const char *path = setting->path;
+    bool fits = strlen(path) < sizeof(parent);
+    for (size_t size = 1; fits && size < strlen(path); size++) {
+        if (path[size] == '.' || path[size] == '[') {
+            (void)snprintf(parent, sizeof(parent), "%.*s", (int)size, path);
+            fits = sr_config_source_find(source, parent) != NULL ||
+                   sr_config_source_add(source, parent, 0, NULL, path[size] == '[');
+        }
+    }
+    if (fits && sr_config_source_find(source, path) != NULL) {
+        return sr_config_reject(source, err, path, "duplicate field");
+    }
+    return fits && source->field_count < SR_POLICY_FIELDS_MAX &&
+                   sr_config_source_add(source, path, 0, setting->value, false)
+               ? SR_OK
+               : sr_config_reject(source, err, "policy", "too many fields, or too long a name");
+}
+
+int sr_policy_unpack(Strongroom__V1__PolicySetting *const *settings, size_t count,
+                     struct sr_policy *ret, struct sr_err *err)
+{
+    struct sr_config_source source = {0};
+    int status = SR_OK;
+    *ret = (struct sr_policy){0};
+    for (size_t i = 0; status == SR_OK && i < count; i++) {
+        status = add_setting(&source, settings[i], err);
+    }
+    status = status == SR_OK ? sr_policy_load(&source, ret, err) : status;
+    sr_config_source_close(&source);
+    return status;
+}
+
+struct sr_policy sr_policy_defaults(void)
+{
+    struct sr_policy policy = {0};
+    sr_schema_set_defaults(&sr_policy_schema, &policy);
+    return policy;
+}
+
+void sr_policy_close(struct sr_policy *policy)
+{
+    sr_schema_free(&sr_policy_schema, policy);
+    *policy = (struct sr_policy){0};
+}
+
+/* ---- Queries ---- */
+
+bool sr_policy_lists(char *const *names, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(names[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sr_policy_lists_administrator(const struct sr_policy *policy, const char *name)
+{
+    return sr_policy_lists(policy->cluster.administrators, policy->cluster.administrators_count,
+                           name);
+}
+
+bool sr_policy_allows_region(const struct sr_policy *policy, const char *region)
+{
+    const struct sr_config_backup *backup = policy->backup;
+    return backup == NULL || backup->allowed_regions_count == 0 ||
+           sr_policy_lists(backup->allowed_regions, backup->allowed_regions_count, region);
+}
+
+Strongroom__LoginPolicy sr_policy_login_rules(const struct sr_policy *policy)
+{
+    Strongroom__LoginPolicy rules = STRONGROOM__LOGIN_POLICY__INIT;
+    rules.required = policy->auth.required;
+    rules.password_min_length = policy->auth.password_min_length;
+    rules.password_min_classes = policy->auth.password_min_classes;
+    rules.max_login_attempts = policy->auth.max_login_attempts;
+    rules.lockout_duration_ms = policy->auth.lockout_duration_ms;
+    rules.token_idle_timeout_ms = policy->auth.token_idle_timeout_ms;
+    rules.token_max_age_ms = policy->auth.token_max_age_ms;
+    return rules;
+}
+
+Strongroom__V1__AuditPolicy sr_policy_audit(const struct sr_policy *policy)
+{
+    Strongroom__V1__AuditPolicy audit = STRONGROOM__V1__AUDIT_POLICY__INIT;
+    audit.enabled = policy->audit.enabled;
+    audit.read_prefixes = policy->audit.read_prefixes;
+    audit.n_read_prefixes = policy->audit.read_prefixes_count;
+    audit.retention_ms = policy->audit.retention_ms;
+    return audit;
+}

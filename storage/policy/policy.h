@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * The policy: all settings that are the same on every node (decision 0150). keys.c has the ranges
+ * and defaults, and deploy/policy.yaml documents every key. These functions use nothing but their
+ * arguments, so apply and any thread may call them.
+ */
+#ifndef SR_STORAGE_POLICY_POLICY_H
+#define SR_STORAGE_POLICY_POLICY_H
+
+#include "proto/audit.pb-c.h"
+#include "proto/policy.pb-c.h"
+#include "proto/users.pb-c.h"
+#include "storage/policy/backup.h"
+#include "storage/policy/schema.h"
+
+struct sr_policy {
+    struct {
+        char **administrators; /* identities that may change the cluster; empty: all */
+        unsigned administrators_count;
+        char **sealers; /* identities that may seal; empty: the listed administrators */
+        unsigned sealers_count;
+        char **preferred_zones; /* where the leader should be, the best zone first */
+        unsigned preferred_zones_count;
+        unsigned zone_failure_tolerance;
+        unsigned consistency_check_interval_ms;
+    } cluster;
+    struct { /* limits for automatic key rotation; 0: never */
+        uint64_t master_key_max_age_ms;
+        uint64_t data_key_max_age_ms;
+        uint64_t data_key_max_uses;
+        uint64_t backup_secret_max_age_ms;
+        uint64_t backup_secret_max_uses;
+    } encryption;
+    struct {
+        unsigned max_request_bytes;
+        unsigned max_txn_ops;
+        unsigned share_percent; /* 0: identities have no limits */
+    } client;
+    struct {
+        uint64_t quota_bytes;          /* 0, the default: only the disk limits the database */
+        uint64_t history_retention_ms; /* 0: no limit */
+        uint64_t history_retention_revisions; /* 0: no limit; only one of the two is set */
+    } storage;
+    struct {
+        bool required; /* authentication is always on (decision 0083) */
+        unsigned password_min_length;
+        unsigned password_min_classes;
+        unsigned max_login_attempts; /* 0: no lockout */
+        uint64_t lockout_duration_ms;
+        uint64_t token_idle_timeout_ms;
+        uint64_t token_max_age_ms;
+        uint64_t max_staleness_ms;
+    } auth;
+    struct {
+        bool enabled;
+        char **read_prefixes;
+        unsigned read_prefixes_count;
+        uint64_t retention_ms;
+        uint64_t budget_bytes; /* 0, the default: half of the database's size limit */
+    } audit;
+    struct {
+        char **subjects; /* patterns (proto/subject.h) */
+        unsigned subjects_count;
+        uint64_t grace_period_ms; /* of all pending actions */
+    } erasure;
+    struct sr_config_backup *backup; /* NULL: nothing is backed up */
+};
+
+/* Describes struct sr_policy. */
+extern const struct sr_config_key sr_policy_schema;
+
+/* These fill and validate @ret, which the caller closes even after an error. SR_INVALID names the
+ * key and the rule. */
+int sr_policy_load(const struct sr_config_source *source, struct sr_policy *ret,
+                   struct sr_err *err);
+int sr_policy_unpack(Strongroom__V1__PolicySetting *const *settings, size_t count,
+                     struct sr_policy *ret, struct sr_err *err);
+/* Returns the default policy, which need not be closed. */
+struct sr_policy sr_policy_defaults(void);
+/* Frees what @policy points to, and zeroes it. */
+void sr_policy_close(struct sr_policy *policy);
+
+/* Whether @name is one of the @count @names. */
+bool sr_policy_lists(char *const *names, size_t count, const char *name);
+/* Whether cluster.administrators has @name. */
+bool sr_policy_lists_administrator(const struct sr_policy *policy, const char *name);
+/* Whether backup.allowed_regions permits a member in @region. True if there is no such list. */
+bool sr_policy_allows_region(const struct sr_policy *policy, const char *region);
+/* Return the parts of @policy that the users record and the audit state have. They borrow from it.
+ */
+Strongroom__LoginPolicy sr_policy_login_rules(const struct sr_policy *policy);
+Strongroom__V1__AuditPolicy sr_policy_audit(const struct sr_policy *policy);
+
+#endif

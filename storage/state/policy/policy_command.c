@@ -1,0 +1,508 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides which actions must wait, and carries them out (decision 0151).
+ *
+ *    requested   is carried out at once, unless it weakens protection
+ *    pending     is carried out after a confirmation, or when the grace period expires;
+ *                is dropped by a cancellation, or when another policy is applied
+ */
+#include "storage/state/policy/policy_command.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "proto/subject.h"
+#include "storage/policy/diff.h"
+#include "storage/state/apply_internal.h"
+#include "storage/state/backup/catalog.h"
+#include "storage/state/backup/related.h"
+#include "storage/state/kv/response.h"
+#include "storage/state/policy/policy_effects.h"
+
+/* In PolicyChangeResponse. BackupAdoptResponse has the same pending_id. */
+enum { RESPONSE_VERSION = 2, RESPONSE_PENDING_ID = 3, RESPONSE_CHANGED = 4 };
+/* Each value in an audit entry is truncated to this. */
+#define AUDITED_VALUE_BYTES 480
+
+/* One command. The next state borrows from the current one, the command, and the other fields. */
+struct step {
+    struct sr_change *change;
+    struct sr_store *store;
+    const Strongroom__Command *command;
+    const struct sr_policy *current; /* the defaults if there is none */
+    Strongroom__V1__PolicyState next;
+    Strongroom__V1__PendingAction *pending[SR_PENDING_ACTIONS_MAX];
+    Strongroom__V1__PendingAction added;
+    struct sr_policy policy; /* the one that is requested or carried out, and its settings */
+    struct sr_policy_settings settings;
+    char user[sizeof(SR_REQUESTER_USER_PREFIX) + SR_USER_NAME_BYTES_MAX];
+    uint64_t pending_id; /* these two are for the response */
+    bool is_changed;
+    enum sr_api_error error;
+    int status; /* of the audit entries that describe_difference adds */
+    struct sr_err *err;
+};
+
+/* ---- Audit entries ---- */
+
+static struct sr_audit_description *name_entry(const struct step *step, const char *operation)
+{
+    struct sr_audit_description *description = &step->store->apply_context->audit.description;
+    sr_buf_clear(&description->operation);
+    sr_buf_append(&description->operation, operation, strlen(operation));
+    return description;
+}
+
+/* A long list of differences continues in further entries of the same operation. */
+static void describe_difference(void *arg, const struct sr_policy_difference *difference)
+{
+    struct step *step = arg;
+    struct sr_audit_description *description = &step->store->apply_context->audit.description;
+    char text[SR_CONFIG_PATH_MAX + 2 * AUDITED_VALUE_BYTES + 8];
+    if (step->status == SR_OK && description->detail.size > SR_AUDIT_FIELD_BYTES_MAX / 2) {
+        step->status = sr_audit_after(step->store, step->command, SR_API_NONE, step->err);
+        sr_buf_clear(&description->detail);
+    }
+    (void)snprintf(text, sizeof(text), "%s: %.*s -> %.*s", difference->path, AUDITED_VALUE_BYTES,
+                   difference->from != NULL ? difference->from : "none", AUDITED_VALUE_BYTES,
+                   difference->to != NULL ? difference->to : "none");
+    sr_audit_detail_text(description, difference->weakens ? "weakens" : "changes", text);
+}
+
+static int describe_policy(struct step *step)
+{
+    (void)sr_policy_compare(step->current, &step->policy, describe_difference, step);
+    return step->status;
+}
+
+static void describe_action(const struct step *step, const char *operation,
+                            const Strongroom__V1__PendingAction *action)
+{
+    struct sr_audit_description *description = name_entry(step, operation);
+    sr_audit_detail(description, "action", "%" PRIu64, action->id);
+    sr_audit_detail_text(description, "requester", action->requester);
+    for (size_t i = 0; i < action->n_retire; i++) {
+        sr_audit_detail(description, "retire", "%" PRIx64, action->retire[i]);
+    }
+}
+
+/* ---- The list ---- */
+
+static Strongroom__V1__PendingAction *find_action(const struct step *step, uint64_t id)
+{
+    for (size_t i = 0; i < step->next.n_pending; i++) {
+        if (step->pending[i]->id == id) {
+            return step->pending[i];
+        }
+    }
+    return NULL;
+}
+
+static Strongroom__V1__PendingAction *find_policy(const struct step *step)
+{
+    for (size_t i = 0; i < step->next.n_pending; i++) {
+        if (step->pending[i]->n_settings > 0) {
+            return step->pending[i];
+        }
+    }
+    return NULL;
+}
+
+/* @action may be NULL. */
+static void remove_action(struct step *step, const Strongroom__V1__PendingAction *action)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < step->next.n_pending; i++) {
+        if (step->pending[i] != action) {
+            step->pending[kept++] = step->pending[i];
+        }
+    }
+    step->next.n_pending = kept;
+}
+
+/* Returns the new action, or NULL with step->error if the list is full. */
+static Strongroom__V1__PendingAction *add_action(struct step *step)
+{
+    const Strongroom__Command *command = step->command;
+    Strongroom__V1__PendingAction *action = &step->added;
+    if (step->next.n_pending == SR_PENDING_ACTIONS_MAX) {
+        step->error = SR_API_TOO_MANY_PENDING;
+        return NULL;
+    }
+    (void)snprintf(step->user, sizeof(step->user), SR_REQUESTER_USER_PREFIX "%s",
+                   command->user != NULL ? command->user->user : "");
+    strongroom__v1__pending_action__init(action);
+    action->id = step->pending_id = ++step->next.last_id;
+    action->requester = command->actor[0] != 0 ? command->actor : step->user;
+    action->time_ms = command->wall_ms;
+    action->grace_period_ms = step->current->erasure.grace_period_ms;
+    step->pending[step->next.n_pending++] = action;
+    step->is_changed = true;
+    return action;
+}
+
+static void restart_grace_periods(Strongroom__V1__PolicyState *state)
+{
+    for (size_t i = 0; i < state->n_pending; i++) {
+        state->pending[i]->elapsed_ms = 0;
+        state->pending[i]->is_counting = false;
+    }
+}
+
+/* ---- Carrying out ---- */
+
+/* Loads step->policy and step->settings. */
+static bool load(struct step *step, Strongroom__V1__PolicySetting *const *settings, size_t count)
+{
+    if (sr_policy_unpack(settings, count, &step->policy, &(struct sr_err){0}) != SR_OK) {
+        step->error = SR_API_POLICY_INVALID;
+        return false;
+    }
+    sr_policy_settings_open(&step->settings, &step->policy);
+    return true;
+}
+
+/* Makes step->policy the policy. The caller then names the audit entry. */
+static int replace_policy(struct step *step)
+{
+    step->next.settings = step->settings.request.settings;
+    step->next.n_settings = step->settings.request.n_settings;
+    step->next.version++;
+    step->is_changed = true;
+    return sr_policy_apply_effects(step->change, step->command, step->current, &step->policy,
+                                   step->err);
+}
+
+static int describe_version(struct step *step, const char *operation)
+{
+    sr_audit_detail(name_entry(step, operation), "version", "%" PRIu64, step->next.version);
+    return describe_policy(step);
+}
+
+static int change_catalog(struct step *step, Strongroom__BackupChange__ChangeCase kind,
+                          Strongroom__BackupAdopt adopt)
+{
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    change.change_case = kind;
+    change.adopt = &adopt; /* or retire: they share a union */
+    return sr_backup_apply(step->store, step->change->hash, &change, &step->error, step->err);
+}
+
+/* The state may have changed since the request, so this can set step->error. */
+static int carry_out(struct step *step, const Strongroom__V1__PendingAction *action,
+                     const char *operation)
+{
+    remove_action(step, action);
+    describe_action(step, operation, action);
+    if (action->n_retire > 0) {
+        Strongroom__BackupAdopt retire = STRONGROOM__BACKUP_ADOPT__INIT;
+        retire.cluster_id = action->retire;
+        retire.n_cluster_id = action->n_retire;
+        return change_catalog(step, STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE, retire);
+    }
+    if (!load(step, action->settings, action->n_settings) ||
+        (step->error = sr_policy_check_effects(step->store, step->current, &step->policy)) !=
+            SR_API_NONE) {
+        return SR_OK;
+    }
+    int status = replace_policy(step);
+    describe_action(step, operation, action);
+    return status == SR_OK ? describe_version(step, operation) : status;
+}
+
+/* ---- Commands ---- */
+
+/* An inherited policy stays. Its effects are applied again, because a restore takes the audit state
+ * and the patterns from later points. */
+static int apply_init(struct step *step, const Strongroom__V1__PolicyApplyRequest *request)
+{
+    struct sr_audit_context *audit = &step->store->apply_context->audit;
+    int status = SR_OK;
+    if (step->next.version == 0) {
+        status = load(step, request->settings, request->n_settings) ? replace_policy(step) : SR_OK;
+        if (status == SR_OK && step->error == SR_API_NONE) {
+            status = describe_version(step, "policy.init");
+        }
+    } else {
+        if (sr_policy_needs_init(step->store, &step->next)) {
+            restart_grace_periods(&step->next);
+            status = sr_policy_apply_effects(step->change, step->command, step->current,
+                                             step->current, step->err);
+        }
+        audit->skip_entry = true;
+    }
+    step->next.cluster_id = step->store->options.cluster_id;
+    return status;
+}
+
+static bool is_same_policy(const struct step *step, const Strongroom__V1__PendingAction *action)
+{
+    struct sr_policy pending;
+    bool is_same = sr_policy_unpack(action->settings, action->n_settings, &pending,
+                                    &(struct sr_err){0}) == SR_OK &&
+                   sr_policy_compare(&pending, &step->policy, NULL, NULL) == SR_POLICY_SAME;
+    sr_policy_close(&pending);
+    return is_same;
+}
+
+static int request_policy(struct step *step)
+{
+    Strongroom__V1__PendingAction *action = add_action(step);
+    if (action == NULL) {
+        return SR_OK;
+    }
+    action->settings = step->settings.request.settings;
+    action->n_settings = step->settings.request.n_settings;
+    describe_action(step, "pending.request", action);
+    return describe_policy(step);
+}
+
+static int apply_policy(struct step *step, const Strongroom__V1__PolicyApplyRequest *request)
+{
+    struct sr_audit_description *description = name_entry(step, "policy.apply");
+    const Strongroom__V1__PendingAction *earlier = find_policy(step);
+    if (!load(step, request->settings, request->n_settings)) {
+        return SR_OK;
+    }
+    if (earlier != NULL && is_same_policy(step, earlier)) { /* it keeps its requester and time */
+        step->pending_id = earlier->id;
+        sr_audit_detail(description, "already_pending", "%" PRIu64, earlier->id);
+        return SR_OK;
+    }
+    enum sr_policy_order order = sr_policy_compare(step->current, &step->policy, NULL, NULL);
+    if (order != SR_POLICY_SAME) {
+        step->error = sr_policy_check_effects(step->store, step->current, &step->policy);
+    }
+    if (step->error != SR_API_NONE) {
+        return SR_OK;
+    }
+    remove_action(step, earlier);
+    int status = SR_OK;
+    if (order == SR_POLICY_WEAKER && step->current->erasure.grace_period_ms > 0) {
+        status = request_policy(step);
+    } else {
+        status = order != SR_POLICY_SAME ? replace_policy(step) : SR_OK;
+        status = status == SR_OK ? describe_version(step, "policy.apply") : status;
+    }
+    if (earlier != NULL) {
+        sr_audit_detail(description, "canceled_action", "%" PRIu64, earlier->id);
+    }
+    return status;
+}
+
+static int decide(struct step *step, const Strongroom__V1__PendingActionRequest *request,
+                  bool confirms)
+{
+    const char *operation = confirms ? "pending.confirm" : "pending.cancel";
+    const Strongroom__V1__PendingAction *action = find_action(step, request->id);
+    struct sr_audit_description *description = name_entry(step, operation);
+    int status = SR_OK;
+    if (action == NULL) {
+        step->error = SR_API_ACTION_NOT_PENDING;
+    } else if (!confirms) {
+        remove_action(step, action);
+        describe_action(step, operation, action);
+    } else if (sr_policy_may_confirm(step->store, action->requester, step->command->actor)) {
+        status = carry_out(step, action, operation);
+    } else {
+        step->error = SR_API_SECOND_APPROVER;
+        describe_action(step, operation, action);
+    }
+    sr_audit_detail_text(description, "reason", request->reason);
+    return status;
+}
+
+static int advance_erasures(struct step *step, uint64_t elapsed_ms)
+{
+    Strongroom__ErasureState *state =
+        sr_erasure_unpack(step->store->system_records[SR_SYSTEM_ERASURE]);
+    bool has_hidden = state->n_hidden > 0 && !sr_erasure_is_inherited(step->store, state);
+    sr_erasure_free(state);
+    Strongroom__ErasureElapse elapse = STRONGROOM__ERASURE_ELAPSE__INIT;
+    Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
+    elapse.elapsed_ms = elapsed_ms;
+    change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE;
+    change.elapse = &elapse;
+    return has_hidden ? sr_erasure_apply(step->change, &change, step->command->wall_ms,
+                                         &(struct sr_reply){0}, &step->error, step->err)
+                      : SR_OK;
+}
+
+static int apply_elapse(struct step *step, uint64_t elapsed_ms)
+{
+    const Strongroom__V1__PendingAction *due = NULL;
+    for (size_t i = 0; i < step->next.n_pending; i++) {
+        Strongroom__V1__PendingAction *action = step->pending[i];
+        uint64_t left_ms = action->grace_period_ms - action->elapsed_ms;
+        if (action->is_counting) {
+            action->elapsed_ms += elapsed_ms < left_ms ? elapsed_ms : left_ms;
+        }
+        action->is_counting = true;
+        due = due == NULL && action->elapsed_ms == action->grace_period_ms ? action : due;
+    }
+    int status = advance_erasures(step, elapsed_ms);
+    struct sr_audit_context *audit = &step->store->apply_context->audit;
+    audit->skip_entry = due == NULL;
+    if (status == SR_OK && due != NULL) {
+        status = carry_out(step, due, "pending.expire");
+    }
+    if (due != NULL && step->error != SR_API_NONE) { /* it would fail again, so it is dropped */
+        sr_audit_detail(&audit->description, "failed", "%s", sr_audit_outcome(step->error));
+        step->error = SR_API_NONE;
+    }
+    return status;
+}
+
+/* The adoption takes effect now, and only the deletion of the backups waits. */
+static int apply_retirement(struct step *step, Strongroom__BackupAdopt adopt)
+{
+    if (adopt.n_cluster_id == 0 || adopt.n_cluster_id > SR_BACKUP_RELATED_MAX) {
+        step->error = SR_API_BACKUP_INVALID;
+        return SR_OK;
+    }
+    adopt.retire = step->next.version == 0 || step->current->erasure.grace_period_ms == 0;
+    for (size_t i = 0; i < step->next.n_pending; i++) {
+        const Strongroom__V1__PendingAction *action = step->pending[i];
+        if (!adopt.retire && action->n_retire == adopt.n_cluster_id &&
+            memcmp(action->retire, adopt.cluster_id, action->n_retire * sizeof(uint64_t)) == 0) {
+            step->pending_id = action->id;
+        }
+    }
+    if (!adopt.retire && step->pending_id == 0 && add_action(step) != NULL) {
+        step->added.retire = adopt.cluster_id;
+        step->added.n_retire = adopt.n_cluster_id;
+    }
+    int status = step->error == SR_API_NONE
+                     ? change_catalog(step, STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT, adopt)
+                     : SR_OK;
+    struct sr_audit_description *description = name_entry(step, "backup.adopt");
+    sr_audit_describe(description, &step->command->backup->adopt->base);
+    if (step->pending_id != 0 && step->error == SR_API_NONE) {
+        sr_audit_detail(description, "action", "%" PRIu64, step->pending_id);
+    }
+    return status;
+}
+
+static int dispatch(struct step *step)
+{
+    if (step->command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP) {
+        return apply_retirement(step, *step->command->backup->adopt);
+    }
+    const Strongroom__V1__PolicyChange *change = step->command->policy;
+    if (change->random.len != SR_POLICY_RANDOM_BYTES || step->next.version == UINT32_MAX ||
+        strlen(step->command->actor) > SR_ACTOR_BYTES_MAX) {
+        step->error = SR_API_POLICY_INVALID;
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_INIT) {
+        return apply_init(step, change->init);
+    } else if (sr_policy_needs_init(step->store, &step->next)) {
+        step->error = SR_API_POLICY_UNKNOWN;
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_APPLY) {
+        return apply_policy(step, change->apply);
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE) {
+        return apply_elapse(step, change->elapse);
+    } else { /* the two cases share one member of the union */
+        return decide(step, change->confirm,
+                      change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_CONFIRM);
+    }
+    return SR_OK;
+}
+
+static void respond(const struct step *step, struct sr_reply *reply)
+{
+    if (!sr_reply_is_open(reply)) {
+        return;
+    }
+    bool is_policy = step->command->operation_case == STRONGROOM__COMMAND__OPERATION_POLICY;
+    sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(RESPONSE_VERSION),
+                       is_policy ? (int64_t)step->next.version : 0);
+    sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(RESPONSE_PENDING_ID),
+                       (int64_t)step->pending_id);
+    sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(RESPONSE_CHANGED),
+                       is_policy && step->is_changed);
+}
+
+int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command,
+                    struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
+{
+    struct sr_store *store = change->store;
+    Strongroom__V1__PolicyState *old =
+        sr_policy_state_unpack(store->system_records[SR_SYSTEM_POLICY]);
+    struct sr_policy defaults = sr_policy_defaults();
+    struct step step = {.change = change,
+                        .store = store,
+                        .command = command,
+                        .current = old->version > 0 ? sr_policy_current(store) : &defaults,
+                        .next = *old,
+                        .err = err};
+    for (size_t i = 0; i < step.next.n_pending; i++) {
+        step.pending[i] = old->pending[i];
+    }
+    step.next.pending = step.pending;
+    int status = dispatch(&step);
+    if (status == SR_OK && step.error == SR_API_NONE) {
+        respond(&step, reply);
+        status = sr_policy_state_install(store, step.next, err);
+    }
+    *ret_error = step.error;
+    sr_policy_settings_close(&step.settings);
+    sr_policy_close(&step.policy);
+    sr_policy_state_free(old);
+    return status;
+}
+
+int sr_policy_apply_promotion(struct sr_store *store, struct sr_err *err)
+{
+    Strongroom__V1__PolicyState *state =
+        sr_policy_state_unpack(store->system_records[SR_SYSTEM_POLICY]);
+    restart_grace_periods(state);
+    int status = state->n_pending > 0 ? sr_policy_state_install(store, *state, err) : SR_OK;
+    sr_policy_state_free(state);
+    return status;
+}
+
+/* ---- Admission ---- */
+
+/* Whether only a PolicyChange may do what @command does. */
+static bool bypasses_policy(const Strongroom__Command *command)
+{
+    switch (command->operation_case) {
+    case STRONGROOM__COMMAND__OPERATION_AUDIT:
+        return command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_REPLACE;
+    case STRONGROOM__COMMAND__OPERATION_AUTH:
+        return command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_POLICY;
+    case STRONGROOM__COMMAND__OPERATION_BACKUP:
+        return command->backup->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE;
+    case STRONGROOM__COMMAND__OPERATION_ERASURE:
+        return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE ||
+               (command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE &&
+                command->erasure->configure->n_patterns > 0);
+    default:
+        return false;
+    }
+}
+
+/* Whether the node has let a client act as an administrator whom @policy does not list. */
+static bool is_former_administrator(const struct sr_policy *policy,
+                                    const Strongroom__Command *command)
+{
+    const Strongroom__Caller *caller = command->user;
+    Strongroom__Command__OperationCase operation = command->operation_case;
+    bool needs_one = operation == STRONGROOM__COMMAND__OPERATION_POLICY ||
+                     operation == STRONGROOM__COMMAND__OPERATION_BACKUP;
+    bool uses_right = operation == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
+                      operation == STRONGROOM__COMMAND__OPERATION_ERASURE ||
+                      operation == STRONGROOM__COMMAND__OPERATION_COMPACTION;
+    return caller != NULL && (needs_one || (uses_right && caller->administrator)) &&
+           policy->cluster.administrators_count > 0 &&
+           !sr_policy_lists_administrator(policy, command->actor);
+}
+
+enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Command *command)
+{
+    const struct sr_policy *policy = sr_policy_current(store);
+    return policy == NULL                             ? SR_API_NONE
+           : bypasses_policy(command)                 ? SR_API_POLICY_INVALID
+           : is_former_administrator(policy, command) ? SR_API_NOT_ADMINISTRATOR
+                                                      : SR_API_NONE;
+}

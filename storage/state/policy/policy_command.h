@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Applies the commands that change the policy or a pending action. Apply thread. The functions that
+ * return a status fail only if the store fails.
+ */
+#ifndef SR_STORAGE_STATE_POLICY_POLICY_COMMAND_H
+#define SR_STORAGE_STATE_POLICY_POLICY_COMMAND_H
+
+#include "proto/command.h"
+#include "storage/state/kv/revision.h"
+
+/* Returns why the policy forbids @command, or SR_API_NONE. */
+enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Command *command);
+/* Executes @command, which is a PolicyChange, or an adoption that requests a retirement. */
+int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command,
+                    struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err);
+/* Restarts the grace periods after a promotion, whose log may lack the last cancellations. */
+int sr_policy_apply_promotion(struct sr_store *store, struct sr_err *err);
+
+#endif

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Validates, installs, and caches the policy record.
+ */
+#include "storage/state/policy/policy_state.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "proto/subject.h"
+#include "storage/state/apply_internal.h"
+
+enum { CACHED_VERSION };
+
+static uint64_t version_of(const struct sr_system_record *record)
+{
+    return record != NULL ? record->cached[CACHED_VERSION] : 0;
+}
+
+static bool are_valid(Strongroom__V1__PolicySetting *const *settings, size_t count)
+{
+    struct sr_policy policy;
+    int status = sr_policy_unpack(settings, count, &policy, &(struct sr_err){0});
+    sr_policy_close(&policy);
+    return status == SR_OK;
+}
+
+int sr_policy_state_check(const struct sr_store *store, struct sr_system_record *record,
+                          struct sr_err *err)
+{
+    (void)store;
+    Strongroom__V1__PolicyState *state =
+        strongroom__v1__policy_state__unpack(NULL, record->size, record->packed);
+    bool is_valid = state != NULL && state->epoch > 0 && state->version <= UINT32_MAX &&
+                    (state->version > 0) == (state->n_settings > 0) &&
+                    state->n_pending <= SR_PENDING_ACTIONS_MAX &&
+                    are_valid(state->settings, state->n_settings);
+    for (size_t i = 0; is_valid && i < state->n_pending; i++) {
+        const Strongroom__V1__PendingAction *action = state->pending[i];
+        is_valid = action->elapsed_ms <= action->grace_period_ms &&
+                   (action->n_settings > 0) != (action->n_retire > 0) &&
+                   are_valid(action->settings, action->n_settings);
+    }
+    if (is_valid) {
+        record->epoch = state->epoch;
+        record->cached[CACHED_VERSION] = (unsigned)state->version;
+    }
+    sr_policy_state_free(state);
+    return is_valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "policy: malformed");
+}
+
+Strongroom__V1__PolicyState *sr_policy_state_unpack(const struct sr_system_record *record)
+{
+    Strongroom__V1__PolicyState *state =
+        record != NULL ? strongroom__v1__policy_state__unpack(NULL, record->size, record->packed)
+                       : strongroom__v1__policy_state__unpack(NULL, 0, (const uint8_t *)"");
+    sr_check(state != NULL);
+    return state;
+}
+
+void sr_policy_state_free(Strongroom__V1__PolicyState *state)
+{
+    strongroom__v1__policy_state__free_unpacked(state, NULL);
+}
+
+struct sr_bytes sr_policy_state_empty(void)
+{
+    static const uint8_t first_epoch[] = {0x08, 1};
+    return (struct sr_bytes){first_epoch, sizeof(first_epoch)};
+}
+
+int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState next,
+                            struct sr_err *err)
+{
+    next.epoch++;
+    uint8_t *packed = sr_alloc(protobuf_c_message_get_packed_size(&next.base));
+    struct sr_system_record *record = sr_system_record_new(
+        (struct sr_bytes){packed, protobuf_c_message_pack(&next.base, packed)}, NULL);
+    sr_free(packed);
+    int status = sr_policy_state_check(store, record, err);
+    if (status != SR_OK) {
+        sr_system_record_unref(record);
+        return status;
+    }
+    return sr_system_record_install(store, store->apply_context->hash, SR_SYSTEM_POLICY, record,
+                                    err);
+}
+
+Strongroom__V1__PolicyState *sr_store_policy(struct sr_store *store)
+{
+    struct sr_system_record *record = sr_system_record_published(store, SR_SYSTEM_POLICY);
+    Strongroom__V1__PolicyState *state = sr_policy_state_unpack(record);
+    sr_system_record_unref(record);
+    return state;
+}
+
+uint64_t sr_store_policy_version(struct sr_store *store)
+{
+    struct sr_system_record *record = sr_system_record_published(store, SR_SYSTEM_POLICY);
+    uint64_t version = version_of(record);
+    sr_system_record_unref(record);
+    return version;
+}
+
+bool sr_policy_needs_init(const struct sr_store *store, const Strongroom__V1__PolicyState *state)
+{
+    return state->version == 0 || state->cluster_id != store->options.cluster_id;
+}
+
+static void update(struct sr_policy_cache *cache, const struct sr_system_record *record)
+{
+    cache->epoch = record != NULL ? record->epoch : 0;
+    if (cache->version != version_of(record)) {
+        Strongroom__V1__PolicyState *state = sr_policy_state_unpack(record);
+        sr_policy_close(&cache->policy);
+        sr_check(sr_policy_unpack(state->settings, state->n_settings, &cache->policy,
+                                  &(struct sr_err){0}) == SR_OK);
+        cache->version = state->version;
+        sr_policy_state_free(state);
+    }
+}
+
+void sr_policy_cache_refresh(struct sr_policy_cache *cache, struct sr_store *store)
+{
+    if (cache->epoch != atomic_load(&store->record_epochs[SR_SYSTEM_POLICY])) {
+        struct sr_system_record *record = sr_system_record_published(store, SR_SYSTEM_POLICY);
+        update(cache, record);
+        sr_system_record_unref(record);
+    }
+}
+
+const struct sr_policy *sr_policy_current(struct sr_store *store)
+{
+    struct sr_policy_cache *cache = &sr_apply_context_of(store)->policy;
+    update(cache, store->system_records[SR_SYSTEM_POLICY]);
+    return cache->version > 0 ? &cache->policy : NULL;
+}
+
+/* A user without a certificate is no first person, because an administrator can create it.
+ * Likewise, the role root does not make a second one, because the requester can grant it. */
+bool sr_policy_may_confirm(struct sr_store *store, const char *requester, const char *approver)
+{
+    const struct sr_policy *policy = sr_policy_current(store);
+    return (policy == NULL || sr_policy_lists_administrator(policy, approver)) &&
+           strcmp(requester, approver) != 0 &&
+           strncmp(requester, SR_REQUESTER_USER_PREFIX, strlen(SR_REQUESTER_USER_PREFIX)) != 0;
+}

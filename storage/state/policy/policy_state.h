@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Maintains the policy and the pending actions as a system record (storage/mvcc/system_record.h).
+ */
+#ifndef SR_STORAGE_STATE_POLICY_POLICY_STATE_H
+#define SR_STORAGE_STATE_POLICY_POLICY_STATE_H
+
+#include "storage/mvcc/system_record.h"
+#include "storage/policy/policy.h"
+
+/* PolicyChange.random: the audit log's salt key, an erasure epoch key, and the erasure lineage. */
+#define SR_POLICY_RANDOM_BYTES (32 + 32 + 8)
+
+/* One thread's copy of the policy. Zero-initialize it, and close its policy. */
+struct sr_policy_cache {
+    uint64_t epoch;   /* of the record */
+    uint64_t version; /* 0: there is no policy */
+    struct sr_policy policy;
+};
+
+/* ---- Any thread ---- */
+
+/* Returns the published state, which is empty if there is none. Free it with sr_policy_state_free.
+ */
+Strongroom__V1__PolicyState *sr_store_policy(struct sr_store *store);
+void sr_policy_state_free(Strongroom__V1__PolicyState *state); /* accepts NULL */
+/* Returns the version of the published policy; 0: there is none. */
+uint64_t sr_store_policy_version(struct sr_store *store);
+/* Updates @cache from the published state. This invalidates its strings if the version differs. */
+void sr_policy_cache_refresh(struct sr_policy_cache *cache, struct sr_store *store);
+/* Whether @state is missing, or belongs to the cluster from which this one was created. */
+bool sr_policy_needs_init(const struct sr_store *store, const Strongroom__V1__PolicyState *state);
+/* Returns a packed state without a policy. A cluster that starts from it takes its initial policy.
+ */
+struct sr_bytes sr_policy_state_empty(void);
+
+/* ---- Apply thread ---- */
+
+/* See struct sr_system_record_type. */
+int sr_policy_state_check(const struct sr_store *store, struct sr_system_record *record,
+                          struct sr_err *err);
+/* Unpacks the validated @record; NULL yields an empty state. */
+Strongroom__V1__PolicyState *sr_policy_state_unpack(const struct sr_system_record *record);
+/* Makes @next, with the next epoch, the current state. Fails only if the store fails. */
+int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState next,
+                            struct sr_err *err);
+/* Returns the policy at this point of the log, or NULL if there is none. It is valid until a call
+ * after the next version is installed. */
+const struct sr_policy *sr_policy_current(struct sr_store *store);
+/* Whether @approver is the second administrator for an action that @requester has requested. */
+bool sr_policy_may_confirm(struct sr_store *store, const char *requester, const char *approver);
+
+#endif

@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that restores, rehearsals, and returning machines respect the owner of a target (decisions 0135 and 0137)."""
+
+import json
+import shutil
+import time
+
+import pytest
+
+from harness.backup.disasters import recover, restore
+from harness.backup.restore import BackedUpCluster, listing, time_between_writes
+from harness.cluster import Cluster, wait_for
+from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
+from harness.erasure.investigator import Investigator
+from harness.runbook import Runbook, blocks
+
+
+@pytest.fixture
+def deployment(tmp_path, request):
+    made = BackedUpCluster(tmp_path, size=getattr(request, "param", 1))
+    for node in made.nodes:
+        node.backup["claim_timeout"] = "2s"
+        node.subjects = [PATTERN]
+        node.write_config()
+    yield made
+    made.cluster.close()
+
+
+@pytest.fixture
+def elsewhere(deployment):
+    """Another machine with the same backup section."""
+    (deployment.path / "elsewhere").mkdir()
+    cluster = Cluster(deployment.path / "elsewhere", 1)
+    [node] = cluster.nodes
+    node.backup, node.subjects = dict(deployment.nodes[0].backup), [PATTERN]
+    node.write_config()
+    yield cluster
+    cluster.close()
+
+
+def target_status(cluster):
+    return json.loads(cluster.strongroom("backup", "status", "--json").stdout)["targets"][0]
+
+
+def test_a_second_cluster_writes_only_after_a_takeover_and_an_erased_key_never_returns(deployment, elsewhere):
+    cluster, [old], [new] = deployment.cluster, deployment.nodes, elsewhere.nodes
+    old.backup["claim_timeout"] = "20s"  # so that a loaded machine does not make it silent
+    old.write_config()
+    cluster.start()
+    put(old, b"person/1/notes", b"confidential")
+    deployment.wait_backed_up()
+    restored = elsewhere.strongroom("backup", "restore", "--config", new.config_path, "--recovery-key", deployment.key)
+    new.start()
+    elsewhere.wait_ready()
+    rejected = elsewhere.strongroom("backup", "adopt", "--force", check=False)
+    assert rejected.returncode == 1 and "owns the target, and is running" in rejected.stderr
+    assert old.stored_cluster_id() in rejected.stderr
+    assert "for an exercise, use --rehearsal" in restored.stderr
+    assert not [name for name in listing(deployment.target) if new.stored_cluster_id() in name]
+
+    elsewhere.strongroom("backup", "adopt", "--take-over")
+    record_wipes(elsewhere)
+    erase(elsewhere, "person/1/", "--wait", "0")
+    wait_complete(new, 1)
+    stored = listing(deployment.target / old.stored_cluster_id())
+    put(old, b"person/2/notes", b"needs an upload of all keys")
+    wait_for(lambda: f"cluster {new.stored_cluster_id()} owns the target" in str(target_status(cluster)), "a failed backup")
+    assert listing(deployment.target / old.stored_cluster_id()) == stored
+    assert not Investigator(deployment.key).read_target(deployment.target).decrypts(b"person/1/")
+
+
+@pytest.mark.parametrize("options", [(), ("--retire",)])
+def test_a_cluster_that_takes_its_target_back_is_restorable_before_it_deletes(deployment, elsewhere, options):
+    cluster, [old], [new] = deployment.cluster, deployment.nodes, elsewhere.nodes
+    cluster.start()
+    put(old, b"person/1/notes", b"1")
+    deployment.wait_backed_up()
+    elsewhere.strongroom("backup", "restore", "--config", new.config_path, "--recovery-key", deployment.key)
+    new.start()
+    elsewhere.wait_ready()
+    elsewhere.strongroom("backup", "adopt", "--take-over", *options)
+    new.kill()
+    wait_for(lambda: cluster.strongroom("backup", "adopt", "--force", *options, check=False).returncode == 0, "the adoption")
+    deployment.end()
+    restored = deployment.restore()
+    assert restored.returncode == 0, restored.stderr
+    assert records(deployment.start()) == {b"person/1/notes": b"1"}
+
+
+def test_a_report_claims_no_write_that_the_rehearsal_lacks(deployment):
+    cluster, [node] = deployment.cluster, deployment.nodes
+    cluster.start()
+    deployment.wait_backed_up()
+    revision = put(node, b"a", b"1")
+    announced = time_between_writes()
+    put(node, b"a", b"2")
+    deployment.wait_backed_up()
+
+    def rehearse(*options):
+        deployment.end()
+        assert deployment.restore("--rehearsal", *options).returncode == 0
+        deployment.start(node.backup)
+        return json.loads(cluster.strongroom("cluster", "rehearsal-report", "--json", "--disaster-at", announced).stdout)
+    assert rehearse()["rpo_ms"] > 0
+    assert rehearse("--at", announced)["revision"] in (revision, None)
+
+
+def test_a_rehearsed_restore_writes_nothing_and_reports_its_times(deployment, elsewhere):
+    [node] = elsewhere.nodes
+    deployment.cluster.start()
+    before = time.time()
+    revision = put(deployment.nodes[0], b"person/1/notes", b"1")
+    deployment.wait_backed_up()
+    assert "not a rehearsal" in deployment.cluster.strongroom("cluster", "rehearsal-report", check=False).stderr
+    deployment.end()
+    shutil.rmtree(deployment.target / "owner")  # any other cluster would now take the target at once
+    stored, evidence = listing(deployment.target), deployment.path / "evidence.json"
+    for _ in range(2):
+        book = Runbook(elsewhere, "rehearsal", node, CONFIG=node.config_path, RECOVERY_KEY=deployment.key, REPORT=evidence)
+        book.run_block(blocks("rehearsal")[0])
+        book.run_block(blocks("rehearsal")[-1])
+        report = json.loads(evidence.read_text())
+        assert (report["rehearsal"], report["revision"]) == ("restore", revision)
+        assert 0 < report["rpo_ms"] < report["rpo_ms"] + report["rto_ms"] <= (time.time() - before) * 1000
+        assert records(node) == {b"person/1/notes": b"1"}
+        put(node, b"person/2/notes", b"2")
+        erase(elsewhere, "person/1/", "--wait", "0")
+        assert node.stop() == 0
+        node.start()
+        elsewhere.wait_ready()
+        assert elsewhere.status().startswith("rehearsal")
+        assert json.loads(elsewhere.strongroom("cluster", "rehearsal-report", "--json").stdout) == report
+        for command in "create", "adopt":
+            assert "is a rehearsal" in elsewhere.strongroom("backup", command, check=False).stderr
+        node.kill()
+        shutil.rmtree(node.data_dir)
+    assert listing(deployment.target) == stored
+
+
+@pytest.mark.parametrize("deployment", [3], indirect=True)
+@pytest.mark.parametrize("runbook", [restore, recover])
+def test_a_runbook_twice_on_the_same_machines(deployment, runbook):
+    cluster = deployment.cluster
+    cluster.start()
+    for number, first in enumerate(cluster.nodes[:2], 1):
+        put(first, b"person/%d/notes" % number, b"to erase")
+        revision = put(first, b"kept/%d" % number, b"1")
+        deployment.wait_backed_up()
+        runbook(deployment, first)
+        for node in cluster.nodes:
+            cluster.strongroom("member", "wait", node.name)
+        assert deployment.revision() > revision
+        record_wipes(cluster)
+        erase(cluster, f"person/{number}/", "--wait", "0")
+        wait_complete(first, number)
+        assert not Investigator(deployment.key).read_target(deployment.target).decrypts(b"person/%d/" % number)
+    assert [cluster.get(f"kept/{number}") for number in (1, 2)] == ["1", "1"]

@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests promotions beside a running primary region that shares only the backup target (decisions 0135 to 0137)."""
+
+import json
+import shutil
+
+import pytest
+
+from harness.audit import cluster as audited
+from harness.backup.restore import BackedUpCluster, listing, time_between_writes
+from harness.cluster import free_port, wait_for
+from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
+from harness.failover import EXIT_SUPERSEDED, call, new_decision, promote, rejected_promotion, step, wait_leaderless
+from harness.runbook import Runbook, blocks
+
+
+@pytest.fixture
+def deployment(tmp_path):
+    made = BackedUpCluster(tmp_path, size=1, standbys=1)
+    primary, standby = nodes = list(made.nodes)
+    primary.backup["claim_timeout"] = "15s"  # so that a loaded machine does not make it silent
+    audited.configure(nodes)
+    try:
+        made.cluster.start()
+        put(primary, b"person/1/before", b"1")
+        made.copied = made.wait_backed_up()
+        wait_for(lambda: standby.status().header.revision >= made.copied, "the standby to catch up")
+        yield made
+    finally:
+        made.cluster.nodes = nodes
+        made.cluster.close()
+
+
+def start_isolated(primary, standby):
+    """Starts the stopped standby where it and the primary cannot reach each other."""
+    standby.peer_port = free_port()
+    standby.address_overrides = [{"name": primary.name, "peer_address": f"127.0.0.1:{free_port()}"}]
+    standby.write_config()
+    standby.start()
+    wait_leaderless([standby])
+
+
+def test_a_live_owner_allows_only_a_rehearsal(deployment):
+    cluster, (primary, standby) = deployment.cluster, deployment.nodes
+    peer_port, evidence = standby.peer_port, deployment.path / "evidence.json"
+    assert standby.stop() == 0
+    disk = standby.data_dir.rename(deployment.path / "disk")
+    assert primary.stop() == 0
+    primary.client_port = free_port()  # so that the command cannot reach it either
+    primary.write_config()
+    primary.start()
+    for is_first in True, False:
+        shutil.copytree(disk, standby.data_dir)
+        start_isolated(primary, standby)
+        if is_first:
+            wait_for(lambda: (found := step(standby, "Status")).heartbeat_ms > found.contact_ms + 6000, "a later heartbeat")
+            assert f"cluster {primary.stored_cluster_id()} (" in rejected_promotion(cluster)
+            with pytest.raises(Exception, match="needs a second certificate"):
+                call(standby, "Detach", new_decision([standby]))
+        book = Runbook(cluster, "rehearsal", standby, STRONGROOM_ENDPOINTS=standby.endpoint, REPORT=evidence,
+                       FAILOVER_CERT=cluster.pki.path("failover.crt"), FAILOVER_KEY=cluster.pki.path("failover.key"))
+        for block in blocks("rehearsal")[1:]:
+            book.run_block(block)
+        report = json.loads(evidence.read_text())
+        assert (report["rehearsal"], report["revision"]) == ("promotion", deployment.copied)
+        assert report["rto_ms"] > 0 and report["rpo_ms"] > 0
+        put(standby, b"person/1/rehearsed", b"1")
+        assert cluster.status(nodes=[standby]).startswith("rehearsal")
+        assert standby.stop() == 0
+        if is_first:
+            shutil.rmtree(standby.data_dir)
+
+    # Production ignores the rehearsal even if the isolation fails.
+    standby.peer_port, standby.address_overrides = peer_port, None
+    standby.write_config()
+    standby.start()
+    wait_for(lambda: "it is a rehearsal" in primary.log(), "the primary to reach the rehearsal")
+    put(primary, b"person/1/after", b"1")
+    cluster.strongroom("backup", "create", nodes=[primary])
+    assert not [name for name in listing(deployment.target) if report["cluster"] in name]
+
+
+def test_a_fence_is_undone_by_one_audited_command(deployment):
+    cluster, (primary, standby) = deployment.cluster, deployment.nodes
+    peer_port = standby.peer_port
+    unfence = "node", "unfence", "--config", primary.config_path, "--reason", "the wrong region"
+    assert standby.stop() == 0
+    put(primary, b"person/1/after", b"1")
+    start_isolated(primary, standby)
+    mistake = promote(cluster, "--force")["cluster"]
+    assert primary.wait_exit() == EXIT_SUPERSEDED
+    cluster.strongroom("backup", "create", nodes=[standby])
+    assert "may be running" in cluster.strongroom(*unfence, check=False).stderr
+
+    standby.kill()
+    cluster.nodes = [primary]
+    wait_for(lambda: cluster.strongroom(*unfence, check=False).returncode == 0, "the heartbeat to time out")
+    assert "was not fenced" in cluster.strongroom(*unfence).stdout
+    primary.start()
+    cluster.wait_ready()
+    assert set(records(primary)) == {b"person/1/before", b"person/1/after"}
+    [entry] = wait_for(lambda: audited.search(cluster, "--operation", "node.unfence"), "the audit entry")
+    assert mistake in str(entry) and "the wrong region" in str(entry)
+    wait_for(lambda: audited.search(cluster, "--operation", "cluster.dismiss"), "the replicated dismissal")
+    cluster.strongroom("backup", "create")
+    restored = deployment.restore("--to", deployment.path / "restored")
+    assert f"source       cluster {primary.stored_cluster_id()}" in restored.stdout, restored.stderr
+    cluster.strongroom("backup", "adopt", "--force")
+    standby.peer_port, standby.address_overrides = peer_port, None
+    cluster.nodes.append(standby)
+    standby.write_config()
+    cluster.strongroom("node", "rebuild", "--config", standby.config_path)
+    standby.start()
+    cluster.strongroom("member", "wait", standby.name)
+
+
+@pytest.fixture
+def promoted(tmp_path):
+    """The primary is down, and the standby has been promoted and has adopted its objects."""
+    made = BackedUpCluster(tmp_path, size=1, standbys=1)
+    primary, standby = made.all = list(made.nodes)
+    primary.backup["claim_timeout"] = "2s"
+    for node in made.all:
+        node.subjects = [PATTERN]
+        node.write_config()
+    try:
+        made.cluster.start()
+        made.wait_backed_up()
+        put(primary, b"person/1/notes", b"right")
+        put(primary, b"person/2/notes", b"right")
+        made.before = time_between_writes()
+        put(primary, b"person/1/notes", b"wrong")
+        revision = made.wait_backed_up()
+        wait_for(lambda: standby.status().header.revision >= revision, "the standby to catch up")
+        primary.kill()
+        promote(made.cluster)
+        made.cluster.nodes = [standby]
+        made.cluster.strongroom("backup", "adopt")
+        yield made
+    finally:
+        made.cluster.nodes = made.all
+        made.cluster.close()
+
+
+def test_a_restore_to_a_time_before_the_failover_uses_the_successors_keys(promoted):
+    primary, standby = promoted.all
+    record_wipes(promoted.cluster)
+    erase(promoted.cluster, "person/2/", "--wait", "0")
+    wait_complete(standby, 1)
+    standby.kill()
+    old = primary.stored_cluster_id()
+    shutil.rmtree(primary.data_dir)
+    promoted.cluster.nodes = [primary]
+    restored = promoted.restore("--rehearsal", "--cluster", old, "--at", promoted.before)
+    assert restored.returncode == 0, restored.stderr
+    assert records(promoted.start()) == {b"person/1/notes": b"right"}
+
+
+def test_a_node_that_has_not_seen_its_fence_can_be_unfenced(promoted):
+    cluster, (primary, standby) = promoted.cluster, promoted.all
+    unfence = "node", "unfence", "--config", primary.config_path, "--reason", "the wrong region"
+    standby.kill()
+    cluster.nodes = [primary]
+    assert "unfenced" in wait_for(lambda: cluster.strongroom(*unfence, check=False).stdout, "the heartbeat to time out")
+    primary.start()
+    cluster.wait_ready()
+    cluster.strongroom("backup", "create")

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Configures backups with intervals of seconds, and acts as their operator.
+ */
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "storage/state/backup/backups.h"
+#include "tests/simulation/world.h"
+
+#define POLL_MS   200
+#define SETTLE_MS 400000 /* a job that has failed repeatedly pauses for minutes */
+
+static void create_recovery_key(struct world *world)
+{
+    struct backup *backup = &world->backup;
+    threads_enter(world->members); /* for a key that depends only on the seed */
+    sr_check(sr_recovery_generate(&backup->key, NULL) == SR_OK);
+    threads_enter(NULL);
+    backup->key_text = sr_alloc(SR_RECOVERY_TEXT_CHARS_MAX);
+    sr_recovery_public_format(&backup->key->public_half, backup->key_text);
+}
+
+void backup_init(struct world *world)
+{
+    static char name[] = "simulated";
+    static char url[] = "s3://simulated";
+    static char pattern[] = ERASURES_PREFIX "*/";
+    static char *patterns[] = {pattern};
+    struct backup *backup = &world->backup;
+    create_recovery_key(world);
+    target_init(world);
+    backup->target = (struct sr_config_target){.name = name, .url = url};
+    backup->config = (struct sr_config_backup){.targets = &backup->target,
+                                               .targets_count = 1,
+                                               .recovery_keys = &backup->key_text,
+                                               .recovery_keys_count = 1,
+                                               .claim_timeout_ms = 3000,
+                                               .retention = {.last = 100, .incremental_days = 1}};
+    backup->config.full_interval_ms = 15000 + world_random(world, 60000);
+    backup->config.incremental_interval_ms = 1000 + world_random(world, 3000);
+    world->config.cluster.name = name;
+    world->config.backup = &backup->config;
+    world->config.policy.erasure.subjects = patterns;
+    world->config.policy.erasure.subjects_count = 1;
+}
+
+void backup_close(struct world *world)
+{
+    if (world->backup.key != NULL) {
+        target_close(world);
+        sr_recovery_private_free(world->backup.key);
+        sr_free(world->backup.key_text);
+    }
+}
+
+/* Runs `backup adopt --force`, which is needed if the predecessor was seen alive, or has backed up
+ * lost writes. */
+static void adopt(struct member *leader, uint64_t cluster_id)
+{
+    Strongroom__BackupAdopt request = STRONGROOM__BACKUP_ADOPT__INIT;
+    Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
+    Strongroom__Command command = STRONGROOM__COMMAND__INIT;
+    request.cluster_id = &cluster_id;
+    request.forced = true;
+    request.n_cluster_id = 1;
+    change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT;
+    change.adopt = &request;
+    command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
+    command.backup = &change;
+    member_propose_own(leader, &command);
+}
+
+static void adopt_related(struct member *leader)
+{
+    Strongroom__BackupCatalog *catalog = NULL;
+    sr_check(sr_store_catalog(leader->store, &catalog, NULL) == SR_OK);
+    for (size_t i = 0; i < catalog->n_related; i++) {
+        if (catalog->related[i]->error[0] != 0 || !catalog->related[i]->adopted) {
+            adopt(leader, catalog->related[i]->cluster_id);
+        }
+    }
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+}
+
+void backup_step(struct world *world)
+{
+    struct backup *backup = &world->backup;
+    if (backup->at_ns > world->now_ns) {
+        return;
+    }
+    backup->at_ns = world->now_ns + world_random(world, 1000 * WORLD_MS);
+    if (world->faults.on && world_chance(world, 40)) {
+        backup->outage_until_ns = world->now_ns + world_skewed(world, 0, WORLD_OUTAGE_NS);
+    }
+    size_t at = world_leader(world);
+    if (at == WORLD_MEMBERS_MAX || !member_serves(&world->members[at])) {
+        return;
+    }
+    erasures_step(&world->members[at]);
+    if (!world->clients.leaving) {
+        restores_read(&world->members[at]);
+    }
+    if (world_chance(world, 3)) {
+        adopt_related(&world->members[at]);
+    }
+}
+
+static bool is_backed_up(struct world *world)
+{
+    size_t leader = world_leader(world);
+    Strongroom__BackupCatalog *catalog = NULL;
+    bool is_current = false;
+    if (leader == WORLD_MEMBERS_MAX || world->backup.late_until_ns != 0 ||
+        world->backup.writer != world->cluster_id ||
+        world->backup.counts.erasures < world->model.erased.count) {
+        return false;
+    }
+    sr_check(sr_store_catalog(world->members[leader].store, &catalog, NULL) == SR_OK);
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        is_current = is_current || catalog->chain[i]->until_revision == world->model.revision;
+    }
+    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    return is_current;
+}
+
+static void await_backups(struct world *world)
+{
+    for (unsigned ms = 0; !is_backed_up(world) && world_run_until(world, POLL_MS, NULL);
+         ms += POLL_MS) {
+        if (ms > SETTLE_MS) {
+            world_violate(world, "the backups or the erasures do not catch up");
+        }
+    }
+}
+
+void backup_settle(struct world *world)
+{
+    await_backups(world);
+    target_deliver_delayed(world);
+    await_backups(world);
+    if (!world_is_broken(world)) {
+        target_check_keys(world);
+        restores_check(&world->members[world_leader(world)]);
+    }
+}

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Test helpers that build policy commands. Settings are written as "path=value path=value".
+ */
+#ifndef SR_TESTS_UNIT_STORAGE_POLICY_COMMANDS_H
+#define SR_TESTS_UNIT_STORAGE_POLICY_COMMANDS_H
+
+#include "storage/state/policy/policy_state.h"
+#include "tests/unit/storage/commands.h"
+
+static inline Strongroom__V1__PolicyApplyRequest *policy_settings(const char *text)
+{
+    Strongroom__V1__PolicyApplyRequest *request = commands_alloc(sizeof(*request));
+    char *rest = (char *)data_of(text).data;
+    strongroom__v1__policy_apply_request__init(request);
+    while (rest != NULL && *rest != 0) {
+        Strongroom__V1__PolicySetting *setting = commands_alloc(sizeof(*setting));
+        strongroom__v1__policy_setting__init(setting);
+        setting->path = strsep(&rest, "=");
+        setting->value = strsep(&rest, " ");
+        request->settings = list_add(request->settings, &request->n_settings, setting);
+    }
+    return request;
+}
+
+/* @actor is the name in a client's certificate, or NULL for a command of the leader. */
+static inline Strongroom__Command *policy_command(const char *actor,
+                                                  Strongroom__V1__PolicyChange__ChangeCase kind)
+{
+    Strongroom__Command *command = command_new();
+    command->operation_case = STRONGROOM__COMMAND__OPERATION_POLICY;
+    command->policy = commands_alloc(sizeof(*command->policy));
+    strongroom__v1__policy_change__init(command->policy);
+    command->policy->change_case = kind;
+    command->policy->random =
+        (ProtobufCBinaryData){SR_POLICY_RANDOM_BYTES, commands_alloc(SR_POLICY_RANDOM_BYTES)};
+    if (actor != NULL) {
+        command->actor = (char *)data_of(actor).data;
+        command->user = commands_alloc(sizeof(*command->user));
+        strongroom__caller__init(command->user);
+        command->user->administrator = true;
+    }
+    return command;
+}
+
+static inline Strongroom__Command *policy_init(const char *settings)
+{
+    Strongroom__Command *command = policy_command(NULL, STRONGROOM__V1__POLICY_CHANGE__CHANGE_INIT);
+    command->policy->init = policy_settings(settings);
+    return command;
+}
+
+static inline Strongroom__Command *policy_apply(const char *actor, const char *settings)
+{
+    Strongroom__Command *command =
+        policy_command(actor, STRONGROOM__V1__POLICY_CHANGE__CHANGE_APPLY);
+    command->policy->apply = policy_settings(settings);
+    return command;
+}
+
+static inline Strongroom__Command *policy_decide(const char *actor, uint64_t id, bool confirms)
+{
+    Strongroom__Command *command =
+        policy_command(actor, confirms ? STRONGROOM__V1__POLICY_CHANGE__CHANGE_CONFIRM
+                                       : STRONGROOM__V1__POLICY_CHANGE__CHANGE_CANCEL);
+    command->policy->confirm = commands_alloc(sizeof(*command->policy->confirm));
+    strongroom__v1__pending_action_request__init(command->policy->confirm);
+    command->policy->confirm->id = id;
+    return command;
+}
+
+static inline Strongroom__Command *policy_elapse(uint64_t elapsed_ms)
+{
+    Strongroom__Command *command =
+        policy_command(NULL, STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE);
+    command->policy->elapse = elapsed_ms;
+    return command;
+}
+
+#endif

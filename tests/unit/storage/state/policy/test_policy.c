@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests which changes of the policy weaken it, and that apply makes those wait whatever a node has
+ * proposed.
+ */
+#include "storage/policy/diff.h"
+#include "storage/state/audit/audit.h"
+#include "storage/state/erasure/erasure.h"
+#include "tests/unit/storage/audit_commands.h"
+#include "tests/unit/storage/policy_commands.h"
+#include "tests/unit/storage/state/erasure/subject_commands.h"
+
+#define ADMINS "cluster.administrators[0]=ada cluster.administrators[1]=bob "
+#define BASE   ADMINS "erasure.subjects[0]=p/*/ erasure.grace_period=1s "
+#define STRONG BASE "audit.enabled=true"
+#define WEAK   BASE
+
+static enum sr_policy_order order_of(const char *from, const char *to)
+{
+    struct sr_policy policies[2];
+    struct sr_err err = {0};
+    for (int i = 0; i < 2; i++) {
+        const Strongroom__V1__PolicyApplyRequest *request = policy_settings(i == 0 ? from : to);
+        fixture_ok(sr_policy_unpack(request->settings, request->n_settings, &policies[i], &err),
+                   &err);
+    }
+    enum sr_policy_order order = sr_policy_compare(&policies[0], &policies[1], NULL, NULL);
+    sr_policy_close(&policies[0]);
+    sr_policy_close(&policies[1]);
+    return order;
+}
+
+static void each_setting_has_a_weaker_direction(void **state)
+{
+    static const char *const pairs[][2] = {
+        /* stronger, weaker */
+        {"auth.required=true", ""},
+        {"auth.password_min_length=12", "auth.password_min_length=11"},
+        {"auth.max_login_attempts=1000", "auth.max_login_attempts=0"},
+        {"auth.token_max_age=1h", ""},
+        {"storage.history_retention=0", "storage.history_retention=366d"},
+        {"encryption.data_key.max_age=36500d", "encryption.data_key.max_age=0"},
+        {"erasure.grace_period=1ms", "erasure.grace_period=0"},
+        {"audit.enabled=true audit.read_prefixes[0]=a audit.read_prefixes[1]=b",
+         "audit.enabled=true audit.read_prefixes[0]=b"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+        assert_int_equal(order_of(pairs[i][0], pairs[i][1]), SR_POLICY_WEAKER);
+        assert_int_equal(order_of(pairs[i][1], pairs[i][0]), SR_POLICY_DIFFERENT);
+    }
+    /* Removing an administrator silences one who could cancel, and adding one could confirm. */
+    assert_int_equal(order_of(ADMINS, "cluster.administrators[0]=ada"), SR_POLICY_WEAKER);
+    assert_int_equal(order_of("cluster.administrators[0]=ada", ADMINS), SR_POLICY_WEAKER);
+    assert_int_equal(order_of("", "storage.history_retention_revisions=9"), SR_POLICY_WEAKER);
+    assert_int_equal(order_of("", "client.max_txn_ops=200"), SR_POLICY_DIFFERENT);
+    assert_int_equal(order_of("", "erasure.grace_period=168h"), SR_POLICY_SAME);
+    assert_int_equal(
+        order_of(ADMINS, "cluster.administrators[0]=bob cluster.administrators[1]=ada"),
+        SR_POLICY_SAME);
+}
+
+static void rejected(struct fixture *fixture, const Strongroom__Command *command,
+                     enum sr_api_error error)
+{
+    assert_int_equal(apply(fixture, command)->error, error);
+}
+
+static void expect_state(struct fixture *fixture, uint64_t version, size_t pending, bool is_audited)
+{
+    Strongroom__V1__PolicyState *state = sr_store_policy(fixture->store);
+    Strongroom__V1__AuditState *audit = sr_store_audit(fixture->store);
+    assert_int_equal(state->version, version);
+    assert_int_equal(state->n_pending, pending);
+    assert_int_equal(audit->policy->enabled, is_audited);
+    sr_audit_state_free(audit);
+    sr_policy_state_free(state);
+}
+
+static int start(void **state)
+{
+    commands_setup(state);
+    applied(*state, policy_init(STRONG));
+    return 0;
+}
+
+static void only_the_first_initial_policy_applies(void **state)
+{
+    applied(*state, policy_init(WEAK));
+    applied(*state, policy_apply("ada", STRONG));
+    expect_state(*state, 1, 0, true);
+}
+
+static void a_weakening_waits_for_committed_time(void **state)
+{
+    applied(*state, policy_apply("ada", WEAK));
+    applied(*state, policy_elapse(5000)); /* this time began before the request */
+    applied(*state, policy_elapse(999));
+    applied(*state, policy_apply("bob", WEAK)); /* a repetition restarts nothing */
+    expect_state(*state, 1, 1, true);
+    applied(*state, policy_elapse(1));
+    expect_state(*state, 2, 0, false);
+}
+
+static void only_another_listed_administrator_confirms_what_was_reviewed(void **state)
+{
+    applied(*state, policy_apply("ada", WEAK));
+    rejected(*state, policy_decide("ada", 1, true), SR_API_SECOND_APPROVER);
+    rejected(*state, policy_decide("eve", 1, true), SR_API_NOT_ADMINISTRATOR);
+    rejected(*state, policy_apply("eve", STRONG), SR_API_NOT_ADMINISTRATOR);
+    applied(*state, policy_apply("ada", WEAK "cluster.administrators[2]=eve"));
+    rejected(*state, policy_decide("bob", 1, true), SR_API_ACTION_NOT_PENDING);
+    applied(*state, policy_decide("bob", 2, false));
+    expect_state(*state, 1, 0, true);
+    applied(*state, policy_apply("ada", WEAK));
+    applied(*state, policy_decide("bob", 3, true));
+    expect_state(*state, 2, 0, false);
+}
+
+static void a_later_policy_drops_the_pending_one(void **state)
+{
+    applied(*state, policy_apply("ada", WEAK));
+    applied(*state, policy_apply("bob", STRONG " auth.password_min_length=9"));
+    expect_state(*state, 2, 0, true);
+}
+
+static void an_invalid_policy_changes_nothing(void **state)
+{
+    applied(*state, policy_apply("ada", WEAK));
+    rejected(*state, policy_apply("ada", STRONG " auth.password_min_length=999"),
+             SR_API_POLICY_INVALID);
+    rejected(*state, policy_apply("ada", STRONG " data_dir=/x"), SR_API_POLICY_INVALID);
+    rejected(*state, policy_apply("ada", STRONG " audit.enabled=false"), SR_API_POLICY_INVALID);
+    rejected(*state, policy_apply("ada", ADMINS "audit.enabled=true"),
+             SR_API_POLICY_DROPS_SUBJECTS);
+    expect_state(*state, 1, 1, true);
+}
+
+static void no_other_command_bypasses_the_policy(void **state)
+{
+    struct fixture *fixture = *state;
+    Strongroom__Command *disable = audit_on();
+    disable->audit->replace->enabled = false;
+    rejected(fixture, disable, SR_API_POLICY_INVALID);
+    rejected(fixture, configure("q/*/"), SR_API_POLICY_INVALID);
+    applied(fixture, erase("p/1/")); /* the command has no grace period */
+    rejected(fixture, elapse(5000), SR_API_POLICY_INVALID);
+    rejected(fixture, destroy("p/1/"), SR_API_ERASURE_INVALID);
+    Strongroom__Command *confirm = erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM, "p/1/");
+    confirm->erasure->confirm->requester = (char *)data_of("eve").data;
+    rejected(fixture, confirm, SR_API_SECOND_APPROVER);
+    applied(fixture, policy_elapse(0));
+    applied(fixture, policy_elapse(1000));
+    applied(fixture, destroy("p/1/"));
+}
+
+static void apply_limits_the_operations_of_a_transaction(void **state)
+{
+    Etcdserverpb__TxnRequest *request = txn_request();
+    for (int i = 0; i < 129; i++) {
+        then(request, op_range(range_request("k", "")));
+    }
+    rejected(*state, txn(request), SR_API_TOO_MANY_OPS);
+    applied(*state, policy_apply("ada", STRONG " client.max_txn_ops=129"));
+    applied(*state, txn(request));
+}
+
+#define TEST(function) cmocka_unit_test_setup_teardown(function, start, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(each_setting_has_a_weaker_direction),
+        TEST(only_the_first_initial_policy_applies),
+        TEST(a_weakening_waits_for_committed_time),
+        TEST(only_another_listed_administrator_confirms_what_was_reviewed),
+        TEST(a_later_policy_drops_the_pending_one),
+        TEST(an_invalid_policy_changes_nothing),
+        TEST(no_other_command_bypasses_the_policy),
+        TEST(apply_limits_the_operations_of_a_transaction),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
