@@ -81,6 +81,9 @@ auth:
   # `auth disable` is rejected. The user root is created without a password: a client certificate with
   # that common name is the administrator. `strongroom cluster init` writes true.
   required: false
+  # With optional, a client without a certificate can log in with a password, and can do nothing before
+  # that. It needs auth.required: see docs/operations/without-certificates.md.
+  client_certificates: required
   # The minimum length of new passwords, at most 128. Unless it is 0, common passwords and the user's name
   # are rejected too. `strongroom cluster init` writes 12.
   password_min_length: 0

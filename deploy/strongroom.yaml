@@ -105,13 +105,11 @@ client:
     certificate: /etc/strongroom/tls/n1.crt # PEM chain, starting with the node's certificate
     private_key: /etc/strongroom/tls/n1.key # PEM, readable by its owner only
     ca: /etc/strongroom/tls/ca.crt # PEM; one or more trusted roots or intermediates
-    # Revocation lists of those CAs, in PEM. Every port has this key and crl_expired. Default: none.
+    # Revocation lists of those CAs, in PEM. What one voter's list revokes is revoked on all nodes. Every
+    # port has this key and crl_expired. Default: none.
     # crl: /etc/strongroom/tls/ca.crl
     # When a list has expired: reject new connections with certificates from its CA, or only warn.
     crl_expired: reject
-    # Client port only. With optional, a client without a certificate can log in with a password, and can
-    # do nothing before that. It needs auth.required: see docs/operations/without-certificates.md.
-    client_certificates: required
   # Event loop threads, 0 to 8. 0: one for every two cores, at most 8.
   threads: 0
   # Open connections, 1 to 10000, of about 100 KiB each. Further ones are closed immediately. One host

@@ -46,13 +46,11 @@ static int check_signature(void *arg, const Strongroom__Signature *signature,
         return sr_err_set(err, SR_REJECTED, "the signer is not in cluster.failover_operators%s",
                           is_approval ? " or cluster.administrators" : "");
     }
-    struct sr_tls_bundle *bundle = sr_tls_port_get(
-        sr_certificates_port(node->certificates, member != NULL ? SR_PORT_PEER : SR_PORT_CLIENT));
-    int status = sr_tls_check_signature(
-        bundle, signature, (struct sr_bytes){statement->digest, sizeof(statement->digest)}, member,
-        statement->kind == SR_STATEMENT_DECISION, err);
-    sr_tls_bundle_free(bundle);
-    return status;
+    struct sr_tls_port *port =
+        sr_certificates_port(node->certificates, member != NULL ? SR_PORT_PEER : SR_PORT_CLIENT);
+    return sr_tls_check_signature(port, signature,
+                                  (struct sr_bytes){statement->digest, sizeof(statement->digest)},
+                                  member, statement->kind == SR_STATEMENT_DECISION, err);
 }
 
 /* ---- DIR/lineage ---- */

@@ -44,7 +44,8 @@ struct sr_node {
     struct sr_controller_loop *controller;
     struct sr_snapshots *snapshots;
     struct sr_backups *backups;
-    bool are_backups_rejected; /* the policy's targets could not be opened; under the mutex */
+    bool are_backups_rejected;  /* the policy's targets could not be opened; under the mutex */
+    uint64_t revocations_epoch; /* of the policy state whose revocations the ports have */
     struct sr_clock_guard *clock_guard;
     struct sr_scrubber *scrubber;
     struct sr_restart_check *restart_check;
@@ -118,6 +119,11 @@ int sr_node_record_successor(struct sr_node *node, struct sr_err *err);
 int sr_node_open_tls(struct sr_node *node, struct sr_err *err);
 /* Reloads changed TLS files until sr_certificates_stop. The admin port must be running. */
 void sr_node_watch_tls(struct sr_node *node);
+/* Gives the client port the rules of the policy in node->config. */
+void sr_node_configure_tls(struct sr_node *node);
+/* Makes the ports follow the cluster's revocations, and proposes those that only the node's files
+ * have. The controller's thread. Blocks. */
+void sr_node_sync_revocations(struct sr_node *node);
 void sr_node_close_tls(struct sr_node *node);
 
 #endif

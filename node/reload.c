@@ -134,6 +134,7 @@ static void configure(struct sr_node *node, struct generation *generation)
     sr_rpc_set_connections_max(node->rpc, sr_descriptors_for(config->client.max_connections));
     sr_rpc_set_request_bytes_max(node->rpc, config->policy.client.max_request_bytes);
     sr_store_set_quota(node->store, config->policy.storage.quota_bytes);
+    sr_node_configure_tls(node);
     sr_node_configure_services(node, &generation->services);
     sr_controller_loop_configure(node->controller, config);
     sr_snapshots_configure(node->snapshots, config);
@@ -297,6 +298,7 @@ void sr_node_start_backups(struct sr_node *node)
 void sr_node_follow_policy(void *arg)
 {
     struct sr_node *node = arg;
+    sr_node_sync_revocations(node);
     if (pthread_mutex_trylock(&node->reload_mutex) != 0) {
         return; /* a reload may wait for a key service */
     }

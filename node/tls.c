@@ -1,13 +1,74 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Manages the TLS bundles of a node's ports. A node that restarts within its process keeps its
- * bundles, because the files may hold what a reload has rejected.
+ * bundles, because the files may hold what a reload has rejected. Also exchanges revocations with
+ * the cluster (decision 0159).
  */
 #include <string.h>
 
+#include "node/cluster/policy/task.h"
+#include "node/net/tls_revoked.h"
 #include "node/node_internal.h"
+#include "storage/state/policy/policy_state.h"
 
 static struct sr_tls_bundle *kept[SR_PORT_COUNT]; /* from one node to the next */
+
+/* Gives the ports the revocations in the node's state. Returns whether they have changed. */
+static bool load_revocations(struct sr_node *node)
+{
+    Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    bool has_changed = false;
+    for (enum sr_port i = 0; state->epoch != node->revocations_epoch && i < SR_PORT_COUNT; i++) {
+        struct sr_tls_port *port = sr_certificates_port(node->certificates, i);
+        has_changed |=
+            port != NULL && sr_tls_port_set_revoked(port, state->revoked, state->n_revoked);
+    }
+    if (has_changed) {
+        sr_log(SR_LOG_INFO, "certificates", "following the cluster's revocations", "count=%zu",
+               state->n_revoked);
+    }
+    node->revocations_epoch = state->epoch;
+    sr_policy_state_free(state);
+    return has_changed;
+}
+
+/* Proposes some of the entries of the node's lists that its state lacks. */
+static void propose_revocations(struct sr_node *node)
+{
+    uint64_t ids[SR_REVOKED_PER_COMMAND_MAX];
+    size_t count = 0;
+    struct sr_consensus_info info;
+    sr_consensus_info(node->consensus, &info);
+    if (info.leader == 0 || info.role != SR_ROLE_VOTER) {
+        return;
+    }
+    for (enum sr_port i = 0; count == 0 && i < SR_PORT_COUNT; i++) {
+        struct sr_tls_port *port = sr_certificates_port(node->certificates, i);
+        if (port != NULL && sr_tls_port_listed(port) <= SR_REVOKED_PER_PORT_MAX) {
+            count = sr_tls_port_unreplicated(port, ids, SR_REVOKED_PER_COMMAND_MAX);
+        }
+    }
+    if (count > 0) {
+        sr_policy_propose_revocations(
+            node->proposer, atomic_load(&node->shared_config)->name, ids,
+            count < SR_REVOKED_PER_COMMAND_MAX ? count : SR_REVOKED_PER_COMMAND_MAX);
+    }
+}
+
+void sr_node_sync_revocations(struct sr_node *node)
+{
+    bool has_changed = load_revocations(node);
+    propose_revocations(node);
+    if (load_revocations(node) || has_changed) { /* after a crash, it must not start without them */
+        sr_consensus_flush(node->consensus, sr_store_applied_index(node->store));
+    }
+}
+
+void sr_node_configure_tls(struct sr_node *node)
+{
+    sr_tls_port_set_optional(sr_certificates_port(node->certificates, SR_PORT_CLIENT),
+                             node->config->policy.auth.client_certificate_optional);
+}
 
 int sr_node_open_tls(struct sr_node *node, struct sr_err *err)
 {
@@ -15,6 +76,8 @@ int sr_node_open_tls(struct sr_node *node, struct sr_err *err)
     if (status == SR_OK) {
         node->certificates = sr_certificates_new(kept);
         memset(kept, 0, sizeof(kept));
+        (void)load_revocations(node);
+        sr_node_configure_tls(node);
     }
     return status;
 }

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "node/admin/members_view.h"
 #include "node/cluster/member_health.h"
+#include "node/net/tls_revoked.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/state/policy/policy_state.h"
 
@@ -61,6 +62,9 @@ SR_FINDING_KIND(store_failed, SR_CRITICAL,
 SR_FINDING_KIND(certificate_expiring, SR_WARNING, "renew it; see docs/operations/certificates.md");
 SR_FINDING_KIND(certificate_rejected, SR_WARNING,
                 "correct the files before it restarts; its log has the reason");
+SR_FINDING_KIND(
+    revocation_local, SR_NOTICE,
+    "if this persists, install its revocation list on a voter; see docs/operations/revoke.md");
 SR_FINDING_KIND(restart_check_failed, SR_WARNING,
                 "run `strongroomd --check` on it, and correct the cause before it stops");
 SR_FINDING_KIND(reload_rejected, SR_WARNING,
@@ -256,6 +260,12 @@ static void check_certificates(const struct sr_admin_options *node, struct sr_fi
     }
     add_if(findings, sr_certificates_are_failing(node->certificates), &certificate_rejected,
            node->node_name, "has TLS files that fail a check");
+    for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
+        struct sr_tls_port *port = sr_certificates_port(node->certificates, i);
+        add_if(findings, port != NULL && sr_tls_port_unreplicated(port, NULL, 0) > 0,
+               &revocation_local, node->node_name,
+               "has revocations that the cluster has not recorded");
+    }
 }
 
 static void check_keys(const struct sr_admin_options *node, struct sr_findings *findings)

@@ -10,8 +10,7 @@ struct sr_tls_files sr_tls_files_of(const struct sr_config_tls *tls)
                                  .private_key = tls->private_key,
                                  .ca = tls->ca,
                                  .crl = tls->crl,
-                                 .crl_warns = tls->crl_warns,
-                                 .client_certificate_optional = tls->client_certificate_optional};
+                                 .crl_warns = tls->crl_warns};
 }
 
 struct sr_tls_files sr_port_tls_files(const struct sr_config *config, enum sr_port port)

@@ -22,8 +22,6 @@ struct sr_config_tls {
     char *ca;
     char *crl;      /* revocation lists; NULL: none */
     bool crl_warns; /* crl_expired is "warn", not "reject" */
-    /* client_certificates is "optional", not "required". Client port only. */
-    bool client_certificate_optional;
 };
 
 struct sr_config_member {

@@ -33,7 +33,6 @@ static const char *path(const char *text)
 
 /* Each list is in the order of its enum, or has the word for false first. */
 static const char *const crl_actions[] = {"reject", "warn", NULL};
-static const char *const requirements[] = {"required", "optional", NULL};
 static const char *const roles[] = {"voter", "standby", NULL};
 static const char *const log_levels[] = {"debug", "info", "warn", "error", NULL};
 static const char *const log_formats[] = {"logfmt", "json", NULL};
@@ -45,7 +44,6 @@ static const struct sr_config_key tls_keys[] = {
     TEXT("ca", ca, .check = path, REQUIRED),
     TEXT("crl", crl, .check = path),
     CHOICE("crl_expired", crl_warns, crl_actions),
-    CHOICE("client_certificates", client_certificate_optional, requirements),
     {0}};
 #undef OWNER
 

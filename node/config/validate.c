@@ -143,18 +143,6 @@ static int check_standbys(const struct sr_config_source *source, const struct sr
 static int check_ports(const struct sr_config_source *source, const struct sr_config *config,
                        struct sr_err *err)
 {
-    static const char only_clients[] = "can be optional on the client port only";
-    if (config->peer.tls.client_certificate_optional) {
-        return sr_config_reject(source, err, "peer.tls.client_certificates", only_clients);
-    }
-    if (config->admin.tls != NULL && config->admin.tls->client_certificate_optional) {
-        return sr_config_reject(source, err, "admin.tls.client_certificates", only_clients);
-    }
-    if (config->client.tls.client_certificate_optional && config->cluster.initial_policy != NULL &&
-        !config->policy.auth.required) {
-        return sr_config_reject(source, err, "client.tls.client_certificates",
-                                "can be optional only with auth.required: true");
-    }
     if (config->admin.loopback_listen != NULL && !is_loopback(config->admin.loopback_listen)) {
         return sr_config_reject(source, err, "admin.loopback_listen",
                                 "\"%s\" is not a loopback address", config->admin.loopback_listen);

@@ -98,9 +98,7 @@ static int verify_peer(X509_STORE_CTX *check, void *arg)
     if (sk_X509_num(chain) > 2) { /* a ticket omits the intermediates, which may be revoked */
         sr_check(SSL_set_num_tickets(ssl, 0) == 1);
     }
-    struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
-    int result = sr_tls_check_crls(bundle, chain);
-    sr_tls_bundle_free(bundle);
+    int result = sr_tls_check_revocation(tls->port, chain);
     X509_STORE_CTX_set_error(check, result);
     return result == X509_V_OK;
 }
@@ -227,7 +225,7 @@ SSL *sr_tls_session(struct sr_tls *tls)
     sr_check(ssl != NULL && SSL_set_app_data(ssl, tls) == 1);
     /* A client gets one stateless ticket, which carries its certificate. */
     sr_check(SSL_set_num_tickets(ssl, tls->resumption ? 1 : 0) == 1);
-    if (tls->accepts_anonymous) {
+    if (sr_tls_accepts_anonymous(tls)) {
         SSL_set_verify(ssl, SSL_VERIFY_PEER, NULL);
     }
     if (!tls->resumption) {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Provides the TLS contexts from which connections are created. Only TLS 1.3 (RFC 8446) is allowed,
- * and both sides must present a certificate from the port's CA, unless the port has
- * client_certificate_optional.
+ * and both sides must present a certificate from the port's CA, unless client certificates
+ * are optional on the port.
  */
 #ifndef SR_NODE_NET_TLS_H
 #define SR_NODE_NET_TLS_H
@@ -21,8 +21,6 @@ struct sr_tls_files {
     const char *crl;         /* PEM: revocation lists of those CAs; NULL: none */
     bool crl_warns;          /* an expired list does not reject all certificates of its CA */
     bool key_may_be_exposed; /* skip that check of the key file, as clients do */
-    /* Accept clients that present no certificate. One that is presented must still be valid. */
-    bool client_certificate_optional;
     /* Names that peers expect in the certificate. Only sr_tls_bundle_faults uses these. */
     const char *member;       /* peer port: the member's name; otherwise NULL */
     char *const *client_urls; /* client port: where clients reach this node */

@@ -45,9 +45,6 @@ static int read_bundle(struct sr_tls_bundle *bundle, struct sr_err *err)
         return sr_err_set(err, SR_CRYPTO, "TLS context: %s", sr_tls_pop_error());
     }
     sr_tls_set_rules(bundle->ctx);
-    if (bundle->files.client_certificate_optional) {
-        SSL_CTX_set_verify(bundle->ctx, SSL_VERIFY_PEER, NULL);
-    }
     int status = sr_tls_load_files(bundle->ctx, &bundle->files, err);
     if (status != SR_OK) {
         return status;
@@ -88,7 +85,6 @@ int sr_tls_bundle_load(const struct sr_tls_files *files, struct sr_tls_bundle **
     bundle->files.crl = bundle->paths[3] = files->crl == NULL ? NULL : sr_strdup(files->crl);
     bundle->files.key_may_be_exposed = files->key_may_be_exposed;
     bundle->files.crl_warns = files->crl_warns;
-    bundle->files.client_certificate_optional = files->client_certificate_optional;
     copy_names(bundle, files);
     stamp_files(bundle->paths, bundle->stamps); /* first, so that no change is missed */
     int status = read_bundle(bundle, err);
@@ -111,6 +107,7 @@ void sr_tls_bundle_free(struct sr_tls_bundle *bundle)
     if (bundle == NULL || atomic_fetch_sub(&bundle->references, 1) > 1) {
         return;
     }
+    sr_free(bundle->listed);
     sk_X509_free(bundle->crl_issuers);
     sk_X509_CRL_pop_free(bundle->crls, X509_CRL_free);
     sk_X509_pop_free(bundle->cas, X509_free);
@@ -151,7 +148,6 @@ static bool are_same_certificates(STACK_OF(X509) * a, STACK_OF(X509) * b)
 bool sr_tls_bundle_equals(const struct sr_tls_bundle *a, const struct sr_tls_bundle *b)
 {
     bool same = a->files.crl_warns == b->files.crl_warns &&
-                a->files.client_certificate_optional == b->files.client_certificate_optional &&
                 sk_X509_CRL_num(a->crls) == sk_X509_CRL_num(b->crls);
     for (int i = 0; same && i < sk_X509_CRL_num(a->crls); i++) {
         same = X509_CRL_match(sk_X509_CRL_value(a->crls, i), sk_X509_CRL_value(b->crls, i)) == 0;
@@ -180,6 +176,13 @@ void sr_tls_port_set(struct sr_tls_port *port, struct sr_tls_bundle *bundle)
     sr_tls_bundle_free(old);
 }
 
+void sr_tls_port_set_optional(struct sr_tls_port *port, bool is_optional)
+{
+    if (atomic_exchange(&port->is_certificate_optional, is_optional) != is_optional) {
+        atomic_fetch_add(&port->changes, 1);
+    }
+}
+
 struct sr_tls_bundle *sr_tls_port_get(struct sr_tls_port *port)
 {
     pthread_mutex_lock(&port->mutex);
@@ -192,6 +195,7 @@ void sr_tls_port_free(struct sr_tls_port *port)
 {
     if (port != NULL) {
         sr_tls_bundle_free(port->bundle);
+        sr_free(port->revoked);
         pthread_mutex_destroy(&port->mutex);
         sr_free(port);
     }

@@ -74,6 +74,12 @@ void sr_tls_bundle_describe(const struct sr_tls_bundle *bundle, struct sr_arena 
 /* These take over the reference to @bundle. New connections use it immediately. */
 struct sr_tls_port *sr_tls_port_new(struct sr_tls_bundle *bundle);
 void sr_tls_port_set(struct sr_tls_port *port, struct sr_tls_bundle *bundle);
+/* Sets whether servers accept clients that present no certificate. One that is presented must still
+ * be valid. This also applies to open connections. */
+void sr_tls_port_set_optional(struct sr_tls_port *port, bool is_optional);
+/* Fills @ret like sr_tls_bundle_describe, and adds what the port has from the cluster. */
+void sr_tls_port_describe(struct sr_tls_port *port, struct sr_arena *arena,
+                          Strongroom__V1__TlsPort *ret);
 /* Returns a new reference to the current bundle. */
 struct sr_tls_bundle *sr_tls_port_get(struct sr_tls_port *port);
 /* Returns a new reference to @bundle. */

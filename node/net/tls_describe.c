@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "node/net/tls_internal.h"
+#include "node/net/tls_revoked.h"
 
 struct writer {
     struct sr_arena *arena;
@@ -124,6 +125,15 @@ void sr_tls_bundle_describe(const struct sr_tls_bundle *bundle, struct sr_arena 
             describe_crl(&writer, sk_X509_CRL_value(bundle->crls, i));
     }
     ret->reject_expired_crl = !bundle->files.crl_warns;
-    ret->client_certificate_optional = bundle->files.client_certificate_optional;
     BIO_free(writer.text);
+}
+
+void sr_tls_port_describe(struct sr_tls_port *port, struct sr_arena *arena,
+                          Strongroom__V1__TlsPort *ret)
+{
+    struct sr_tls_bundle *bundle = sr_tls_port_get(port);
+    sr_tls_bundle_describe(bundle, arena, ret);
+    sr_tls_bundle_free(bundle);
+    ret->client_certificate_optional = atomic_load(&port->is_certificate_optional);
+    ret->unreplicated = sr_tls_port_unreplicated(port, NULL, 0);
 }

@@ -35,12 +35,17 @@ struct sr_tls_bundle {
     STACK_OF(X509) * cas;
     STACK_OF(X509_CRL) * crls;
     STACK_OF(X509) * crl_issuers; /* one for each list; borrowed from cas and chain */
+    uint64_t *listed;             /* the revocation IDs of the permanent entries of the lists */
+    size_t listed_count;
 };
 
 struct sr_tls_port {
     pthread_mutex_t mutex;
-    struct sr_tls_bundle *bundle; /* under the mutex */
-    atomic_uint changes;          /* counts bundle replacements */
+    struct sr_tls_bundle *bundle; /* these three are under the mutex */
+    uint64_t *revoked;            /* the cluster's revocation IDs, sorted */
+    size_t revoked_count;
+    atomic_bool is_certificate_optional;
+    atomic_uint changes; /* counts changes of the fields above */
 };
 
 /* A connection's cached result of the last revalidation of the peer's certificate. */
@@ -79,15 +84,24 @@ int sr_tls_verify(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain, in
 /* tls_revocation.c */
 /* Reads the lists of @bundle, whose certificates must already be loaded. */
 int sr_tls_load_crls(struct sr_tls_bundle *bundle, struct sr_err *err);
-/* Returns X509_V_OK, or why the lists reject a new connection with @chain. */
-int sr_tls_check_crls(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain);
-/* The same for the peer of @ssl, with the port's current bundle. Also checks that its CA is still
- * trusted. */
+/* Returns X509_V_OK, or why the port's lists or the cluster's revocations reject a new connection
+ * with @chain. */
+int sr_tls_check_revocation(struct sr_tls_port *port, STACK_OF(X509) * chain);
+/* Whether the peer of a connection may present no certificate. */
+bool sr_tls_accepts_anonymous(const struct sr_tls *tls);
+/* As sr_tls_check_revocation, for the peer of @ssl. Also checks that its CA is still trusted. */
 int sr_tls_verify_peer(const SSL *ssl);
 /* Whether @certificate is the admin port's own, and is not revoked. */
 bool sr_tls_accepts_as_own(const struct sr_tls *tls, const X509 *certificate);
 /* As sr_stream_tls_status. Initialize @validation to zero. */
 enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *validation);
+
+/* tls_revoked.c */
+/* Sets bundle->listed from its lists. */
+void sr_tls_load_revocation_ids(struct sr_tls_bundle *bundle);
+/* Whether the cluster has revoked a certificate of @path. Issuers are in @path or @bundle. */
+bool sr_tls_port_has_revoked(struct sr_tls_port *port, const struct sr_tls_bundle *bundle,
+                             STACK_OF(X509) * path);
 
 /* tls_expiry.c */
 /* Returns when the peer's certificate or an issuer expires, in seconds since 1970. INT64_MAX: the

@@ -2,7 +2,7 @@
  *
  * Loads and applies certificate revocation lists (RFC 5280). A list's signature is verified once,
  * when it is read, so checking a certificate is only a lookup, and all open connections can be
- * revalidated after a change. A CA without a list has revoked nothing.
+ * revalidated after a change. The cluster's revocations (tls_revoked.h) apply in addition.
  */
 #include <errno.h>
 #include <openssl/err.h>
@@ -131,8 +131,11 @@ int sr_tls_load_crls(struct sr_tls_bundle *bundle, struct sr_err *err)
     }
     const char *fault = read_crls(bundle, file);
     BIO_free(file);
-    return fault == NULL ? SR_OK
-                         : sr_err_set(err, SR_INVALID, "revocation list %s: %s", path, fault);
+    if (fault != NULL) {
+        return sr_err_set(err, SR_INVALID, "revocation list %s: %s", path, fault);
+    }
+    sr_tls_load_revocation_ids(bundle);
+    return SR_OK;
 }
 
 static bool is_older(const X509_CRL *a, const X509_CRL *b)
@@ -213,23 +216,32 @@ static void extend_path(STACK_OF(X509) * path, STACK_OF(X509) * known)
 
 /* A verified chain ends at the first anchor, and that of a resumed session at the leaf. A list may
  * revoke a CA above that. */
-int sr_tls_check_crls(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain)
+static STACK_OF(X509) * complete_path(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chain)
 {
-    if (sk_X509_CRL_num(bundle->crls) == 0) {
-        return X509_V_OK;
-    }
     STACK_OF(X509) *path = sk_X509_new_null();
     sr_check(path != NULL && X509_add_certs(path, chain, X509_ADD_FLAG_DEFAULT) == 1);
     extend_path(path, bundle->cas);
     extend_path(path, bundle->chain);
-    int result = check_path(bundle, path);
+    return path;
+}
+
+int sr_tls_check_revocation(struct sr_tls_port *port, STACK_OF(X509) * chain)
+{
+    struct sr_tls_bundle *bundle = sr_tls_port_get(port);
+    STACK_OF(X509) *path = complete_path(bundle, chain);
+    int result = sr_tls_port_has_revoked(port, bundle, path) ? X509_V_ERR_CERT_REVOKED
+                                                             : check_path(bundle, path);
     sk_X509_free(path);
+    sr_tls_bundle_free(bundle);
     return result;
 }
 
 bool sr_tls_bundle_is_revoked(const struct sr_tls_bundle *bundle)
 {
-    return sr_tls_check_crls(bundle, bundle->chain) == X509_V_ERR_CERT_REVOKED;
+    STACK_OF(X509) *path = complete_path(bundle, bundle->chain);
+    int result = check_path(bundle, path);
+    sk_X509_free(path);
+    return result == X509_V_ERR_CERT_REVOKED;
 }
 
 /* Whether @top is one of the CAs, or was signed with the key of one. */
@@ -257,13 +269,10 @@ static bool has_anchor(const struct sr_tls_bundle *bundle, STACK_OF(X509) * chai
     return found;
 }
 
-static bool accepts_anonymous(const struct sr_tls *tls)
+bool sr_tls_accepts_anonymous(const struct sr_tls *tls)
 {
-    struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
-    bool accepts =
-        tls->accepts_anonymous || (tls->is_server && bundle->files.client_certificate_optional);
-    sr_tls_bundle_free(bundle);
-    return accepts;
+    return tls->accepts_anonymous ||
+           (tls->is_server && atomic_load(&tls->port->is_certificate_optional));
 }
 
 bool sr_tls_accepts_as_own(const struct sr_tls *tls, const X509 *certificate)
@@ -273,7 +282,7 @@ bool sr_tls_accepts_as_own(const struct sr_tls *tls, const X509 *certificate)
     }
     struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
     bool accepts = X509_cmp(certificate, sk_X509_value(bundle->chain, 0)) == 0 &&
-                   !sr_tls_bundle_is_revoked(bundle);
+                   sr_tls_check_revocation(tls->port, bundle->chain) != X509_V_ERR_CERT_REVOKED;
     sr_tls_bundle_free(bundle);
     return accepts;
 }
@@ -282,7 +291,7 @@ int sr_tls_verify_peer(const SSL *ssl)
 {
     const struct sr_tls *tls = SSL_get_app_data(ssl);
     if (SSL_get0_peer_certificate(ssl) == NULL) {
-        return accepts_anonymous(tls) ? X509_V_OK : X509_V_ERR_CERT_UNTRUSTED;
+        return sr_tls_accepts_anonymous(tls) ? X509_V_OK : X509_V_ERR_CERT_UNTRUSTED;
     }
     if (sr_tls_accepts_as_own(tls, SSL_get0_peer_certificate(ssl))) {
         return X509_V_OK;
@@ -294,7 +303,7 @@ int sr_tls_verify_peer(const SSL *ssl)
         sr_check(chain != NULL && sk_X509_push(chain, SSL_get0_peer_certificate(ssl)) > 0);
     }
     struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
-    int result = sr_tls_check_crls(bundle, chain);
+    int result = sr_tls_check_revocation(tls->port, chain);
     if (result != X509_V_ERR_CERT_REVOKED && SSL_get_SSL_CTX(ssl) != bundle->ctx &&
         !has_anchor(bundle, chain)) {
         result = X509_V_ERR_CERT_UNTRUSTED;

@@ -15,11 +15,11 @@
 Strongroom__Signature *sr_tls_sign(const struct sr_tls_bundle *bundle, struct sr_bytes digest,
                                    struct sr_arena *arena);
 
-/* Checks that @signature is of @digest, and that the CAs and revocation lists of @bundle accept its
+/* Checks that @signature is of @digest, and that the CAs and revocations of @port accept its
  * certificate. That must have the DNS name @member or, if @member is NULL, the signature's name as
  * its identity. With @ignores_dates, it may have expired. SR_REJECTED. */
-int sr_tls_check_signature(const struct sr_tls_bundle *bundle,
-                           const Strongroom__Signature *signature, struct sr_bytes digest,
-                           const char *member, bool ignores_dates, struct sr_err *err);
+int sr_tls_check_signature(struct sr_tls_port *port, const Strongroom__Signature *signature,
+                           struct sr_bytes digest, const char *member, bool ignores_dates,
+                           struct sr_err *err);
 
 #endif

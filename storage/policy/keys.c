@@ -34,7 +34,8 @@ static const char *recovery_key(const char *text)
                : "must be a public recovery key, or the absolute path of a file with one";
 }
 
-/* Without one of the first three, every change weakens. */
+/* Without one of the first three, every change weakens. Protection includes availability, so a
+ * change also weakens if it can stop all writes, overload the nodes, or never be undone. */
 /* clang-format off */
 #define LOWER          .weaker = SR_WEAKER_IF_LOWER
 #define HIGHER         .weaker = SR_WEAKER_IF_HIGHER
@@ -44,6 +45,7 @@ static const char *recovery_key(const char *text)
 /* Each list is in the order of its enum. */
 static const char *const lock_modes[] = {"none", "governance", "compliance", NULL};
 static const char *const sse_modes[] = {"none", "aes256", "kms", NULL};
+static const char *const requirements[] = {"required", "optional", NULL};
 
 #define OWNER struct sr_config_target
 static const struct sr_config_key target_keys[] = {
@@ -92,25 +94,26 @@ static const struct sr_config_key policy_keys[] = {
     DURATION("cluster.consistency_check_interval", cluster.consistency_check_interval_ms, SECOND, DAY, MINUTE, HIGHER),
 
     DURATION("encryption.master_key.max_age", encryption.master_key_max_age_ms, 0, 36500 * DAY, 365 * DAY, HIGHER, ZERO_UNLIMITED),
-    DURATION("encryption.data_key.max_age", encryption.data_key_max_age_ms, 0, 36500 * DAY, 365 * DAY, HIGHER, ZERO_UNLIMITED),
-    NUMBER("encryption.data_key.max_uses", encryption.data_key_max_uses, 0, UINT64_C(1) << 50, UINT64_C(1) << 32, HIGHER, ZERO_UNLIMITED),
-    DURATION("encryption.backup_secret.max_age", encryption.backup_secret_max_age_ms, 0, 36500 * DAY, 0, HIGHER, ZERO_UNLIMITED),
-    NUMBER("encryption.backup_secret.max_uses", encryption.backup_secret_max_uses, 0, UINT64_C(1) << 50, 100000000, HIGHER, ZERO_UNLIMITED),
+    DURATION("encryption.data_key.max_age", encryption.data_key_max_age_ms, 0, 36500 * DAY, 365 * DAY),
+    NUMBER("encryption.data_key.max_uses", encryption.data_key_max_uses, 0, UINT64_C(1) << 50, UINT64_C(1) << 32),
+    DURATION("encryption.backup_secret.max_age", encryption.backup_secret_max_age_ms, 0, 36500 * DAY, 0),
+    NUMBER("encryption.backup_secret.max_uses", encryption.backup_secret_max_uses, 0, UINT64_C(1) << 50, 100000000),
 
-    NUMBER("client.max_request_bytes", client.max_request_bytes, 64 * KIB, SR_REQUEST_BYTES_CEILING, SR_REQUEST_BYTES_MAX, NEUTRAL),
-    NUMBER("client.max_txn_ops", client.max_txn_ops, SR_TXN_OPS_MAX, SR_TXN_OPS_CEILING, SR_TXN_OPS_MAX, NEUTRAL),
-    NUMBER("client.share_percent", client.share_percent, 0, 99, 75, HIGHER, ZERO_UNLIMITED),
+    NUMBER("client.max_request_bytes", client.max_request_bytes, 64 * KIB, SR_REQUEST_BYTES_CEILING, SR_REQUEST_BYTES_MAX, LOWER),
+    NUMBER("client.max_txn_ops", client.max_txn_ops, SR_TXN_OPS_MAX, SR_TXN_OPS_CEILING, SR_TXN_OPS_MAX, LOWER),
+    NUMBER("client.share_percent", client.share_percent, 0, 99, 75),
 
-    NUMBER("storage.quota_bytes", storage.quota_bytes, 0, 64 * TIB, 0, NEUTRAL),
+    NUMBER("storage.quota_bytes", storage.quota_bytes, 0, 64 * TIB, 0, LOWER, ZERO_UNLIMITED),
     DURATION("storage.history_retention", storage.history_retention_ms, 0, 366 * DAY, 30 * DAY, LOWER, ZERO_UNLIMITED),
     NUMBER("storage.history_retention_revisions", storage.history_retention_revisions, 0, UINT64_C(1000000000000), 0, LOWER, ZERO_UNLIMITED),
 
     BOOLEAN("audit.enabled", audit.enabled, LOWER),
     LIST("audit.read_prefixes", audit.read_prefixes, OF_TEXT(0, SR_AUDIT_PREFIX_BYTES_MAX, NULL), 0, SR_AUDIT_READS_MAX, LOWER),
     DURATION("audit.retention", audit.retention_ms, SECOND, 36525 * DAY, 2192 * DAY, LOWER),
-    NUMBER("audit.budget_bytes", audit.budget_bytes, 0, 64 * TIB, 0, NEUTRAL),
+    NUMBER("audit.budget_bytes", audit.budget_bytes, 0, 64 * TIB, 0, LOWER, ZERO_UNLIMITED),
 
     BOOLEAN("auth.required", auth.required, LOWER),
+    CHOICE("auth.client_certificates", auth.client_certificate_optional, requirements, HIGHER),
     NUMBER("auth.password_min_length", auth.password_min_length, 0, 128, 0, LOWER),
     NUMBER("auth.password_min_classes", auth.password_min_classes, 0, 4, 0, LOWER),
     NUMBER("auth.max_login_attempts", auth.max_login_attempts, 0, 1000, 10, HIGHER, ZERO_UNLIMITED),
@@ -119,8 +122,8 @@ static const struct sr_config_key policy_keys[] = {
     DURATION("auth.max_staleness", auth.max_staleness_ms, SECOND, 365 * DAY, 15 * SECOND, HIGHER),
     DURATION("auth.token_max_age", auth.token_max_age_ms, SECOND, 365 * DAY, DAY, HIGHER),
 
-    LIST("erasure.subjects", erasure.subjects, OF(pattern), 0, SR_SUBJECT_PATTERNS_MAX, LOWER),
-    DURATION("erasure.grace_period", erasure.grace_period_ms, 0, 365 * DAY, 7 * DAY, LOWER),
+    LIST("erasure.subjects", erasure.subjects, OF(pattern), 0, SR_SUBJECT_PATTERNS_MAX),
+    DURATION("erasure.grace_period", erasure.grace_period_ms, 0, 365 * DAY, 7 * DAY),
 
     OPTIONAL("backup", backup, OF_STRUCT(sr_config_backup, backup_keys)),
     {0}};

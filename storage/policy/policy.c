@@ -54,6 +54,10 @@ static int validate(const struct sr_config_source *source, const struct sr_polic
     if (policy->audit.read_prefixes_count > 0 && !policy->audit.enabled) {
         return sr_config_reject(source, err, "audit.read_prefixes", "requires audit.enabled: true");
     }
+    if (policy->auth.client_certificate_optional && !policy->auth.required) {
+        return sr_config_reject(source, err, "auth.client_certificates",
+                                "can be optional only with auth.required: true");
+    }
     if (packed_size(policy) > SR_POLICY_BYTES_MAX) {
         return sr_config_reject(source, err, "policy", "larger than %zu bytes",
                                 SR_POLICY_BYTES_MAX);

@@ -42,7 +42,8 @@ struct sr_policy {
         uint64_t history_retention_revisions; /* 0: no limit; only one of the two is set */
     } storage;
     struct {
-        bool required; /* authentication is always on (decision 0083) */
+        bool required;                    /* authentication is always on (decision 0083) */
+        bool client_certificate_optional; /* client_certificates is "optional", not "required" */
         unsigned password_min_length;
         unsigned password_min_classes;
         unsigned max_login_attempts; /* 0: no lockout */

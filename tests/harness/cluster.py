@@ -556,6 +556,10 @@ class Cluster:
         """Returns the findings of `strongroom status` by (name, subject)."""
         return {(one["name"], one["subject"]): one for one in json.loads(self.status("--json", nodes=nodes))["findings"]}
 
+    def wait_revoked(self):
+        """Waits until the cluster has recorded the entries of all revocation lists that the nodes have loaded."""
+        wait_for(lambda: all(name != "revocation_local" for name, _ in self.findings()), "the revocations to be recorded")
+
     def wait_caught_up(self):
         """Waits until the leader reports that every member is up and has caught up."""
         def caught_up():

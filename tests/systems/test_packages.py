@@ -195,7 +195,7 @@ def test_keys(site):
 def test_users(site):
     node, commands = site.nodes[1], commands_in("users")
     typed = {"STRONGROOM_NEW_PASSWORD": "A rather long 1", "STRONGROOM_PASSWORD": "A rather long 1"}
-    assert "required: true" in (node.root / CONFIG[1:]).read_text()
+    assert "required: true" in (node.root / POLICY[1:]).read_text()
     commands.remove("strongroom user add root")
     on = commands.index("strongroom auth enable") + 1
     disable, without_password, _spiffe_user, unlock, certify, _role_get = commands[on:]
@@ -385,8 +385,8 @@ def test_change_ca_and_revoke(site):
     as_lost = "strongroom member list --cert $LOST --key $PKI/lost.key"
     first.run(f"strongroom user add lost --no-password; strongroom cert create-client lost --dir $PKI; {as_lost}\n{revoke}",
               **common)
-    on_nodes(rf"{copy}; sed -i '\|tls/ca.crt|a\    crl: {tls}/ca.crl' {CONFIG}")
-    first.run(f"{reload}; strongroom member list; ! {as_lost}", **common)
+    first.run(rf"{copy}; sed -i '\|tls/ca.crt|a\    crl: {tls}/ca.crl' {CONFIG}", **common)
+    first.run(f"{reload}; timeout 30 sh -c 'while {as_lost}; do sleep 1; done'; strongroom member list", **common)
 
 
 def test_lost_majority(site):

@@ -190,7 +190,6 @@ struct tls_tables {
     json_t *ports;
     json_t *certificates;
     json_t *lists;
-    const Strongroom__V1__TlsStatusResponse **statuses; /* of each member; NULL: no response */
 };
 
 /* Adds one row per certificate, even if several ports and members use it. */
@@ -237,6 +236,12 @@ static void add_port(struct report *report, const struct tls_tables *tables, con
             "can reach its client port.",
             member);
     }
+    if (port->unreplicated > 0) {
+        report_add_finding(report, REPORT_ATTENTION,
+                           "The cluster has not recorded all revocations of %s, so other members "
+                           "may accept those certificates.",
+                           name);
+    }
     for (size_t i = 0; i < port->n_chain; i++) {
         add_certificate(report, tables->certificates, name, port->chain[i]);
     }
@@ -256,65 +261,9 @@ static void add_port(struct report *report, const struct tls_tables *tables, con
     }
 }
 
-static const Strongroom__V1__TlsPort *find_port(const Strongroom__V1__TlsStatusResponse *status,
-                                                const char *name)
-{
-    for (size_t i = 0; status != NULL && i < status->n_ports; i++) {
-        if (strcmp(status->ports[i]->name, name) == 0) {
-            return status->ports[i];
-        }
-    }
-    return NULL;
-}
-
-/* Whether @port has the certificate of @issuer, as a trust anchor or in its own chain. */
-static bool knows_issuer(const Strongroom__V1__TlsPort *port, const char *issuer)
-{
-    bool is_known = false;
-    for (size_t i = 0; i < port->n_cas + port->n_chain; i++) {
-        const Strongroom__V1__TlsCertificate *certificate =
-            i < port->n_cas ? port->cas[i] : port->chain[i - port->n_cas];
-        is_known |= strcmp(certificate->subject, issuer) == 0;
-    }
-    return is_known;
-}
-
-static uint64_t count_revoked(const Strongroom__V1__TlsPort *port, const char *issuer)
-{
-    uint64_t count = 0;
-    for (size_t i = 0; i < port->n_revocation_lists; i++) {
-        const Strongroom__V1__TlsRevocationList *list = port->revocation_lists[i];
-        count += strcmp(list->issuer, issuer) == 0 ? list->revoked : 0;
-    }
-    return count;
-}
-
-/* Adds a finding if the same port of another member rejects more certificates than @port. Each
- * node reads its own file, so a revocation holds only where that was installed. */
-static void compare_lists(struct report *report, const struct tls_tables *tables,
-                          const char *member, const Strongroom__V1__TlsPort *port)
-{
-    for (size_t i = 0; i < report->members->n_members; i++) {
-        const Strongroom__V1__TlsPort *other = find_port(tables->statuses[i], port->name);
-        for (size_t k = 0; other != NULL && k < other->n_revocation_lists; k++) {
-            const char *issuer = other->revocation_lists[k]->issuer;
-            if (knows_issuer(port, issuer) &&
-                count_revoked(port, issuer) < count_revoked(other, issuer)) {
-                report_add_finding(
-                    report, REPORT_ATTENTION,
-                    "The %s port of %s accepts certificates that %s rejects as revoked. Install "
-                    "the current revocation list of %s on every member.",
-                    port->name, member, member_name(report->members->members[i]), issuer);
-                return;
-            }
-        }
-    }
-}
-
 void report_tls(struct report *report)
 {
-    size_t count = report->members->n_members;
-    struct tls_tables tables = {.statuses = sr_calloc(count + 1, sizeof(void *))};
+    struct tls_tables tables;
     tables.ports = report_add_table(
         report, "Ports",
         "openssl s_client -connect $ADDRESS -alpn h2,strongroom-peer,http/1.1 -brief </dev/null");
@@ -323,16 +272,12 @@ void report_tls(struct report *report)
         "openssl x509 -in $FILE -noout -subject -issuer -enddate -fingerprint -sha256");
     tables.lists =
         report_add_table(report, "Revocation lists", "openssl crl -in $FILE -noout -text");
-    for (size_t i = 0; i < count; i++) {
-        tables.statuses[i] = report_call_member(report, i, "/strongroom.v1.Node/TlsStatus",
-                                                &strongroom__v1__tls_status_response__descriptor);
-    }
-    for (size_t i = 0; i < count; i++) {
-        const char *member = member_name(report->members->members[i]);
-        for (size_t k = 0; tables.statuses[i] != NULL && k < tables.statuses[i]->n_ports; k++) {
-            add_port(report, &tables, member, tables.statuses[i]->ports[k]);
-            compare_lists(report, &tables, member, tables.statuses[i]->ports[k]);
+    for (size_t i = 0; i < report->members->n_members; i++) {
+        const Strongroom__V1__TlsStatusResponse *status =
+            report_call_member(report, i, "/strongroom.v1.Node/TlsStatus",
+                               &strongroom__v1__tls_status_response__descriptor);
+        for (size_t k = 0; status != NULL && k < status->n_ports; k++) {
+            add_port(report, &tables, member_name(report->members->members[i]), status->ports[k]);
         }
     }
-    sr_free(tables.statuses);
 }

@@ -196,38 +196,15 @@ static void print_join(FILE *out, const char *const *peers)
     fputs("    token_file: " ETC JOIN_TOKEN_FILE "\n", out);
 }
 
-/* Each CA's revocation list, and its place in a node's directory. */
-static const struct revocation_list {
-    const char *source, *copy;
-} cluster_list = {"operator/ca.crl", "tls/ca.crl"},
-  monitoring_list = {"operator/monitoring/ca.crl", "tls/monitoring-ca.crl"};
-
-/* Only a list that is certainly absent may be omitted: the node would accept what it revokes. */
-static bool is_issued(const struct revocation_list *list)
-{
-    return access(list->source, F_OK) == 0 || errno != ENOENT;
-}
-
-static bool link_list(const struct revocation_list *list, const char *dir, struct sr_err *err)
-{
-    return !is_issued(list) ||
-           succeeded(link(list->source, join(join(dir, "/").text, list->copy).text), list->source,
-                     err);
-}
-
 static void print_ports(FILE *out, const struct plan *plan)
 {
     static const char *const ports[] = {"client", "peer", "admin"};
     for (int i = 0; i < 3; i++) {
-        const struct revocation_list *list = i == 2 ? &monitoring_list : &cluster_list;
         fprintf(out,
                 "%s:\n  listen: \"%s:%d\"\n  tls:\n    certificate: " ETC "tls/node.crt\n"
                 "    private_key: " ETC "tls/node.key\n    ca: " ETC "tls/%s.crt\n",
                 ports[i], plan->ipv6 ? "[::]" : "0.0.0.0", 2379 + i,
                 i == 2 ? "monitoring-ca" : "ca");
-        if (is_issued(list)) {
-            fprintf(out, "    crl: " ETC "%s\n", list->copy);
-        }
     }
 }
 
@@ -306,7 +283,6 @@ static bool write_node(const struct plan *plan, const struct machine *node, cons
            succeeded(link("operator/ca.crt", join(name, "/tls/ca.crt").text), name, err) &&
            succeeded(link("operator/monitoring/ca.crt", join(name, "/tls/monitoring-ca.crt").text),
                      name, err) &&
-           link_list(&cluster_list, name, err) && link_list(&monitoring_list, name, err) &&
            succeeded(link(POLICY, join(name, "/policy.yaml").text), name, err) &&
            (plan->credentials == NULL ||
             succeeded(link("backup.credentials", join(name, "/backup.credentials").text), name,

@@ -31,9 +31,7 @@ static void handle_tls_status(struct sr_api *api, struct sr_call *call, Protobuf
         ports[i].listen = listen[i];
         pointers[i] = &ports[i];
         if (port != NULL) {
-            struct sr_tls_bundle *bundle = sr_tls_port_get(port);
-            sr_tls_bundle_describe(bundle, &arena, &ports[i]);
-            sr_tls_bundle_free(bundle);
+            sr_tls_port_describe(port, &arena, &ports[i]);
         }
     }
     response.ports = pointers;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Proposes the initial policy, and the time that has elapsed. A failed proposal is retried in the
- * next round.
+ * Proposes the initial policy, the time that has elapsed, and revocations. A failed proposal is
+ * retried in the next round.
  */
 #include "node/cluster/policy/task.h"
 
@@ -21,14 +21,13 @@
 #define ROUND_MS_MAX    2000
 #define NOTHING_PENDING UINT64_MAX
 
-static enum sr_api_error propose(const struct sr_controller_loop_options *node,
+static enum sr_api_error propose(struct sr_proposer *proposer, const char *node_name,
                                  Strongroom__V1__PolicyChange change)
 {
     uint8_t random[SR_POLICY_RANDOM_BYTES];
     sr_random_bytes(random, sizeof(random));
     change.random = (ProtobufCBinaryData){sizeof(random), random};
-    enum sr_api_error error =
-        sr_proposer_policy(node->proposer, &change, node->config->name, CHANGE_TIMEOUT_MS);
+    enum sr_api_error error = sr_proposer_policy(proposer, &change, node_name, CHANGE_TIMEOUT_MS);
     sr_secret_wipe(random, sizeof(random));
     return error;
 }
@@ -40,7 +39,7 @@ static void init(const struct sr_controller_loop_options *node)
     sr_policy_settings_open(&settings, &node->config->policy);
     change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_INIT;
     change.init = &settings.request;
-    (void)propose(node, change);
+    (void)propose(node->proposer, node->config->name, change);
     sr_policy_settings_close(&settings);
 }
 
@@ -86,7 +85,8 @@ static void count_time(struct sr_policy_task *task, const struct sr_controller_l
         Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
         change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE;
         change.elapse = task->counted_ms;
-        task->counting_term = propose(node, change) == SR_API_NONE ? info->term : 0;
+        task->counting_term =
+            propose(node->proposer, node->config->name, change) == SR_API_NONE ? info->term : 0;
         task->counted_ms = 0;
     }
     task->last_round_ms = sr_clock_monotonic_ns() / 1000000;
@@ -107,4 +107,16 @@ void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller
         count_time(task, node, &info, next_due_ms(node->store, state));
     }
     sr_policy_state_free(state);
+}
+
+void sr_policy_propose_revocations(struct sr_proposer *proposer, const char *node_name,
+                                   uint64_t *ids, size_t count)
+{
+    Strongroom__V1__Revocations revocations = STRONGROOM__V1__REVOCATIONS__INIT;
+    Strongroom__V1__PolicyChange change = STRONGROOM__V1__POLICY_CHANGE__INIT;
+    revocations.ids = ids;
+    revocations.n_ids = count;
+    change.change_case = STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE;
+    change.revoke = &revocations;
+    (void)propose(proposer, node_name, change);
 }

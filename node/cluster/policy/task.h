@@ -18,5 +18,8 @@ struct sr_policy_task {
 /* Runs one round. Blocks while it proposes. */
 void sr_policy_task_tick(struct sr_policy_task *task,
                          const struct sr_controller_loop_options *node);
+/* Proposes @count revocation IDs, at most SR_REVOKED_PER_COMMAND_MAX, from any voter. Blocks. */
+void sr_policy_propose_revocations(struct sr_proposer *proposer, const char *node_name,
+                                   uint64_t *ids, size_t count);
 
 #endif

@@ -312,7 +312,7 @@ static int narrow_users(struct sr_staged *staged, struct sr_err *err)
     return status;
 }
 
-static void build_final_header(const struct sr_staged *staged, struct sr_snapshot_header *ret)
+static void build_final_header(struct sr_staged *staged, struct sr_snapshot_header *ret)
 {
     *ret = staged->writer->point;
     ret->state = staged->state;
@@ -324,13 +324,15 @@ static void build_final_header(const struct sr_staged *staged, struct sr_snapsho
         ret->system_records[SR_SYSTEM_USERS].packed =
             (struct sr_bytes){staged->users.data, staged->users.size};
     }
-    if (staged->options.drops_policy) {
-        ret->system_records[SR_SYSTEM_POLICY].packed = sr_policy_state_empty();
-    } else if (staged->options.newest_policy.size > 0) {
-        ret->system_records[SR_SYSTEM_POLICY].packed = staged->options.newest_policy;
+    struct sr_bytes *policy = &ret->system_records[SR_SYSTEM_POLICY].packed;
+    if (staged->options.newest_policy.size > 0) {
+        *policy = staged->options.newest_policy;
     } else if (staged->policy.size > 0) {
-        ret->system_records[SR_SYSTEM_POLICY].packed =
-            (struct sr_bytes){staged->policy.data, staged->policy.size};
+        *policy = (struct sr_bytes){staged->policy.data, staged->policy.size};
+    }
+    if (staged->options.drops_policy) {
+        sr_policy_state_strip(*policy, &staged->policy);
+        *policy = (struct sr_bytes){staged->policy.data, staged->policy.size};
     }
     ret->state.leases_granted = staged->writer->store->apply.leases_granted;
     ret->lease_count = sr_lease_count(staged->writer->store);

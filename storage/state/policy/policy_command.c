@@ -34,6 +34,7 @@ struct step {
     Strongroom__V1__PolicyState next;
     Strongroom__V1__PendingAction *pending[SR_PENDING_ACTIONS_MAX];
     Strongroom__V1__PendingAction added;
+    uint64_t *revoked;       /* owned; NULL unless the command adds revocations */
     struct sr_policy policy; /* the one that is requested or carried out, and its settings */
     struct sr_policy_settings settings;
     char user[sizeof(SR_REQUESTER_USER_PREFIX) + SR_USER_NAME_BYTES_MAX];
@@ -354,6 +355,36 @@ static int apply_elapse(struct step *step, uint64_t elapsed_ms)
     return status;
 }
 
+/* A revocation never waits: the CA has signed it. */
+static void apply_revocations(struct step *step, const Strongroom__V1__Revocations *request)
+{
+    size_t old_count = step->next.n_revoked;
+    size_t count = old_count;
+    if (request->n_ids > SR_REVOKED_PER_COMMAND_MAX || step->command->user != NULL) {
+        step->error = SR_API_POLICY_INVALID;
+        return;
+    }
+    uint64_t *ids = step->revoked = sr_calloc(old_count + request->n_ids + 1, sizeof(*ids));
+    for (size_t i = 0; i < old_count; i++) {
+        ids[i] = step->next.revoked[i];
+    }
+    for (size_t i = 0; i < request->n_ids; i++) {
+        size_t at = 0;
+        while (at < count && ids[at] != request->ids[i]) {
+            at++;
+        }
+        ids[at] = request->ids[i];
+        count += at == count;
+    }
+    size_t forgotten = count > SR_REVOKED_MAX ? count - SR_REVOKED_MAX : 0;
+    step->next.revoked = ids + forgotten;
+    step->next.n_revoked = count - forgotten;
+    struct sr_audit_description *description = name_entry(step, "policy.revoke");
+    sr_audit_detail(description, "added", "%zu", count - old_count);
+    sr_audit_detail(description, "forgotten", "%zu", forgotten);
+    step->store->apply_context->audit.skip_entry = count == old_count;
+}
+
 /* The adoption takes effect now, and only the deletion of the backups waits. */
 static int apply_retirement(struct step *step, Strongroom__BackupAdopt adopt)
 {
@@ -401,6 +432,8 @@ static int dispatch(struct step *step)
         return apply_policy(step, change->apply);
     } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE) {
         return apply_elapse(step, change->elapse);
+    } else if (change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE) {
+        apply_revocations(step, change->revoke);
     } else { /* the two cases share one member of the union */
         return decide(step, change->confirm,
                       change->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_CONFIRM);
@@ -445,6 +478,7 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
         status = sr_policy_state_install(store, step.next, err);
     }
     *ret_error = step.error;
+    sr_free(step.revoked);
     sr_policy_settings_close(&step.settings);
     sr_policy_close(&step.policy);
     sr_policy_state_free(old);

@@ -34,6 +34,7 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
     bool is_valid = state != NULL && state->epoch > 0 && state->version <= UINT32_MAX &&
                     (state->version > 0) == (state->n_settings > 0) &&
                     state->n_pending <= SR_PENDING_ACTIONS_MAX &&
+                    state->n_revoked <= SR_REVOKED_MAX &&
                     are_valid(state->settings, state->n_settings);
     for (size_t i = 0; is_valid && i < state->n_pending; i++) {
         const Strongroom__V1__PendingAction *action = state->pending[i];
@@ -63,10 +64,22 @@ void sr_policy_state_free(Strongroom__V1__PolicyState *state)
     strongroom__v1__policy_state__free_unpacked(state, NULL);
 }
 
-struct sr_bytes sr_policy_state_empty(void)
+void sr_policy_state_strip(struct sr_bytes packed, struct sr_buf *out)
 {
-    static const uint8_t first_epoch[] = {0x08, 1};
-    return (struct sr_bytes){first_epoch, sizeof(first_epoch)};
+    Strongroom__V1__PolicyState *old =
+        packed.size > 0 ? strongroom__v1__policy_state__unpack(NULL, packed.size, packed.data)
+                        : NULL;
+    Strongroom__V1__PolicyState next = STRONGROOM__V1__POLICY_STATE__INIT;
+    next.epoch = 1;
+    if (old != NULL) {
+        next.revoked = old->revoked;
+        next.n_revoked = old->n_revoked;
+    }
+    uint8_t *bytes = sr_alloc(protobuf_c_message_get_packed_size(&next.base));
+    sr_buf_clear(out);
+    sr_buf_append(out, bytes, protobuf_c_message_pack(&next.base, bytes));
+    sr_free(bytes);
+    sr_policy_state_free(old);
 }
 
 int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState next,

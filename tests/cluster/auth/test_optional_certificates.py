@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests `client.tls.client_certificates: optional`. A client without a certificate can only log in, and then has the
+"""Tests `auth.client_certificates: optional`. A client without a certificate can only log in, and then has the
 permissions of its user."""
 
 import base64
@@ -20,8 +20,8 @@ from harness.auth.methods import SERVED, field
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, Pki, wait_for
 from harness.settings import configure, reload
 
-SETTINGS = {"client.tls.client_certificates": "optional", "auth.required": True, "audit.enabled": True,
-            "cluster.administrators": ["root"], "client.max_connections": 20, "memory_limit_bytes": 256 << 20,
+SETTINGS = {"auth.client_certificates": "optional", "auth.required": True, "audit.enabled": True,
+            "cluster.administrators": ["root", "officer"], "client.max_connections": 20, "memory_limit_bytes": 256 << 20,
             "audit.read_prefixes": ["care/"], "erasure.subjects": ["person/*/"], "erasure.grace_period": "7d"}
 DATA_FRAME, HEADERS_FRAME, SETTINGS_FRAME, PING_FRAME, END_HEADERS = 0, 1, 4, 6, 4
 
@@ -29,7 +29,8 @@ DATA_FRAME, HEADERS_FRAME, SETTINGS_FRAME, PING_FRAME, END_HEADERS = 0, 1, 4, 6,
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
     cluster = Cluster(tmp_path_factory.mktemp("optional"), 1)
-    cluster.pki.client("root")
+    for name in ("root", "officer"):
+        cluster.pki.client(name)
     cluster.caller = "root"
     try:
         configure(cluster.nodes[0], SETTINGS)
@@ -228,21 +229,16 @@ def test_a_bad_certificate_and_plaintext_are_still_rejected(node, tmp_path):
     assert is_rejected(http.client.HTTPConnection("127.0.0.1", node.client_port, timeout=WAIT_TIMEOUT_S))
 
 
-def test_a_reload_requires_certificates_again(node):
+def test_a_new_policy_requires_certificates_again(node):
     client = web(node)
     login(client)
-    reload(node, {**SETTINGS, "client.tls.client_certificates": "required"}, client="root")
+    reload(node, {**SETTINGS, "auth.client_certificates": "required"}, client="root")
     assert is_rejected(web(node))
     wait_for(lambda: is_rejected(client), "the open connection to be closed")
     reload(node, SETTINGS, client="root")
     assert put(web(node), login(web(node))) == 200
 
 
-@pytest.mark.parametrize("settings, reason", [
-    ({"client.tls.client_certificates": "optional"}, "only with auth.required"),
-    ({"peer.tls.client_certificates": "optional", "auth.required": True}, "on the client port only")])
-def test_unsafe_settings_are_rejected(one_node, settings, reason):
-    configure(one_node.nodes[0], settings)
-    one_node.nodes[0].start()
-    assert one_node.nodes[0].wait_exit() != 0
-    assert reason in one_node.nodes[0].log()
+def test_optional_certificates_need_authentication(one_node):
+    configure(one_node.nodes[0], {"auth.client_certificates": "optional"})
+    assert "only with auth.required" in one_node.nodes[0].run_once("--check").stderr

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests revocation lists and separate CAs on every port, and the TLS status that a node reports."""
 
+import datetime
+import re
 import shutil
 import signal
 import subprocess
@@ -9,6 +11,7 @@ from contextlib import closing, suppress
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.hashes import SHA256
+from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
 from harness import messages
 from harness.audit import cluster as audited
@@ -41,6 +44,7 @@ def node(one_node):
 def revoke(node, name):
     pki = node.cluster.pki
     Runbook(node.cluster, "revoke", node, PKI=pki.dir, LOST=pki.path(f"{name}.crt"), CRL=node.dir / "crl").run()
+    node.cluster.wait_revoked()
 
 
 def test_a_revoked_client_loses_connections_and_sessions(node):
@@ -84,22 +88,59 @@ def test_an_expired_revocation_list(node, expired):
             page.expect("tls", "attention", f"A revocation list of n1 {port} has expired.")
 
 
-def test_the_report_names_a_member_that_lacks_a_revocation(cluster):
-    current, outdated, without = cluster.nodes
+def test_one_voters_list_revokes_on_every_node_for_good(cluster):
+    first, outdated, without = cluster.nodes
     lists = {}
     for name in ("lost", "stolen"):
         cluster.pki.client(name)
         cluster.pki.make("revoke", cluster.pki.path(f"{name}.crt"))
         lists[name] = shutil.copy(cluster.pki.path("ca.crl"), cluster.dir / f"{name}.crl")
-    reload(current, {"client.tls.crl": lists["stolen"]})
-    reload(outdated, {"client.tls.crl": lists["lost"]})
-    report = Report(cluster)
-    for node in (outdated, without):
-        assert connect(cluster.tls_context("stolen", alpn=()), node.client_port)
-        report.expect("tls", "attention", f"The client port of {node.name} accepts certificates that {current.name} rejects")
-        reload(node, {"client.tls.crl": lists["stolen"]})
-    report.expect_no("tls", f"port of {current.name}")
+    stolen, good = (cluster.tls_context(name, alpn=()) for name in ("stolen", "app"))
+    session = connect(stolen, without.client_port).session
+    connections = [connect(stolen, node.client_port) for node in cluster.nodes]
+    assert all(connections)
+    reload(first, {"client.tls.crl": lists["stolen"]})
+    wait_for(lambda: not any(map(is_served, connections)), "all nodes to close the connections")
+    assert not connect(stolen, without.client_port, session)
+    cluster.wait_revoked()
     assert Report(cluster).sections["tls"]["result"] == "ok"
+
+    configure(first, {})
+    configure(outdated, {"client.tls.crl": lists["lost"]})
+    for node in cluster.nodes:
+        assert node.stop() == 0
+    for node in (outdated, first):  # each starts alone, so it has only its own state
+        node.start()
+        wait_for(lambda: connect(good, node.client_port), f"{node.name} to start")
+        assert not connect(stolen, node.client_port)
+        node.kill()
+
+
+def test_revocations_that_are_not_replicated_are_reported(node):
+    cluster, pki = node.cluster, node.cluster.pki
+    cluster.start()
+    lost = cluster.tls_context("lost", alpn=())
+    serial = x509.load_pem_x509_certificate(pki.read("lost.crt")).serial_number
+
+    def install(serials, reason):
+        now = datetime.datetime.utcnow()
+        entries = [x509.RevokedCertificateBuilder(number, now).add_extension(x509.CRLReason(reason), False).build()
+                   for number in serials]
+        crl = x509.CertificateRevocationListBuilder(
+            x509.load_pem_x509_certificate(pki.read("ca.crt")).subject, now, now + datetime.timedelta(days=30), [], entries)
+        reload(node, {})
+        (node.dir / "crl").write_bytes(crl.sign(load_pem_private_key(pki.read("ca.key"), None), SHA256()).public_bytes(Encoding.PEM))
+        reload(node, with_lists(node))
+        assert not connect(lost, node.client_port)
+
+    install([serial], x509.ReasonFlags.certificate_hold)
+    assert ("revocation_local", "n1") not in cluster.findings()
+    install([serial, *range(1, 5001)], x509.ReasonFlags.key_compromise)
+    assert ("revocation_local", "n1") in cluster.findings()
+    Report(cluster).expect("tls", "attention", "The cluster has not recorded all revocations of n1 client")
+    install([serial, *range(1, 1500)], x509.ReasonFlags.key_compromise)  # two commands
+    cluster.wait_revoked()
+    assert re.findall(r"cluster's revocations\" count=(\d+)", node.log()) == ["1024", "1500"]
 
 
 def test_a_revoked_member_has_no_link_in_either_direction(cluster):
@@ -125,6 +166,9 @@ def test_a_snapshot_to_a_revoked_member_is_aborted(lagging):  # noqa: F811
     for node in others:
         reload(node, {**slow, "peer.tls.crl": cluster.pki.path("ca.crl")})
     wait_for(lambda: any("the peer's certificate is no longer trusted" in node.log() for node in others), "the transfer to be aborted")
+    for suffix in ("crt", "key"):
+        cluster.pki.path(f"{follower.name}.{suffix}").unlink()
+    cluster.pki.node(follower.name)
     for node in others:
         reload(node, {})
     wait_for(lambda: cluster.can_read(follower), "the snapshot")

@@ -17,7 +17,7 @@ from harness.library.client import KEYS_ONLY, PREFIX, STALE, Repeating, connect,
 from harness.library.relay import Relay
 from harness.settings import configure
 
-SETTINGS = {"client.tls.client_certificates": "optional", "auth.required": True, "cluster.administrators": ["root"]}
+SETTINGS = {"auth.client_certificates": "optional", "auth.required": True, "cluster.administrators": ["root"]}
 PASSWORD = {"user": "nurse", "password": "secret"}
 PASSWORD_ONLY = {**PASSWORD, "certificate": None, "private_key": None}
 

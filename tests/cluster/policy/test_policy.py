@@ -15,15 +15,17 @@ from harness import policy
 from harness.admin import metric, page, wait_unready
 from harness.alerts import RULES, promtool
 from harness.audit import cluster as audited
+from harness.auth.tls import connect
 from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, nested, to_yaml, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN
 from harness.runbook import Runbook
+from harness.settings import reload
 
 AUTH = {"required": True, "password_min_length": 12, "password_min_classes": 3}
-WEAKEST = {"auth.max_login_attempts": 0, "erasure.grace_period": 0, "storage.history_retention_revisions": 1,
-           "client.share_percent": 0, "encryption.data_key.max_age": 0}
+WEAKEST = {"auth.max_login_attempts": 0, "erasure.grace_period": 0, "storage.history_retention": "1s",
+           "client.share_percent": 0, "encryption.data_key.max_age": 0, "auth.required": True, "auth.client_certificates": "optional"}
 
 
 def protect(cluster):
@@ -73,12 +75,25 @@ def edited(cluster, settings):
     return path
 
 
+def revoke_a_certificate(cluster):
+    """Revokes a new certificate, leaves the list in no node's file, and returns its TLS context."""
+    cluster.pki.client("stolen")
+    context, node = cluster.tls_context("stolen", alpn=()), cluster.nodes[0]
+    assert connect(context, node.client_port)
+    cluster.pki.make("revoke", cluster.pki.path("stolen.crt"))
+    reload(node, {"client.tls.crl": cluster.pki.path("ca.crl")}, client="root")
+    wait_for(lambda: not any(connect(context, node.client_port) for node in cluster.nodes), "the revocation")
+    reload(node, {}, client="root")
+    return context
+
+
 def test_the_weakest_node_changes_no_rule_as_the_leader(protected):
     cluster = protected.cluster
     first = run(cluster, "put", "person/1/allergy", "none")[0]["revision"]
     for value in ("peanuts", "penicillin"):
         run(cluster, "put", "person/1/allergy", value)
     before = shown(cluster)
+    stolen = revoke_a_certificate(cluster)
     for i, node in enumerate(cluster.nodes):
         assert node.stop() == 0
         node.policy_path.write_text(to_yaml(nested(WEAKEST)) + "\n")
@@ -97,6 +112,8 @@ def test_the_weakest_node_changes_no_rule_as_the_leader(protected):
         assert "auth.required" in error_of(cluster, "auth", "disable", **here)
         assert "user name is empty" in error_of(cluster, "get", "person/1/allergy", client="app", **here)
         assert "cluster.administrators" in error_of(cluster, "backup", "create", client="app", **here)
+        for context in (stolen, cluster.tls_context(alpn=(), certificate=False)):
+            assert not connect(context, node.client_port)
         since = audited.now()
         assert cluster.strongroom("get", "person/1/allergy", "--revision", str(first), client="root", **here).stdout == "none"
         assert audited.search(cluster, "--reads", "--key", "person/1/allergy", "--since", since, client="root")
@@ -131,6 +148,7 @@ def test_one_stolen_certificate_weakens_nothing_and_fires_an_alert(protected, tm
                      {"cluster.administrators": ["root"]}, {"cluster.administrators": None}, {"auth.required": False},
                      {"audit": None}, {"audit.retention": "1s"}, {"storage.history_retention": "1s"}, {"backup": None},
                      {"backup.recovery_keys": [str(tmp_path / "thief.pub")]}, {"backup.retention.yearly": 0},
+                     {"storage.quota_bytes": 1}, {"encryption.data_key.max_uses": 1}, {"auth.client_certificates": "optional"},
                      {"auth.password_min_length": 20, "auth.password_min_classes": 0}):
         [result] = run(cluster, "policy", "apply", edited(cluster, settings))
         assert "other than its requester" in error_of(cluster, "pending", "confirm", result["pending"])
@@ -243,6 +261,7 @@ def test_a_restore_has_the_newest_policy(protected):
     cluster = protected.cluster
     node = cluster.nodes[0]
     run(cluster, "backup", "create")
+    stolen = revoke_a_certificate(cluster)
     policies = {}
     for length in (13, 14):
         run(cluster, "policy", "apply", edited(cluster, {"auth.password_min_length": length}))
@@ -262,6 +281,7 @@ def test_a_restore_has_the_newest_policy(protected):
         assert done.returncode == 0, done.stderr
         node.start()
         cluster.wait_ready()
+        assert not connect(stolen, node.client_port)
         result = shown(cluster), [action["kind"] for action in run(cluster, "pending", "list")]
         node.kill()
         return result

@@ -59,6 +59,7 @@ def deployment(tmp_path_factory):
         cluster.pki.make("revoke", cluster.pki.path("lost.crt"))
         for node in cluster.nodes:
             reload(node, {"client.tls.crl": cluster.pki.path("ca.crl")})
+        cluster.wait_revoked()
         made.wait_backed_up()
         wait_for(lambda: any(one["test_passed"] for one in cli_json(cluster, "backup", "list")[0]), "a restore test")
         yield made

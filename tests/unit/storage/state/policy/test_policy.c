@@ -39,12 +39,27 @@ static void each_setting_has_a_weaker_direction(void **state)
         {"auth.max_login_attempts=1000", "auth.max_login_attempts=0"},
         {"auth.token_max_age=1h", ""},
         {"storage.history_retention=0", "storage.history_retention=366d"},
-        {"encryption.data_key.max_age=36500d", "encryption.data_key.max_age=0"},
-        {"erasure.grace_period=1ms", "erasure.grace_period=0"},
+        {"encryption.master_key.max_age=36500d", "encryption.master_key.max_age=0"},
+        {"auth.required=true", "auth.required=true auth.client_certificates=optional"},
+        {"", "storage.quota_bytes=1"},
+        {"", "audit.budget_bytes=1"},
+        {"", "client.max_request_bytes=65536"},
         {"audit.enabled=true audit.read_prefixes[0]=a audit.read_prefixes[1]=b",
          "audit.enabled=true audit.read_prefixes[0]=b"},
     };
+    /* Each could stop the service, or cannot be undone. */
+    static const char *const harmful[] = {"encryption.data_key.max_uses=1",
+                                          "encryption.data_key.max_age=1s",
+                                          "encryption.backup_secret.max_uses=1",
+                                          "encryption.backup_secret.max_age=1s",
+                                          "erasure.grace_period=365d",
+                                          "erasure.subjects[0]=*/",
+                                          "client.share_percent=1"};
     (void)state;
+    for (size_t i = 0; i < sizeof(harmful) / sizeof(harmful[0]); i++) {
+        assert_int_equal(order_of("", harmful[i]), SR_POLICY_WEAKER);
+        assert_int_equal(order_of(harmful[i], ""), SR_POLICY_WEAKER);
+    }
     for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
         assert_int_equal(order_of(pairs[i][0], pairs[i][1]), SR_POLICY_WEAKER);
         assert_int_equal(order_of(pairs[i][1], pairs[i][0]), SR_POLICY_DIFFERENT);
@@ -165,6 +180,42 @@ static void apply_limits_the_operations_of_a_transaction(void **state)
     applied(*state, txn(request));
 }
 
+static Strongroom__Command *policy_revoke(const char *actor, uint64_t first, size_t count)
+{
+    Strongroom__Command *command =
+        policy_command(actor, STRONGROOM__V1__POLICY_CHANGE__CHANGE_REVOKE);
+    Strongroom__V1__Revocations *request = command->policy->revoke =
+        commands_alloc(sizeof(*request));
+    strongroom__v1__revocations__init(request);
+    request->ids = commands_alloc(count * sizeof(uint64_t));
+    for (; request->n_ids < count; request->n_ids++) {
+        request->ids[request->n_ids] = first + request->n_ids;
+    }
+    return command;
+}
+
+static void expect_revoked(struct fixture *fixture, uint64_t oldest, size_t count)
+{
+    Strongroom__V1__PolicyState *state = sr_store_policy(fixture->store);
+    assert_int_equal(state->n_revoked, count);
+    assert_int_equal(state->revoked[0], oldest);
+    sr_policy_state_free(state);
+}
+
+static void revocations_are_a_bounded_set_that_only_nodes_extend(void **state)
+{
+    applied(*state, policy_revoke(NULL, 0, 3));
+    applied(*state, policy_revoke(NULL, 1, 3));
+    rejected(*state, policy_revoke("ada", 9, 1), SR_API_POLICY_INVALID);
+    rejected(*state, policy_revoke(NULL, 9, SR_REVOKED_PER_COMMAND_MAX + 1), SR_API_POLICY_INVALID);
+    applied(*state, policy_apply("ada", STRONG " auth.password_min_length=9"));
+    expect_revoked(*state, 0, 4);
+    for (uint64_t first = 2; first < SR_REVOKED_MAX; first += SR_REVOKED_PER_COMMAND_MAX) {
+        applied(*state, policy_revoke(NULL, first, SR_REVOKED_PER_COMMAND_MAX));
+    }
+    expect_revoked(*state, 2, SR_REVOKED_MAX);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, start, teardown)
 
 int main(void)
@@ -178,6 +229,7 @@ int main(void)
         TEST(an_invalid_policy_changes_nothing),
         TEST(no_other_command_bypasses_the_policy),
         TEST(apply_limits_the_operations_of_a_transaction),
+        TEST(revocations_are_a_bounded_set_that_only_nodes_extend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
