@@ -528,7 +528,7 @@ static unsigned power_cut_with_one_dead(size_t count)
     return power_cut(count - 1);
 }
 
-/* Prints the table of docs/operations/rollback.md. */
+/* Prints the outages that docs/operations/rollback.md summarizes. */
 static void test_availability_cost(void **state)
 {
     static const struct {
