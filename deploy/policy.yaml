@@ -45,7 +45,7 @@ client:
   # Kubernetes can send objects of up to 3 MiB.
   max_request_bytes: 1572864
   # The most operations in a branch of a transaction, and the most comparisons, 128 to 4096 (etcd's
-  # --max-txn-ops). The C library and the command build transactions of at most 128.
+  # --max-txn-ops).
   max_txn_ops: 128
   # How much one identity may take of the space that the others leave, up to 99
   # (docs/operations/shares.md). 0 turns off all limits per identity, including those on time.

@@ -196,6 +196,8 @@ void retry_rejected(struct call *call)
         if (error == SR_API_REQUEST_TOO_LARGE ||
             strstr(call->message, "received message larger than max") != NULL) {
             call->result.hint = RESULT_HINT_TOO_LARGE;
+        } else if (error == SR_API_TOO_MANY_OPS) {
+            call->result.hint = "split the transaction, or raise client.max_txn_ops in the policy";
         }
         call_fail(call, code_of(call->attempt.grpc_code, error), "%s", call->message);
     }

@@ -172,8 +172,7 @@ enum strongroom_code strongroom_history(struct strongroom *client, struct strong
  * reports invalid arguments and allocation failures, so all these functions accept a NULL @txn.
  * ---- */
 
-/* Creates an empty transaction for up to 128 conditions and 128 operations per branch. Returns NULL
- * if out of memory. */
+/* Creates an empty transaction. Returns NULL if out of memory. */
 struct strongroom_txn *strongroom_txn_new(void);
 /* Empties @txn for reuse. */
 void strongroom_txn_reset(struct strongroom_txn *txn);
@@ -197,8 +196,10 @@ void strongroom_txn_delete(struct strongroom_txn *txn, struct strongroom_bytes k
 /* Makes subsequently added operations run if a condition does not hold. */
 void strongroom_txn_else(struct strongroom_txn *txn);
 /* Runs @txn atomically. Returns OK for either branch.
- * - Options: fence (counts as one of the 128), repeat.
- * - Result: succeeded, revision, and a response for each operation that ran. */
+ * - Options: fence (counts as one operation), repeat.
+ * - Result: succeeded, revision, and a response for each operation that ran.
+ * - INVALID: it has more conditions, or more operations in a branch, than the cluster's
+ *   client.max_txn_ops (128 by default). */
 enum strongroom_code strongroom_commit(struct strongroom *client, const struct strongroom_txn *txn,
                                        const struct strongroom_options *options,
                                        const struct strongroom_result **ret);

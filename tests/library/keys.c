@@ -110,7 +110,7 @@ TEST(a_transaction_takes_one_branch)
         strongroom_txn_get(txn, T("a"), NULL);
     }
     EXPECT(INVALID, commit, db, txn, NULL);
-    assert_message_has("128");
+    assert_message_has("too many operations");
     strongroom_txn_free(txn);
 }
 

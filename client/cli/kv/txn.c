@@ -14,7 +14,9 @@
 #include "proto/limits.h"
 
 #define TEXT_BYTES_MAX ((size_t)4 * 1024 * 1024)
-#define WORDS_MAX      2048 /* the largest transaction has fewer */
+/* The largest transaction that a cluster can accept has fewer: 5 words for each condition, and 3
+ * for each operation of two branches. */
+#define WORDS_MAX ((size_t)12 * SR_TXN_OPS_CEILING)
 
 enum keyword { IF, THEN, ELSE, PUT, GET, RANGE, DEL, DEL_PREFIX, KEYWORD_COUNT };
 static const char *const keywords[] = {"if",  "then",  "else", "put",
@@ -27,8 +29,7 @@ struct script {
     enum keyword branch; /* IF, THEN or ELSE */
     int64_t lease;
     struct strongroom_txn *txn;
-    enum keyword operations[2][SR_TXN_OPS_MAX]; /* of THEN, and of ELSE */
-    size_t counts[2];
+    struct sr_buf operations[2]; /* of THEN, and of ELSE: one byte for each keyword */
 };
 
 /* ---- Words ---- */
@@ -52,7 +53,7 @@ static int split_words(struct sr_bytes text, json_t *words, struct sr_err *err)
             json_array_append_new(words, json_stringn_nocheck((const char *)text.data + at, size));
         }
         if (json_array_size(words) > WORDS_MAX) {
-            return sr_err_set(err, SR_LIMIT, "there are more than %d words", WORDS_MAX);
+            return sr_err_set(err, SR_LIMIT, "there are more than %zu words", WORDS_MAX);
         }
     }
     return json_array_size(words) > 0 ? SR_OK : sr_err_set(err, SR_INVALID, "the input is empty");
@@ -128,11 +129,8 @@ static const char *add_operation(struct script *script, enum keyword keyword)
     if (key.size == 0 && keyword != RANGE) {
         return "the key is empty";
     }
-    if (script->counts[is_else] == SR_TXN_OPS_MAX) {
-        return "a branch has more than 128 operations";
-    }
     script->branch = is_else ? ELSE : THEN;
-    script->operations[is_else][script->counts[is_else]++] = keyword;
+    sr_buf_append_u8(&script->operations[is_else], (uint8_t)keyword);
     if (keyword == PUT) {
         options.lease = script->lease;
         strongroom_txn_put(script->txn, key, word_at(script, 2), &options);
@@ -206,15 +204,15 @@ static int commit_txn(struct command_context *ctx, const struct script *script)
     }
     const struct strongroom_result *result = ctx->result;
     bool is_else = !result->succeeded;
+    const struct sr_buf *operations = &script->operations[is_else];
     json_t *responses = json_array();
     struct output_table table = {0};
     output_result(NULL, "%s at revision %" PRId64 "\n",
                   is_else ? "a condition did not hold" : "succeeded", result->revision);
-    for (size_t i = 0; i < result->response_count && i < script->counts[is_else]; i++) {
+    for (size_t i = 0; i < result->response_count && i < operations->size; i++) {
         const struct strongroom_response *response = &result->responses[i];
         if (output_is_json()) {
-            json_array_append_new(responses,
-                                  response_json(script->operations[is_else][i], response));
+            json_array_append_new(responses, response_json(operations->data[i], response));
         } else {
             records_print(&table, response->records, response->record_count, true);
         }
@@ -235,6 +233,8 @@ static int run_txn(struct command_context *ctx)
                    ? commit_txn(ctx, &script)
                    : command_usage(ctx, "%s", err.text);
     strongroom_txn_free(script.txn);
+    sr_buf_close(&script.operations[0]);
+    sr_buf_close(&script.operations[1]);
     json_decref(script.words);
     return code;
 }

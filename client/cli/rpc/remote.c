@@ -249,6 +249,9 @@ const char *sr_remote_hint(const struct strongroom_result *result)
     if (is_error(result, SR_API_ROOT_ROLE_NOT_FOUND)) {
         return "run `strongroom user grant-role root root`";
     }
+    if (is_error(result, SR_API_TOO_MANY_OPS)) {
+        return result->hint;
+    }
     if (strstr(result->hint, "strongroom blob put") != NULL) {
         return REMOTE_HINT_TOO_LARGE;
     }

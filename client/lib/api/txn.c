@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds and commits transactions. The builder records its first error and ignores later calls.
+ * Builds and commits transactions. The builder records its first error and ignores later calls. It
+ * limits only its memory: the number of operations is the server's rule.
  */
 #include "client/lib/api/kv.h"
-#include "proto/limits.h"
 
 #define TXN_BYTES_MAX ((size_t)1 << 30)
 
@@ -15,8 +15,8 @@ struct strongroom_txn {
     bool is_else; /* the branch that is being built */
     size_t condition_count;
     size_t op_counts[2];
-    Etcdserverpb__Compare *conditions[SR_TXN_OPS_MAX];
-    Etcdserverpb__RequestOp *ops[2][SR_TXN_OPS_MAX];
+    Etcdserverpb__Compare **conditions; /* these lists are in the arena: see grow_list */
+    Etcdserverpb__RequestOp **ops[2];
 };
 
 struct strongroom_txn *strongroom_txn_new(void)
@@ -67,6 +67,18 @@ static void *alloc_element(struct strongroom_txn *txn, size_t size, struct stron
     return txn->out_of_memory ? NULL : element;
 }
 
+/* Returns @list, which has @count pointers, or a copy of it, with space for one more. Its capacity
+ * is the next power of two. NULL: @txn has failed. */
+static void *grow_list(struct strongroom_txn *txn, void *list, size_t count)
+{
+    if ((count & (count - 1)) != 0) {
+        return list;
+    }
+    void *larger = sr_arena_alloc(&txn->arena, (count > 0 ? 2 * count : 1) * sizeof(void *));
+    txn->out_of_memory |= larger == NULL;
+    return larger != NULL && count > 0 ? memcpy(larger, list, count * sizeof(void *)) : larger;
+}
+
 void strongroom_txn_if(struct strongroom_txn *txn, enum strongroom_field field,
                        struct strongroom_bytes key, enum strongroom_relation relation,
                        int64_t number)
@@ -78,7 +90,7 @@ void strongroom_txn_if(struct strongroom_txn *txn, enum strongroom_field field,
         (unsigned)relation <= STRONGROOM_NOT_EQUAL;
     if (compare != NULL &&
         check_txn(txn, is_known ? NULL : "a condition has an unknown field or relation") &&
-        check_txn(txn, txn->condition_count < SR_TXN_OPS_MAX ? NULL : "more than 128 conditions")) {
+        (txn->conditions = grow_list(txn, txn->conditions, txn->condition_count)) != NULL) {
         txn->conditions[txn->condition_count++] =
             condition_make(compare, field, range.key, relation, number);
     }
@@ -100,10 +112,11 @@ static void add_op(struct strongroom_txn *txn, Etcdserverpb__RequestOp *op,
                    const struct strongroom_options *options)
 {
     size_t *count = &txn->op_counts[txn->is_else];
+    Etcdserverpb__RequestOp ***ops = &txn->ops[txn->is_else];
     bool is_for_commit = options != NULL && (options->fence != NULL || options->repeat != NULL);
     if (check_txn(txn, is_for_commit ? "fence and repeat are options of the commit" : NULL) &&
-        check_txn(txn, *count < SR_TXN_OPS_MAX ? NULL : "more than 128 operations in a branch")) {
-        txn->ops[txn->is_else][(*count)++] = op;
+        (*ops = grow_list(txn, *ops, *count)) != NULL) {
+        (*ops)[(*count)++] = op;
         txn->writes |= op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
     }
 }

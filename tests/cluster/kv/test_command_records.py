@@ -103,6 +103,23 @@ def test_txn(sr):
     assert sr("get", "a bed") == b"\0\n"
 
 
+def test_only_the_cluster_limits_the_operations_of_a_txn(one_node):
+    one_node.start()
+    sr = Command(one_node)
+
+    def script(count):
+        return " ".join([*(f"if version k{i} = 0" for i in range(count)), "then", *(f"put k{i} {i}" for i in range(count)),
+                         "else", *(f"get k{i}" for i in range(count))]).encode()
+
+    assert "client.max_txn_ops" in sr.fails(2, "txn", stdin=script(129))
+    one_node.apply_policy({"client.max_txn_ops": 4096})
+    assert sr.json("txn", stdin=script(4096))[0]["responses"] == [{"operation": "put"}] * 4096
+    [reads] = sr.json("txn", stdin=script(4096), code=4)
+    assert [response["records"][0]["value"] for response in reads["responses"]] == [str(i) for i in range(4096)]
+    assert "too many operations" in sr.fails(2, "txn", stdin=script(4097))
+    assert "words" in sr.fails(2, "txn", stdin=script(5000))
+
+
 @pytest.mark.parametrize("words, message", [
     (["get"], "missing argument: KEY"), (["get", "a", "--from-key"], "unknown option: --from-key"), (["get", "a", "--what"], "--what"),
     (["get", "a", "-o", "xml"], "must be one of text|json"), (["get", "a", "--revision", "1x"], "--revision"),
@@ -111,7 +128,7 @@ def test_txn(sr):
     (["put", "a", "--file", "/dev/zero"], "more than"), (["put", "a", "b", "--lease", ""], "--lease"),
     (["lease"], "keep-alive"), (["txn", "put", "a", "b", "put", "c"], "word 4, put: too few"),
     (["txn", "put", "a", "b", "if", "value", "a", "=", "b"], "order"), (["txn"], "empty"),
-    (["txn", *["get", "a"] * 129], "128"), (["import"], "FILE"), (["import", "/dev/zero"], "10 MiB"),
+    (["import"], "FILE"), (["import", "/dev/zero"], "10 MiB"),
     (["stauts"], "did you mean `strongroom status`?"), (["ls"], "did you mean `strongroom list`?"),
     (["lease", "revok"], "did you mean `strongroom lease revoke`?"), (["del", "a", "--prefx"], "did you mean `--prefix`?"),
     (["lease", "grant", "1w"], "DURATION"), (["lease", "grant", "h"], "DURATION"), (["get", "a", "--limit", "1"], "--prefix"),
