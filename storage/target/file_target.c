@@ -45,8 +45,6 @@ static inline struct sr_file_target *sr_file_target_of(struct sr_target *target)
     return (struct sr_file_target *)target;
 }
 
-#define sr_file_fail(err, ...) sr_err_errno(err, errno_status(errno), errno, __VA_ARGS__)
-
 /* Where an object is: an open directory, and the object's name in it. */
 struct sr_file_location {
     int dir_fd; /* the caller's to close */
@@ -101,6 +99,19 @@ static int errno_status(int number)
     default:
         return SR_IO;
     }
+}
+
+/* Reports errno after the attempt at @action. The unit's sandbox makes a directory read-only unless
+ * it is listed, and the policy can add a target at any time. That text must fit in
+ * SR_BACKUP_REASON_BYTES_MAX after the URL, which names the directory. */
+static int sr_file_fail(struct sr_err *err, const char *action)
+{
+    return errno != EROFS
+               ? sr_err_errno(err, errno_status(errno), errno, "%s", action)
+               : sr_err_set(
+                     err, errno_status(EROFS),
+                     "read-only file system; on each node, add this directory to ReadWritePaths= "
+                     "with `systemctl edit strongroom`, and restart");
 }
 
 /* Returns SR_CLOSED if the target was canceled. */
