@@ -296,15 +296,27 @@ static int call_change(struct command_context *ctx, const char *method,
 static int remove_member(struct command_context *ctx)
 {
     struct sr_err err = {0};
+    struct member_files files = {0};
+    if (option_is_set(ctx, "--out") && member_files_open_directory(&files, ctx) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
     const Members *members = members_fetch(command_remote(ctx), &err);
     const Member *member = members == NULL ? NULL : members_require(members, ctx->args[0], &err);
     if (member == NULL) {
         return sr_remote_fail(&ctx->remote, &err);
     }
     members_exclude_endpoint(&ctx->remote, members, member);
-    return members_remove(&ctx->remote, member, option_is_set(ctx, "--force"), &err) == SR_OK
-               ? EXIT_DONE
-               : sr_remote_fail(&ctx->remote, &err);
+    if (members_remove(&ctx->remote, member, option_is_set(ctx, "--force"), &err) != SR_OK) {
+        return sr_remote_fail(&ctx->remote, &err);
+    }
+    if (files.out == NULL) {
+        output_result(NULL, "# If it has a directory from `cluster init` or `member add`, delete "
+                            "it, or `cert renew` reissues its certificate.\n");
+    } else if (member_files_retire(&files, member, &err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED,
+                              "the member was removed: delete its directory", "%s", err.text);
+    }
+    return EXIT_DONE;
 }
 
 static int update_member(struct command_context *ctx)
@@ -383,9 +395,12 @@ const struct command member_commands[] = {
             OPTION("--force",
                    "also if OLD is running, and without the zone failure check; this is logged")),
         REMOTE_OPTIONS),
-    COMMAND("member remove", "NAME|ID", remove_member, "remove a member",
-            "Removes a member. Its node stops, and its ID is never reused.", force_options,
-            REMOTE_OPTIONS),
+    COMMAND(
+        "member remove", "NAME|ID", remove_member, "remove a member",
+        "Removes a member. Its node stops, and its ID is never reused.",
+        OPTIONS(OPTION("--out DIR", "rename DIR/NAME, so that `cert renew` skips it; DIR is from "
+                                    "`strongroom cluster init`")),
+        force_options, REMOTE_OPTIONS),
     COMMAND("member update", "NAME|ID", update_member, "change the peer address of a member", "",
             address_options, force_options, REMOTE_OPTIONS),
     COMMAND("member promote", "NAME|ID", promote_member, "promote a learner to voter", "",

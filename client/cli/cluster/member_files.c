@@ -20,13 +20,26 @@ const struct command_option member_files_options[] = {
     OPTION("--ca-key FILE", "the private key of the CA (default: DIR/operator/ca.key)"),
     {0}};
 
+int member_files_open_directory(struct member_files *files, struct command_context *ctx)
+{
+    files->out = option_text(ctx, "--out", "");
+    if (strlen(files->out) > PATH_MAX / 2 ||
+        snprintf(files->ca, sizeof(files->ca), "%s/operator/ca.crt", files->out) < 0 ||
+        access(files->ca, R_OK) != 0) {
+        return command_usage(ctx, "--out %s: not a directory from `strongroom cluster init`",
+                             files->out);
+    }
+    command_remote(ctx)->settings[SETTING_CA] = files->ca;
+    return EXIT_DONE;
+}
+
 int member_files_open(struct member_files *files, struct command_context *ctx,
                       Strongroom__V1__MemberAddRequest *request)
 {
     const char *host = option_text(ctx, "--host", NULL);
     char text[512];
-    *files = (struct member_files){.out = option_text(ctx, "--out", NULL)};
-    if (files->out == NULL || host == NULL) {
+    *files = (struct member_files){0};
+    if (!option_is_set(ctx, "--out") || host == NULL) {
         return command_usage(ctx, "specify both --host and --out");
     }
     snprintf(text, sizeof(text), "%s,%s,%s", request->name,
@@ -35,12 +48,6 @@ int member_files_open(struct member_files *files, struct command_context *ctx,
     if (error != NULL) {
         return command_usage(ctx, "invalid name, --zone, or --host: %s", error);
     }
-    if (strlen(files->out) > PATH_MAX / 2 ||
-        snprintf(files->ca, sizeof(files->ca), "%s/operator/ca.crt", files->out) < 0 ||
-        access(files->ca, R_OK) != 0) {
-        return command_usage(ctx, "--out %s: not a directory from `strongroom cluster init`",
-                             files->out);
-    }
     snprintf(files->peer_address, sizeof(files->peer_address), "%s:2380", files->machine.url_host);
     snprintf(files->client_url, sizeof(files->client_url), "https://%s:2379",
              files->machine.url_host);
@@ -48,8 +55,7 @@ int member_files_open(struct member_files *files, struct command_context *ctx,
     request->peer_address = files->peer_address;
     request->client_urls = files->client_urls;
     request->n_client_urls = 1;
-    command_remote(ctx)->settings[SETTING_CA] = files->ca;
-    return EXIT_DONE;
+    return member_files_open_directory(files, ctx);
 }
 
 static const char *node_path(const struct member_files *files, const char *name, const char *suffix,

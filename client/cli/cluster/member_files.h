@@ -25,9 +25,11 @@ struct member_files {
 /* The options that these functions read. */
 extern const struct command_option member_files_options[];
 
-/* Validates the options and the name, and sets the addresses of @request from --host. Opens the
- * remote so that it trusts only the CA in --out, which proves that the directory is this cluster's.
- * Returns an exit code. */
+/* Validates --out, which is all that member_files_retire needs. Opens the remote so that it trusts
+ * only the CA there, which proves that the directory is this cluster's. Returns an exit code. */
+int member_files_open_directory(struct member_files *files, struct command_context *ctx);
+/* Does the same, validates the other options and the name, and sets the addresses of @request from
+ * --host. Returns an exit code. */
 int member_files_open(struct member_files *files, struct command_context *ctx,
                       Strongroom__V1__MemberAddRequest *request);
 /* Writes everything but the token, and does not change the cluster. The node will join through

@@ -78,6 +78,20 @@ def test_the_runbook_renews_all_certificates_under_load(installed):
     assert installed.shell("sh records/renew.sh n3").returncode == 0
 
 
+def test_a_removed_node_is_not_renewed(installed):
+    installed.install()
+    installed.strongroom("cluster", "init", "--name=records", "--out=other", *(f"--node=n{n},z{n},h{n}" for n in "123"))
+    for options, reason in (["--out=records"], "zone"), (["--force", "--out=other"], "certificate"), (["--force", "--out=."], "cluster init"):
+        assert reason in installed.strongroom("member", "remove", "n3", *options, check=False).stderr
+    assert "n3" in listed(installed) and "n3" in listed(installed, "other") and "n3" in installed.members()["members"]
+
+    installed.strongroom("member", "remove", "n3", "--force", "--out=records")
+    renewed = installed.strongroom("cert", "renew", "--dir", "records").stdout
+    assert "records/n2/" in renewed and "n3" not in renewed and "n3" not in listed(installed)
+    assert "send n3" not in (installed.records / "renew.sh").read_text()
+    assert "cert renew" in installed.strongroom("member", "remove", "n2", "--force", nodes=installed.nodes[:1]).stdout
+
+
 def test_what_is_not_renewed(installed, tmp_path):
     installed.machine("none")
     installed.strongroom("cluster", "init", "--name=r", "--out=records", "--node=n1,a,a.example", "--node=n2,b,::1", "--node=n3,c,n3")
