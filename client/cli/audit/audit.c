@@ -471,6 +471,17 @@ static int run_action(struct command_context *ctx, int (*action)(struct audit *a
 static int run_audit(struct command_context *ctx)
 {
     const char *name = strchr(ctx->definition->name, ' ') + 1;
+    /* Other commands pair these options. A search would silently look for the wrong thing. */
+    if (option_is_set(ctx, "--cert") && option_is_set(ctx, "--record") &&
+        !option_is_set(ctx, "--key")) {
+        return command_usage(
+            ctx, "here, --key selects entries; specify the private key of --cert with --tls-key");
+    }
+    if (option_is_set(ctx, "--password-file") && option_is_set(ctx, "--actor") &&
+        !option_is_set(ctx, "--user")) {
+        return command_usage(
+            ctx, "here, --user selects entries; specify the user of --password-file with --login");
+    }
     return run_action(ctx, strcmp(name, "search") == 0   ? audit_search
                            : strcmp(name, "export") == 0 ? audit_export
                            : strcmp(name, "verify") == 0 ? audit_verify

@@ -49,6 +49,14 @@ def test_filters_that_cannot_match_are_rejected(audited):
     expect(audited, 2, "7d", "--since", "7")
 
 
+def test_credentials_are_not_mistaken_for_filters(audited):
+    certificate, key = audited.pki.path("app.crt"), audited.pki.path("app.key")
+    expect(audited, 2, "--tls-key", "--cert", certificate, "--key", key)
+    expect(audited, 2, "--login", "--user", "ann", "--password-file", "/dev/null")
+    assert operations(audited, "--cert", certificate, "--tls-key", key, "--key", "ward/1", "--writes") == ["put"]
+    assert "ward/1" in audited.strongroom("audit", "report", "--cert", certificate, "--record", "ward/1", check=False).stdout
+
+
 def test_every_operation_of_the_node_is_accepted(audited):
     """If this fails, add the name to client/cli/audit/operations.c."""
     source = "".join(path.read_text() for path in (ROOT / "node").rglob("*.c"))
