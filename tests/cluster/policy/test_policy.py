@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The cluster owns its policy: no node's file changes it, and no single administrator weakens it."""
 
+import contextlib
 import copy
 import json
 import re
 import shutil
+import time
 
 import grpc
 import pytest
@@ -20,6 +22,7 @@ from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, nested, to_yaml, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN
+from harness.failover import lose, promote
 from harness.runbook import Runbook
 from harness.settings import reload
 
@@ -217,6 +220,36 @@ def test_a_weakening_takes_effect_when_the_grace_period_ends(one_node):
     request, expiry = audited.search(one_node, "--operation", "pending")
     assert (request["operation"], expiry["operation"]) == ("pending.request", "pending.expire")
     assert 'requester="app"' in expiry["detail"] and "audit.read_prefixes: person/ -> none" in expiry["detail"]
+
+
+def test_a_promotion_restarts_the_grace_period(tmp_path):
+    """The standby's log may lack a cancellation, so the administrators get the entire period to repeat it."""
+    with contextlib.closing(Cluster(tmp_path, 1, standbys=1)) as cluster:
+        primary, standby = cluster.nodes
+        protect(cluster)
+        before = shown(cluster)
+        pending = run(cluster, "policy", "apply", edited(cluster, {"auth.password_min_length": 8}))[0]["pending"]
+
+        def elapsed_ms(node):
+            [action] = run(cluster, "pending", "list", nodes=[node])
+            assert (action["id"], action["requester"]) == (pending, "root")
+            return 7 * 86400000 - action["left_ms"]
+
+        wait_for(lambda: elapsed_ms(primary), "the leader to commit the elapsed time")
+        cluster.wait_caught_up()
+        run(cluster, "put", "after", "that")
+        wait_for(lambda: cluster.strongroom("get", "after", "--stale", nodes=[standby], client="root", check=False).stdout,
+                 "the standby to apply the elapsed time")
+        lose([primary])
+        started = time.monotonic()
+        promote(cluster, "--i-know-they-are-gone")
+        cluster.nodes = [standby]
+        cluster.wait_ready()
+        assert elapsed_ms(standby) <= (time.monotonic() - started) * 1000
+        assert shown(cluster) == before
+        wait_for(lambda: elapsed_ms(standby), "the new leader to count")
+        run(cluster, "pending", "confirm", pending, client="officer")
+        assert shown(cluster)["settings"]["auth.password_min_length"] == "8"
 
 
 def test_a_pending_policy_is_a_finding_and_its_cancellation_is_reported(one_node):
