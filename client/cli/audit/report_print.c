@@ -34,7 +34,7 @@ static const char page_head[] =
     "<style>:root{color-scheme:light dark}\n"
     "body{font:15px/1.4 system-ui,sans-serif;max-width:78em;margin:auto;padding:1em}\n"
     "h2{margin:1.4em 0 .3em;border-top:1px solid #888;padding-top:.7em;font-size:1.25em}\n"
-    "h3{margin:.9em 0 0;font-size:1em}p{margin:.3em 0}div{overflow-x:auto}\n"
+    "h3{margin:.9em 0 0;font-size:1em}p{margin:.3em 0;overflow-wrap:anywhere}div{overflow-x:auto}\n"
     "table{border-collapse:collapse;font-size:.87em}th{background:#8882}\n"
     "th,td{border:1px solid #8886;padding:.2em .5em;text-align:left;vertical-align:top}\n"
     ".long{overflow-wrap:anywhere;min-width:6em}\n"
@@ -90,6 +90,32 @@ static void print_field(const struct markup *markup, const char *const tags[2],
     }
     print_bytes(markup, strongroom_text(json_string_value(json_object_get(object, name))));
     fputs(tags[1], stdout);
+}
+
+static bool is_blank(json_t *value)
+{
+    struct sr_buf text = {0};
+    format_value(value, &text);
+    bool is_empty = text.size == 0;
+    sr_buf_close(&text);
+    return is_empty;
+}
+
+/* Removes the @columns that are blank in all @rows, and returns how many remain. */
+static size_t drop_blank_columns(const json_t *rows, const char **columns, size_t count)
+{
+    size_t kept = 0;
+    for (size_t k = 0; k < count; k++) {
+        size_t i = 0;
+        while (i < json_array_size(rows) &&
+               is_blank(json_object_get(json_array_get(rows, i), columns[k]))) {
+            i++;
+        }
+        if (i < json_array_size(rows)) {
+            columns[kept++] = columns[k];
+        }
+    }
+    return kept;
 }
 
 /* Collects the keys of all @rows, and returns their number. */
@@ -160,8 +186,10 @@ static void print_table(const struct markup *markup, const json_t *table)
     print_field(markup, markup->command, table, "command");
     if (count == 0) {
         printf("%sNone.%s", markup->line[0], markup->line[1]);
+    } else if (markup->is_html) {
+        print_html_rows(rows, columns, drop_blank_columns(rows, columns, count));
     } else {
-        (markup->is_html ? print_html_rows : print_plain_rows)(rows, columns, count);
+        print_plain_rows(rows, columns, count);
     }
 }
 
