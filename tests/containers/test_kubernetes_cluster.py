@@ -85,6 +85,26 @@ def test_an_upgrade_restarts_no_pod_and_a_roll_fails_no_put(kube):
     assert kube.run("kubectl logs records-n3-0").startswith("{")
 
 
+def test_an_upgrade_and_a_rollback_apply_the_policy(kube):
+    def limit():
+        return json.loads(kube.run(f"{COMMAND} policy show --json"))["settings"]["client.max_txn_ops"]
+
+    kube.run(f"{UPGRADE} --set policy.client.max_txn_ops=1000")
+    assert limit() == "1000"
+    kube.run("helm rollback records")
+    assert limit() == "128"
+
+    assert "from 128 to 4096" in kube.run_failing(f"{UPGRADE} --set policy.client.max_txn_ops=1")
+    assert "max_txn_ops" not in kube.run("kubectl get configmap records -o yaml")
+
+    assert "pending confirm" in kube.run(f"{UPGRADE} --set policy.auth.password_min_length=8 2>&1")
+    assert "password_min_length: 12 -> 8" in kube.run(f"{COMMAND} pending list")
+    kube.run(f"{UPGRADE} --set policy.auth.password_min_length=12")
+    assert "password_min_length" not in kube.run(f"{COMMAND} pending list")
+
+    assert "The policy was NOT applied" in kube.run(f"{UPGRADE} --set console=false --dry-run=server")
+
+
 def test_the_plain_manifests_take_over_the_volumes_at_new_addresses(kube):
     before = addresses(kube)
     gone = "kubectl wait --for delete pods --all --timeout 5m"
@@ -143,11 +163,12 @@ def test_a_backup_is_enough(kube):
                      --set "policy.backup.recovery_keys[0]=$(grep ^strongroom-recovery records/operator/recovery.pub)"
                  kubectl delete pods {MEMBERS}""")
     assert_serve(kube, "n1", "n2", "n4")
-    assert "pending confirm 1" in kube.run(POLICY)
+    pending = json.loads(kube.run(f"{COMMAND} pending list --json"))["id"]
+    assert f"pending confirm {pending}" in kube.run(POLICY)
     kube.run(f"""for file in officer.crt officer.key; do
                      kubectl exec -i deploy/records-console -- sh -c "umask 077; cat >/tmp/$file" <records/operator/$file
                  done
-                 {COMMAND} pending confirm 1 --cert /tmp/officer.crt --key /tmp/officer.key""")
+                 {COMMAND} pending confirm {pending} --cert /tmp/officer.crt --key /tmp/officer.key""")
     kube.run(f"{COMMAND} backup create")
     kube.run(f"{STATE}\nstate maintenance n1 n2 n4; rm -r /var/lib/?-?/data")
     kube.run(RESTORE, NAME="n2", OTHERS="n1 n4", FROM="file:///backups")

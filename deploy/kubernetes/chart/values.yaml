@@ -38,15 +38,16 @@ config:
   peer: {listen: "0.0.0.0:2380"}
   admin: {listen: "0.0.0.0:2381", loopback_listen: "127.0.0.1:2382"}
 
-# The policy of a new cluster: deploy/policy.yaml has the fields. An upgrade does not change the
-# policy of a running cluster; `strongroom policy apply` does.
+# The cluster's policy: deploy/policy.yaml has the fields. Each upgrade and rollback applies it, and
+# so replaces changes that were made with `strongroom policy apply`.
 policy:
   audit: {enabled: true}
   auth: {required: true, password_min_length: 12, password_min_classes: 3}
   cluster:
     administrators: [root, officer]
 
-# A pod with the CLI and the administrator's certificate from the Secret RELEASE-operator.
+# A pod with the CLI and the administrator's certificate from the Secret RELEASE-operator. If false,
+# the chart does not use that certificate to apply the policy either, and prints the command.
 console: true
 
 # Allowed sources besides the members and the console. An empty list allows no others.

@@ -54,13 +54,12 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{- /* A container that waits for an administrator's commands, and its volume. */}}
+{{- /* The environment of a container that runs an administrator's commands, and its volume. */}}
 {{- define "strongroom.operator" -}}
 {{- $urls := list }}
 {{- range $name, $member := include "strongroom.members" . | fromYaml }}
 {{- $urls = append $urls (printf "%s:2379" (include "strongroom.host" (list $ $name))) }}
 {{- end -}}
-args: [sleep, 3650d]
 workingDir: /tmp
 env:
   - {name: STRONGROOM_ENDPOINTS, value: {{ join "," $urls | quote }}}

@@ -18,6 +18,7 @@ spec:
       nodeSelector: {{ toJson .Values.nodeSelector }}
       containers:
         - {{ include "strongroom.container" . | indent 10 | trim }}
+          args: [sleep, 3650d]
           {{- include "strongroom.operator" . | nindent 10 }}
           resources:
             requests: {cpu: 10m, memory: 32Mi}

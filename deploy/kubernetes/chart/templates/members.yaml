@@ -40,6 +40,7 @@ spec:
       containers:
         - {{ include "strongroom.container" $ | indent 10 | trim }}
           {{- if $maintenance }}
+          args: [sleep, 3650d]
           {{- include "strongroom.operator" $ | nindent 10 }}
           {{- else }}
           # Only the first pod finds this file. A second one would be a clone of the member.
