@@ -164,8 +164,8 @@ enum sr_grpc_code {
     X(SUBJECT_KEY_CHANGED, UNAVAILABLE,                                                            \
       "strongroom: a subject key changed concurrently and nothing was written: try again")         \
     X(SUBJECTS_UNKNOWN, UNAVAILABLE,                                                               \
-      "strongroom: key: the cluster has not applied its pattern from erasure.subjects yet: "       \
-      "all members must have started, and patterns must not overlap")                              \
+      "strongroom: key: the cluster has not applied its pattern from erasure.subjects yet; "       \
+      "try again")                                                                                 \
     X(TOO_MANY_SUBJECTS, RESOURCE_EXHAUSTED,                                                       \
       "strongroom: a cluster has at most 16777216 subjects")                                       \
     X(NOT_A_SUBJECT, INVALID_ARGUMENT,                                                             \
