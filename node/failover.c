@@ -31,11 +31,19 @@ static bool is_listed(char *const *names, unsigned count, const char *name)
     return false;
 }
 
+/* The argument of check_signature. */
+struct verification {
+    struct sr_node *node;
+    bool is_confirmed; /* enough members report the decision, so its signer may have been revoked */
+    bool has_failed;
+};
+
 static int check_signature(void *arg, const Strongroom__Signature *signature,
                            const struct sr_statement *statement, const char *member,
                            struct sr_err *err)
 {
-    struct sr_node *node = arg;
+    struct verification *verification = arg;
+    struct sr_node *node = verification->node;
     const struct sr_config *config = atomic_load(&node->shared_config);
     bool is_approval = statement->kind == SR_STATEMENT_APPROVAL;
     if (member == NULL &&
@@ -43,14 +51,19 @@ static int check_signature(void *arg, const Strongroom__Signature *signature,
                    signature->name) &&
         !(is_approval && is_listed(config->policy.cluster.administrators,
                                    config->policy.cluster.administrators_count, signature->name))) {
+        verification->has_failed = true;
         return sr_err_set(err, SR_REJECTED, "the signer is not in cluster.failover_operators%s",
                           is_approval ? " or cluster.administrators" : "");
     }
     struct sr_tls_port *port =
         sr_certificates_port(node->certificates, member != NULL ? SR_PORT_PEER : SR_PORT_CLIENT);
-    return sr_tls_check_signature(port, signature,
-                                  (struct sr_bytes){statement->digest, sizeof(statement->digest)},
-                                  member, statement->kind == SR_STATEMENT_DECISION, err);
+    enum sr_tls_tolerance tolerance = statement->kind != SR_STATEMENT_DECISION ? SR_TLS_STRICT
+                                      : verification->is_confirmed ? SR_TLS_ALLOW_REVOKED
+                                                                   : SR_TLS_ALLOW_EXPIRED;
+    struct sr_bytes digest = {statement->digest, sizeof(statement->digest)};
+    int status = sr_tls_check_signature(port, signature, digest, member, tolerance, err);
+    verification->has_failed |= status != SR_OK;
+    return status;
 }
 
 /* ---- DIR/lineage ---- */
@@ -114,7 +127,7 @@ static int await_final_position(struct sr_node *node, struct sr_err *err)
 static int run_step(struct sr_node *node, const struct sr_failover_call *call,
                     sr_failover_status own, struct sr_err *err)
 {
-    struct sr_verifier verifier = {check_signature, node};
+    struct sr_verifier verifier = {check_signature, &(struct verification){.node = node}};
     Strongroom__V1__LineageFile *next = NULL;
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
@@ -169,20 +182,51 @@ int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_fa
 
 /* ---- A successor ---- */
 
-bool sr_node_on_successor(void *arg, const Strongroom__Lineage *lineage)
+/* Records that @reporter has the successor @cluster_id. Returns whether a voter or a majority of
+ * the standbys has reported it. Those could stop the cluster without any signature (decision 0140).
+ */
+static bool is_confirmed(struct sr_node *node, const Strongroom__Membership *membership,
+                         uint64_t reporter, uint64_t cluster_id)
+{
+    size_t standbys = 0;
+    size_t reports = 0;
+    for (size_t i = 0; i < membership->n_members && i < SR_MEMBERS_MAX; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        if (member->id == reporter && member->voter) {
+            return true;
+        }
+        if (member->id == reporter) {
+            node->successor_reports[i].member = reporter;
+            node->successor_reports[i].cluster_id = cluster_id;
+        }
+        standbys += member->standby;
+        reports += member->standby && node->successor_reports[i].member == member->id &&
+                   node->successor_reports[i].cluster_id == cluster_id;
+    }
+    return reports > standbys / 2;
+}
+
+bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage *lineage)
 {
     struct sr_node *node = arg;
-    struct sr_verifier verifier = {check_signature, node};
+    struct verification verification = {.node = node};
+    struct sr_verifier verifier = {check_signature, &verification};
+    uint64_t cluster_id = node->dir.current_cluster_id;
     struct sr_err err = {0};
     unsigned suppressed = 0;
     Strongroom__V1__LineageFile *file = sr_node_lineage_file(node);
     Strongroom__Membership *membership = NULL;
     if (sr_store_membership(node->store, &membership, &err) == SR_OK) {
-        node->successor = sr_verified_successor(&verifier, file, membership, lineage,
-                                                node->dir.current_cluster_id, &err);
+        verification.is_confirmed = is_confirmed(
+            node, membership, member, sr_lineage_successor(lineage, cluster_id)->cluster_id);
+        node->successor =
+            sr_verified_successor(&verifier, file, membership, lineage, cluster_id, &err);
         strongroom__membership__free_unpacked(membership, NULL);
     }
     sr_lineage_file_free(file);
+    if (node->successor == NULL && verification.has_failed) {
+        node->unverified_successor_ns = sr_clock_monotonic_ns();
+    }
     if (node->successor == NULL && sr_log_rate_allows(&node->ignored_successors, &suppressed)) {
         sr_log(SR_LOG_ERROR, "failover", "ignoring a promotion that cannot be verified",
                "cluster=%016" PRIx64 " reason=\"%s\" suppressed=%u",

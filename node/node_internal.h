@@ -74,6 +74,10 @@ struct sr_node {
     Strongroom__V1__LineageFile *lineage_file; /* its content; changed under both mutexes */
     struct sr_log_rate denied_steps;
     struct sr_log_rate ignored_successors;
+    _Atomic(uint64_t) unverified_successor_ns; /* when one was last reported; monotonic; 0: never */
+    struct {
+        uint64_t member, cluster_id;
+    } successor_reports[SR_MEMBERS_MAX];      /* by position in the membership; consensus loop */
     _Atomic(Strongroom__Lineage *) successor; /* once consensus has reported one; owned */
     struct sr_defragment_queue defragment;
     atomic_bool reencrypted; /* shut down and restart with the re-encrypted state */
@@ -109,7 +113,7 @@ int sr_node_resolve_lineage(struct sr_node *node, struct sr_err *err);
 Strongroom__V1__LineageFile *sr_node_lineage_file(void *arg);
 int sr_node_failover(void *arg, const struct sr_failover_call *call,
                      const Strongroom__V1__FailoverStatusResponse *own, struct sr_err *err);
-bool sr_node_on_successor(void *arg, const Strongroom__Lineage *lineage);
+bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage *lineage);
 /* Durably records the successor for the next start. Main thread. SR_IO, SR_NO_SPACE. */
 int sr_node_record_successor(struct sr_node *node, struct sr_err *err);
 

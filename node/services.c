@@ -107,6 +107,7 @@ static void describe_node(struct sr_node *node)
         .arg = node,
         .stopping = &node->stopping,
         .is_restart_check_failing = &node->is_restart_check_failing,
+        .unverified_successor_ns = &node->unverified_successor_ns,
         .certificates = node->certificates,
         .cluster_id = node->dir.current_cluster_id,
         .member_id = node->dir.member_id,

@@ -22,6 +22,8 @@
 #define TEXT_BYTES         512
 #define NAME_BYTES         64
 #define STANDBY_LAG_MS_MAX 30000
+/* Longer than the pause between two reports of a promotion. */
+#define UNVERIFIED_NS (UINT64_C(300) * 1000000000)
 
 SR_FINDING_KIND(
     no_leader, SR_CRITICAL,
@@ -34,6 +36,8 @@ SR_FINDING_KIND(rollback_check, SR_WARNING,
 SR_FINDING_KIND(
     detached, SR_CRITICAL,
     "run `strongroom cluster promote` to finish the promotion, or add --cancel to end it");
+SR_FINDING_KIND(promotion_unverified, SR_CRITICAL,
+                "see its log; if another region was promoted, stop all nodes of this one");
 SR_FINDING_KIND(
     member_down, SR_WARNING,
     "start or unseal it, and check its log and its peer port; if its machine is lost, see "
@@ -216,6 +220,10 @@ static void check_quorum(const struct sr_admin_options *node, const struct sr_ad
                          struct sr_findings *findings)
 {
     const char *name = node->node_name;
+    uint64_t reported_ns =
+        node->unverified_successor_ns != NULL ? *node->unverified_successor_ns : 0;
+    add_if(findings, reported_ns != 0 && sr_clock_monotonic_ns() - reported_ns < UNVERIFIED_NS,
+           &promotion_unverified, name, "ignores a promotion that it cannot verify");
     if (view->info.is_detached) {
         add_if(findings, true, &detached, name,
                "is detached for a promotion, and receives no writes");

@@ -40,7 +40,7 @@ static void on_frame(void *arg, uint64_t member, const struct sr_frame *frame)
     } else if (frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_HASH_REPORT) {
         sr_consensus_hashes_received(consensus, member, frame->envelope->hash_report);
     } else if (frame->envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_SUPERSEDED) {
-        sr_consensus_successor_received(consensus, frame->envelope->superseded);
+        sr_consensus_successor_received(consensus, member, frame->envelope->superseded);
     } else {
         sr_core_receive(consensus->core, member, frame);
     }

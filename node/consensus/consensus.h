@@ -69,9 +69,9 @@ struct sr_consensus_options {
     /* Reports a fatal error: the node must stop. Called once, on any thread. SR_REMOVED: this node
      * was permanently removed from the cluster. */
     void (*on_failure)(void *arg, const struct sr_err *err);
-    /* Verifies a reported successor of the cluster. True causes the failure SR_SUPERSEDED. Called
-     * on the consensus loop. @lineage is valid during the call. */
-    bool (*on_successor)(void *arg, const Strongroom__Lineage *lineage);
+    /* Verifies a successor that @member reports; 0: a backup target. True causes the failure
+     * SR_SUPERSEDED. Called on the consensus loop. @lineage is valid during the call. */
+    bool (*on_successor)(void *arg, uint64_t member, const Strongroom__Lineage *lineage);
     /* Handles an incoming bulk connection on a dedicated thread; see struct sr_peer_events. May be
      * NULL. */
     void (*on_bulk)(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose purpose,

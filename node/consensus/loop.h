@@ -133,7 +133,8 @@ void sr_consensus_membership_complete(struct sr_consensus *consensus);
 
 /* successor.c, on the loop */
 /* Handles @lineage, which a member has reported. @arg: the consensus. */
-void sr_consensus_successor_received(void *arg, const Strongroom__Lineage *lineage);
+void sr_consensus_successor_received(void *arg, uint64_t member,
+                                     const Strongroom__Lineage *lineage);
 void sr_consensus_successor_take(struct sr_consensus *consensus);
 
 /* truncate.c, on the loop */

@@ -29,13 +29,13 @@ static void notify_peers(struct sr_consensus *consensus, const Strongroom__Linea
     sr_peers_flush(consensus->peers);
 }
 
-void sr_consensus_successor_received(void *arg, const Strongroom__Lineage *lineage)
+void sr_consensus_successor_received(void *arg, uint64_t member, const Strongroom__Lineage *lineage)
 {
     struct sr_consensus *consensus = arg;
     struct sr_err err;
     if (atomic_load(&consensus->failed) || consensus->peers == NULL ||
         !is_successor(consensus, lineage) ||
-        !consensus->options.on_successor(consensus->options.arg, lineage)) {
+        !consensus->options.on_successor(consensus->options.arg, member, lineage)) {
         return;
     }
     sr_err_set(&err, SR_SUPERSEDED, "region %s was promoted to cluster %016" PRIx64,
@@ -58,7 +58,7 @@ void sr_consensus_successor_take(struct sr_consensus *consensus)
                                        ? NULL
                                        : atomic_exchange(&consensus->successor, NULL);
     if (lineage != NULL) {
-        sr_consensus_successor_received(consensus, lineage);
+        sr_consensus_successor_received(consensus, 0, lineage);
         sr_lineage_free(lineage);
     }
 }

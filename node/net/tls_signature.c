@@ -71,14 +71,17 @@ static bool decode_chain(ProtobufCBinaryData encoded, STACK_OF(X509) * chain)
     return sk_X509_num(chain) > 0;
 }
 
-static int check_chain(struct sr_tls_port *port, STACK_OF(X509) * chain, bool ignores_dates,
-                       struct sr_err *err)
+static int check_chain(struct sr_tls_port *port, STACK_OF(X509) * chain,
+                       enum sr_tls_tolerance tolerance, struct sr_err *err)
 {
+    bool ignores_dates = tolerance >= SR_TLS_ALLOW_EXPIRED;
     STACK_OF(X509) *path = NULL;
     struct sr_tls_bundle *bundle = sr_tls_port_get(port);
     int result = sr_tls_verify(bundle, chain, X509_PURPOSE_SSL_CLIENT,
                                ignores_dates ? X509_V_FLAG_NO_CHECK_TIME : 0, &path);
-    result = result == X509_V_OK ? sr_tls_check_revocation(port, path) : result;
+    if (result == X509_V_OK && tolerance != SR_TLS_ALLOW_REVOKED) {
+        result = sr_tls_check_revocation(port, path);
+    }
     sr_tls_bundle_free(bundle);
     sk_X509_pop_free(path, X509_free);
     return result == X509_V_OK || (ignores_dates && result == X509_V_ERR_CRL_HAS_EXPIRED)
@@ -107,13 +110,13 @@ static int check_signer(X509 *certificate, const Strongroom__Signature *signatur
 }
 
 int sr_tls_check_signature(struct sr_tls_port *port, const Strongroom__Signature *signature,
-                           struct sr_bytes digest, const char *member, bool ignores_dates,
-                           struct sr_err *err)
+                           struct sr_bytes digest, const char *member,
+                           enum sr_tls_tolerance tolerance, struct sr_err *err)
 {
     STACK_OF(X509) *chain = sk_X509_new_null();
     sr_check(chain != NULL);
     int status = decode_chain(signature->certificates, chain)
-                     ? check_chain(port, chain, ignores_dates, err)
+                     ? check_chain(port, chain, tolerance, err)
                      : sr_err_set(err, SR_REJECTED, "the certificate is malformed");
     if (status == SR_OK) {
         status = check_signer(sk_X509_value(chain, 0), signature, digest, member, err);

@@ -289,7 +289,7 @@ void link_report_lineage(const struct sr_peers *peers, const Strongroom__Hello *
     }
     for (const struct member *member = peers->members; member != NULL; member = member->next) {
         if (!member->is_leaving && sr_stream_peer_has_dns_name(stream, member->name)) {
-            peers->events.on_lineage(peers->arg, hello->lineage);
+            peers->events.on_lineage(peers->arg, member->id, hello->lineage);
             return;
         }
     }

@@ -60,9 +60,9 @@ struct sr_peer_events {
     /* The authenticated @member reports that this node was removed from the cluster. May be called
      * more than once. */
     void (*on_removed)(void *arg, uint64_t member);
-    /* A node of another cluster, whose certificate has the name of a member, reports @lineage. It
+    /* A node of another cluster, whose certificate has the name of @member, reports @lineage. It
      * is not validated, and is valid during the call. May be NULL. */
-    void (*on_lineage)(void *arg, const Strongroom__Lineage *lineage);
+    void (*on_lineage)(void *arg, uint64_t member, const Strongroom__Lineage *lineage);
     /* Handles a bulk connection from @member, which is 0 for a joining node, of which only the
      * certificate is known. Called on a dedicated thread, which it may block until
      * sr_bulk_is_stopped. @bulk is closed on return. If NULL, all bulk connections are rejected. */

@@ -15,6 +15,7 @@ from harness.erasure.cluster import put, records
 from harness.failover import (DECISION, EXIT_SUPERSEDED, PROPOSAL, call, export_lost, lose, new_decision, promote,
                               rejected_promotion, replicate, second_certificate, sign_status, signed, step,
                               wait_leaderless, writes)
+from harness.settings import configure
 
 SUPERSEDED = 20  # a field of Envelope
 
@@ -222,3 +223,20 @@ def test_a_decision_cannot_skip_a_standby_or_invent_its_source(cluster):
     rejects("not the most advanced", s1, "Decide", invented, [forged, *statuses], round=2)
     promote(cluster)
     assert records(s3) == {b"a": b"1"}
+
+
+def test_a_revoked_signer_fences_only_with_a_majority_of_the_standbys(cluster):
+    n1, _, s2, s3 = cluster.nodes
+    replicate(cluster)
+    lose([n1])
+    promote(cluster)
+    cluster.wait_ready()
+    for node in (s2, s3):
+        node.stop()
+    cluster.pki.make("revoke", cluster.pki.path("failover.crt"))
+    configure(n1, {"client.tls.crl": cluster.pki.path("ca.crl")})
+    n1.start()
+    wait_for(lambda: "ignoring a promotion" in n1.log() and n1.status(), "the report of one standby")
+    assert cluster.findings([n1])["promotion_unverified", "n1"]["severity"] == "critical"
+    s2.start()
+    assert n1.wait_exit() == EXIT_SUPERSEDED
