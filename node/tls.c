@@ -32,6 +32,17 @@ static bool load_revocations(struct sr_node *node)
     return has_changed;
 }
 
+/* A list that revokes this member is likely a mistake that affects the other members too. */
+static bool may_replicate(struct sr_node *node, struct sr_tls_port *port)
+{
+    size_t count = port != NULL ? sr_tls_port_listed(port) : 0;
+    struct sr_tls_bundle *own =
+        sr_tls_port_get(sr_certificates_port(node->certificates, SR_PORT_PEER));
+    bool may = count > 0 && count <= SR_REVOKED_PER_PORT_MAX && !sr_tls_port_revokes(port, own);
+    sr_tls_bundle_free(own);
+    return may;
+}
+
 /* Proposes some of the entries of the node's lists that its state lacks. */
 static void propose_revocations(struct sr_node *node)
 {
@@ -44,7 +55,7 @@ static void propose_revocations(struct sr_node *node)
     }
     for (enum sr_port i = 0; count == 0 && i < SR_PORT_COUNT; i++) {
         struct sr_tls_port *port = sr_certificates_port(node->certificates, i);
-        if (port != NULL && sr_tls_port_listed(port) <= SR_REVOKED_PER_PORT_MAX) {
+        if (may_replicate(node, port)) {
             count = sr_tls_port_unreplicated(port, ids, SR_REVOKED_PER_COMMAND_MAX);
         }
     }

@@ -221,13 +221,15 @@
 #define SR_POLICY_FIELDS_MAX 1024
 /* Pending actions other than erasures. At most one of them is a policy. */
 #define SR_PENDING_ACTIONS_MAX 16
-/* Revoked certificates that the cluster remembers; beyond that, it forgets the oldest. Each takes 8
- * bytes in every backup. */
+/* Revoked certificates that the cluster remembers. Beyond that, it forgets the oldest of the CA
+ * that has the most. Each takes 8 bytes in every backup. */
 #define SR_REVOKED_MAX 16384
 /* If the revocation lists of a port have more entries, none is replicated, since they would
  * displace those of other lists. */
 #define SR_REVOKED_PER_PORT_MAX 5000
-/* Those in one command. */
+/* A revocation ID identifies its CA in the bits from here on. */
+#define SR_REVOKED_ISSUER_SHIFT 48
+/* Revocation IDs in one command. */
 #define SR_REVOKED_PER_COMMAND_MAX 1024
 /* Names in cluster.administrators. */
 #define SR_ADMINISTRATORS_MAX 64

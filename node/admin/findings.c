@@ -66,9 +66,8 @@ SR_FINDING_KIND(store_failed, SR_CRITICAL,
 SR_FINDING_KIND(certificate_expiring, SR_WARNING, "renew it; see docs/operations/certificates.md");
 SR_FINDING_KIND(certificate_rejected, SR_WARNING,
                 "correct the files before it restarts; its log has the reason");
-SR_FINDING_KIND(
-    revocation_local, SR_NOTICE,
-    "if this persists, install its revocation list on a voter; see docs/operations/revoke.md");
+SR_FINDING_KIND(certificate_revoked, SR_WARNING, "renew it; see docs/operations/certificates.md");
+SR_FINDING_KIND(revocation_local, SR_NOTICE, "if this persists, see docs/operations/revoke.md");
 SR_FINDING_KIND(restart_check_failed, SR_WARNING,
                 "run `strongroomd --check` on it, and correct the cause before it stops");
 SR_FINDING_KIND(reload_rejected, SR_WARNING,
@@ -270,9 +269,14 @@ static void check_certificates(const struct sr_admin_options *node, struct sr_fi
            node->node_name, "has TLS files that fail a check");
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
         struct sr_tls_port *port = sr_certificates_port(node->certificates, i);
-        add_if(findings, port != NULL && sr_tls_port_unreplicated(port, NULL, 0) > 0,
-               &revocation_local, node->node_name,
-               "has revocations that the cluster has not recorded");
+        if (port != NULL) {
+            struct sr_tls_bundle *own = sr_tls_port_get(port);
+            add_if(findings, sr_tls_port_revokes(port, own), &certificate_revoked, node->node_name,
+                   "uses a revoked certificate");
+            add_if(findings, sr_tls_port_unreplicated(port, NULL, 0) > 0, &revocation_local,
+                   node->node_name, "has revocations that the cluster has not recorded");
+            sr_tls_bundle_free(own);
+        }
     }
 }
 

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/net/tls_revoked.h"
 
 #define POLL_INTERVAL_MS 5000
 #define DAY_S            86400
@@ -138,6 +139,16 @@ static void warn_daily(struct sr_certificates *certificates)
 
 /* ---- Reloading ---- */
 
+static int check_switch(struct sr_tls_port *port, const struct sr_tls_bundle *old,
+                        const struct sr_tls_bundle *fresh, bool is_requested, struct sr_err *err)
+{
+    int status = sr_tls_bundle_check_switch(old, fresh, is_requested, err);
+    return status == SR_OK && sr_tls_port_revokes(port, fresh) && !sr_tls_port_revokes(port, old)
+               ? sr_err_set(err, SR_REJECTED, "certificate %s: the cluster has revoked it",
+                            sr_tls_bundle_files(fresh)->certificate)
+               : status;
+}
+
 /* Returns whether the content changed. */
 static bool install_bundle(struct sr_certificates *certificates, enum sr_port which,
                            struct sr_tls_bundle *bundle)
@@ -170,7 +181,7 @@ int sr_certificates_replace(struct sr_certificates *certificates,
     for (size_t i = 0; i < SR_PORT_COUNT && status == SR_OK; i++) {
         if (bundles[i] != NULL && certificates->ports[i].tls != NULL) {
             struct sr_tls_bundle *old = sr_tls_port_get(certificates->ports[i].tls);
-            status = sr_tls_bundle_check_switch(old, bundles[i], true, err);
+            status = check_switch(certificates->ports[i].tls, old, bundles[i], true, err);
             sr_tls_bundle_free(old);
         }
     }
@@ -193,7 +204,7 @@ static void renew_if_changed(struct sr_certificates *certificates, enum sr_port 
     struct sr_err err = {0};
     bool is_current = !sr_tls_bundle_is_stale(old) ||
                       (sr_tls_bundle_load(sr_tls_bundle_files(old), &fresh, &err) == SR_OK &&
-                       sr_tls_bundle_check_switch(old, fresh, false, &err) == SR_OK);
+                       check_switch(port->tls, old, fresh, false, &err) == SR_OK);
     if (is_current && fresh != NULL) {
         install_bundle(certificates, which, fresh);
     }

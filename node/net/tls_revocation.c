@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/net/tls_internal.h"
+#include "node/net/tls_revoked.h"
 
 /* ---- Reading ---- */
 
@@ -282,7 +283,7 @@ bool sr_tls_accepts_as_own(const struct sr_tls *tls, const X509 *certificate)
     }
     struct sr_tls_bundle *bundle = sr_tls_port_get(tls->port);
     bool accepts = X509_cmp(certificate, sk_X509_value(bundle->chain, 0)) == 0 &&
-                   sr_tls_check_revocation(tls->port, bundle->chain) != X509_V_ERR_CERT_REVOKED;
+                   !sr_tls_port_revokes(tls->port, bundle);
     sr_tls_bundle_free(bundle);
     return accepts;
 }

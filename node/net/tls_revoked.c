@@ -16,14 +16,14 @@ static uint64_t revocation_id(const X509 *issuer, const ASN1_INTEGER *serial)
     uint8_t digest[SHA256_DIGEST_LENGTH];
     EVP_MD_CTX *ctx = EVP_MD_CTX_new();
     sr_check(ctx != NULL && X509_pubkey_digest(issuer, EVP_sha256(), digest, NULL) == 1);
+    uint64_t id = (uint64_t)digest[0] << 8 | digest[1];
     sr_check(EVP_DigestInit_ex(ctx, EVP_sha256(), NULL) == 1 &&
              EVP_DigestUpdate(ctx, digest, sizeof(digest)) == 1 &&
              EVP_DigestUpdate(ctx, ASN1_STRING_get0_data(serial),
                               (size_t)ASN1_STRING_length(serial)) == 1 &&
              EVP_DigestFinal_ex(ctx, digest, NULL) == 1);
     EVP_MD_CTX_free(ctx);
-    uint64_t id = 0;
-    for (size_t i = 0; i < sizeof(id); i++) {
+    for (size_t i = 0; i < SR_REVOKED_ISSUER_SHIFT / 8; i++) {
         id = id << 8 | digest[i];
     }
     return id;
@@ -144,4 +144,9 @@ bool sr_tls_port_has_revoked(struct sr_tls_port *port, const struct sr_tls_bundl
             is_revoked_by(port, path, certificate) || is_revoked_by(port, bundle->cas, certificate);
     }
     return is_revoked;
+}
+
+bool sr_tls_port_revokes(struct sr_tls_port *port, const struct sr_tls_bundle *bundle)
+{
+    return sr_tls_check_revocation(port, bundle->chain) == X509_V_ERR_CERT_REVOKED;
 }

@@ -355,6 +355,28 @@ static int apply_elapse(struct step *step, uint64_t elapsed_ms)
     return status;
 }
 
+/* Removes the oldest of the @count @ids of the CA that has the most, until SR_REVOKED_MAX remain.
+ * So a busy CA does not displace the revocations of another. */
+static void forget_revocations(uint64_t *ids, size_t count)
+{
+    uint16_t *counts = sr_calloc(UINT16_MAX + 1, sizeof(*counts));
+    for (size_t i = 0; i < count; i++) {
+        counts[ids[i] >> SR_REVOKED_ISSUER_SHIFT]++;
+    }
+    for (; count > SR_REVOKED_MAX; count--) {
+        size_t oldest = 0;
+        for (size_t i = 1; i < count; i++) {
+            if (counts[ids[i] >> SR_REVOKED_ISSUER_SHIFT] >
+                counts[ids[oldest] >> SR_REVOKED_ISSUER_SHIFT]) {
+                oldest = i;
+            }
+        }
+        counts[ids[oldest] >> SR_REVOKED_ISSUER_SHIFT]--;
+        memmove(ids + oldest, ids + oldest + 1, (count - oldest - 1) * sizeof(*ids));
+    }
+    sr_free(counts);
+}
+
 /* A revocation never waits: the CA has signed it. */
 static void apply_revocations(struct step *step, const Strongroom__V1__Revocations *request)
 {
@@ -377,7 +399,8 @@ static void apply_revocations(struct step *step, const Strongroom__V1__Revocatio
         count += at == count;
     }
     size_t forgotten = count > SR_REVOKED_MAX ? count - SR_REVOKED_MAX : 0;
-    step->next.revoked = ids + forgotten;
+    forget_revocations(ids, count);
+    step->next.revoked = ids;
     step->next.n_revoked = count - forgotten;
     struct sr_audit_description *description = name_entry(step, "policy.revoke");
     sr_audit_detail(description, "added", "%zu", count - old_count);

@@ -12,6 +12,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import messages
 from harness.audit import cluster as audited
@@ -114,6 +115,38 @@ def test_one_voters_list_revokes_on_every_node_for_good(cluster):
         wait_for(lambda: connect(good, node.client_port), f"{node.name} to start")
         assert not connect(stolen, node.client_port)
         node.kill()
+
+
+def test_an_alarm_does_not_block_a_revocation(node):
+    node.cluster.start()
+    with node.channel() as channel:
+        request = rpc_pb2.AlarmRequest(action="ACTIVATE", alarm="CORRUPT")
+        rpc_pb2_grpc.MaintenanceStub(channel).Alarm(request, timeout=WAIT_TIMEOUT_S)
+    revoke(node, "lost")
+
+
+def test_a_voter_neither_spreads_its_own_revocation_nor_switches_to_a_revoked_certificate(cluster):
+    pki, (first, second, _) = cluster.pki, cluster.nodes
+    old = Pki(cluster.dir / "old")
+    for name in ("ca.crt", "ca.key"):
+        shutil.copy(pki.path(name), old.path(name))
+    old.node("n2")
+    pki.make("revoke", old.path("n2.crt"))
+    reload(first, {"client.tls.crl": shutil.copy(pki.path("ca.crl"), first.dir / "crl")})
+    wait_for(lambda: "cluster's revocations" in second.log(), "the revocation")
+    rolled_back = {"peer.tls.certificate": old.path("n2.crt"), "peer.tls.private_key": old.path("n2.key")}
+    assert "the cluster has revoked it" in reload(second, rolled_back, check=False)["error"]
+    reload(second, {})
+
+    for node in cluster.nodes:
+        pki.make("revoke", pki.path(f"{node.name}.crt"))
+    reload(first, {"client.tls.crl": pki.path("ca.crl")})
+    pki.client("lost")  # the other voter's proposal shows that the first has had its turn
+    old.make("revoke", pki.path("lost.crt"))
+    reload(second, {"client.tls.crl": old.path("ca.crl")})
+    wait_for(lambda: """revocations" count=2""" in first.log(), "the second revocation")
+    assert {("certificate_revoked", "n1"), ("revocation_local", "n1")} <= cluster.findings().keys()
+    cluster.put("k", "v")
 
 
 def test_revocations_that_are_not_replicated_are_reported(node):

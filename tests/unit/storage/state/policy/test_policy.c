@@ -194,11 +194,11 @@ static Strongroom__Command *policy_revoke(const char *actor, uint64_t first, siz
     return command;
 }
 
-static void expect_revoked(struct fixture *fixture, uint64_t oldest, size_t count)
+static void expect_revoked(struct fixture *fixture, size_t count, size_t at, uint64_t id)
 {
     Strongroom__V1__PolicyState *state = sr_store_policy(fixture->store);
     assert_int_equal(state->n_revoked, count);
-    assert_int_equal(state->revoked[0], oldest);
+    assert_int_equal(state->revoked[at], id);
     sr_policy_state_free(state);
 }
 
@@ -209,11 +209,13 @@ static void revocations_are_a_bounded_set_that_only_nodes_extend(void **state)
     rejected(*state, policy_revoke("ada", 9, 1), SR_API_POLICY_INVALID);
     rejected(*state, policy_revoke(NULL, 9, SR_REVOKED_PER_COMMAND_MAX + 1), SR_API_POLICY_INVALID);
     applied(*state, policy_apply("ada", STRONG " auth.password_min_length=9"));
-    expect_revoked(*state, 0, 4);
-    for (uint64_t first = 2; first < SR_REVOKED_MAX; first += SR_REVOKED_PER_COMMAND_MAX) {
-        applied(*state, policy_revoke(NULL, first, SR_REVOKED_PER_COMMAND_MAX));
+    expect_revoked(*state, 4, 0, 0);
+    uint64_t busy_ca = UINT64_C(1) << SR_REVOKED_ISSUER_SHIFT;
+    for (uint64_t first = 0; first < SR_REVOKED_MAX; first += SR_REVOKED_PER_COMMAND_MAX) {
+        applied(*state, policy_revoke(NULL, busy_ca + first, SR_REVOKED_PER_COMMAND_MAX));
     }
-    expect_revoked(*state, 2, SR_REVOKED_MAX);
+    expect_revoked(*state, SR_REVOKED_MAX, 3, 3);
+    expect_revoked(*state, SR_REVOKED_MAX, 4, busy_ca + 4);
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, start, teardown)
