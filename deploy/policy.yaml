@@ -109,8 +109,8 @@ erasure:
   subjects: [] # such as ["person/*/"]
   # An erased subject is hidden at once. Its key is destroyed after this time, or when a second name in
   # cluster.administrators confirms. Until then the erasure can be canceled. A policy that weakens protection and
-  # `backup adopt --retire` wait in the same way. With 0, one administrator can change any setting, and
-  # make all backups of all subjects unreadable in seconds.
+  # `backup adopt` with --retire or --force wait in the same way. With 0, one administrator can change any
+  # setting, and make all backups of all subjects unreadable in seconds.
   grace_period: 7d
 
 # Encrypted and signed full backups, and incremental backups between them, are uploaded to the targets.

@@ -243,8 +243,8 @@ static void check_pending(const struct sr_admin_options *node, struct sr_finding
         char id[NAME_BYTES];
         (void)snprintf(id, sizeof(id), "%" PRIu64, state->pending[i]->id);
         sr_findings_add(findings, &action_pending, id, "pending action %s will %s", id,
-                        state->pending[i]->n_retire > 0 ? "delete the backups of another cluster"
-                                                        : "weaken the policy");
+                        state->pending[i]->n_clusters > 0 ? "delete data of another cluster"
+                                                          : "weaken the policy");
     }
     sr_policy_state_free(state);
 }

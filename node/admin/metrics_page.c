@@ -241,9 +241,9 @@ static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
 {
     static const char pending[] = "pending_actions";
     Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
-    long long retirements = 0;
+    long long adoptions = 0;
     for (size_t i = 0; i < state->n_pending; i++) {
-        retirements += state->pending[i]->n_retire > 0;
+        adoptions += state->pending[i]->n_clusters > 0;
     }
     sr_exposition_single(page, "policy_version", "Version of the policy that this node follows.",
                          SR_FAMILY_GAUGE,
@@ -252,8 +252,8 @@ static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
                          "Actions that wait for the grace period or for a second administrator.",
                          SR_FAMILY_GAUGE);
     sr_exposition_integer(page, pending, "kind=\"policy\"",
-                          (long long)state->n_pending - retirements);
-    sr_exposition_integer(page, pending, "kind=\"retire\"", retirements);
+                          (long long)state->n_pending - adoptions);
+    sr_exposition_integer(page, pending, "kind=\"adoption\"", adoptions);
     sr_exposition_integer(page, pending, "kind=\"erasure\"",
                           sr_gauge_read(&sr_store_metrics(node->store)->hidden_subjects));
     sr_policy_state_free(state);

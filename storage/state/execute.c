@@ -116,9 +116,10 @@ static size_t txn_ops_max(struct sr_store *store)
     return policy != NULL ? policy->client.max_txn_ops : SR_TXN_OPS_MAX;
 }
 
-static bool is_retirement(const Strongroom__BackupChange *change)
+static bool may_wait(const Strongroom__BackupChange *change)
 {
-    return change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT && change->adopt->retire;
+    return change->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT &&
+           (change->adopt->retire || change->adopt->forced);
 }
 
 static bool is_auth_enabled(const struct sr_store *store)
@@ -171,7 +172,7 @@ static int execute_operation(struct sr_store *store, const Strongroom__Command *
         status = apply_cluster(store, command, reply, &outcome->error, err);
         break;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
-        status = is_retirement(command->backup)
+        status = may_wait(command->backup)
                      ? sr_policy_apply(&change, command, reply, &outcome->error, err)
                      : sr_backup_apply(store, store->apply_context->hash, command->backup,
                                        &outcome->error, err);

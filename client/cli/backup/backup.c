@@ -154,6 +154,7 @@ struct adoption {
     size_t count;
     uint64_t requests; /* in the catalog before this one; a lagging node still has that number */
     uint64_t deadline_ns;
+    bool awaits_force; /* --force is a pending action */
 };
 
 static uint64_t count_requests(const Strongroom__BackupCatalog *catalog)
@@ -297,7 +298,7 @@ static int print_adoption(struct command_context *ctx, const struct adoption *ad
             backup_print_related(related);
         }
     }
-    return rejected == NULL
+    return rejected == NULL || (adoption->awaits_force && !is_owner(status, rejected))
                ? EXIT_DONE
                : output_failure(
                      ctx->command, EXIT_FAILED,
@@ -342,9 +343,10 @@ static int adopt_clusters(struct command_context *ctx)
         command_call(ctx, "/strongroom.v1.Backup/Adopt", REMOTE_CHANGE, &request.base,
                      &strongroom__v1__backup_adopt_response__descriptor);
     if (response->pending_id != 0) {
-        output_warning("the backups are deleted after the grace period, or when a second "
+        output_warning("%s takes effect after the grace period, or when a second "
                        "administrator runs `strongroom pending confirm %" PRIu64 "`",
-                       response->pending_id);
+                       request.force ? "--force" : "--retire", response->pending_id);
+        adoption.awaits_force = request.force;
     }
     status = await_status(ctx, &adoption, is_handled);
     return status == NULL ? sr_remote_fail(&ctx->remote, &ctx->err)
@@ -408,8 +410,10 @@ const struct command backup_commands[] = {
         "Nothing is deleted until this cluster has a tested backup at the target.",
         OPTIONS(
             OPTION("--retire", "also delete their backups, after the grace period and their locks"),
-            OPTION("--force", "continue although their backups may have writes and audit "
-                              "entries that this cluster lacks"),
+            OPTION(
+                "--force",
+                "after the grace period, continue although their backups may have writes and audit "
+                "entries that this cluster lacks"),
             OPTION("--take-over", "take a target although its owner may be running"),
             WAIT_TIMEOUT_OPTION("exit with 1 after this time; the members continue (default: 1h)")),
         REMOTE_OPTIONS),

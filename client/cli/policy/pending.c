@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Implements `strongroom pending`, which lists, confirms, and cancels the actions that wait for the
- * grace period: policies, retirements of backups, and erasures. An erasure's ID is its subject.
+ * grace period: policies, adoptions of backups, and erasures. An erasure's ID is its subject.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -30,13 +30,16 @@ static json_t *print_head(json_t *id, const char *kind, const char *requester, u
 static bool print_action(const Strongroom__V1__PolicyState *state,
                          const Strongroom__V1__PendingAction *action, struct sr_err *err)
 {
-    json_t *object =
-        print_head(json_integer((json_int_t)action->id), action->n_retire > 0 ? "retire" : "policy",
-                   action->requester, action->grace_period_ms - action->elapsed_ms);
-    json_t *details = action->n_retire > 0 ? json_array() : NULL;
-    for (size_t i = 0; i < action->n_retire; i++) {
-        json_array_append_new(details, text_json_id(action->retire[i]));
-        output_result(NULL, "- the backups of cluster %016" PRIx64 "\n", action->retire[i]);
+    json_t *object = print_head(json_integer((json_int_t)action->id),
+                                action->n_clusters > 0 ? "adoption" : "policy", action->requester,
+                                action->grace_period_ms - action->elapsed_ms);
+    json_t *details = action->n_clusters > 0 ? json_array() : NULL;
+    const char *what = !action->forced  ? "the backups"
+                       : action->retire ? "the backups and all subject keys"
+                                        : "all subject keys";
+    for (size_t i = 0; i < action->n_clusters; i++) {
+        json_array_append_new(details, text_json_id(action->clusters[i]));
+        output_result(NULL, "- %s of cluster %016" PRIx64 "\n", what, action->clusters[i]);
     }
     if (details == NULL) {
         struct sr_policy policy;
@@ -46,7 +49,7 @@ static bool print_action(const Strongroom__V1__PolicyState *state,
         sr_policy_close(&policy);
     }
     bool is_readable = details != NULL;
-    json_object_set_new(object, action->n_retire > 0 ? "clusters" : "changes", details);
+    json_object_set_new(object, action->n_clusters > 0 ? "clusters" : "changes", details);
     output_result(object, "%s", "");
     return is_readable;
 }

@@ -83,8 +83,12 @@ static void describe_action(const struct step *step, const char *operation,
     struct sr_audit_description *description = name_entry(step, operation);
     sr_audit_detail(description, "action", "%" PRIu64, action->id);
     sr_audit_detail_text(description, "requester", action->requester);
-    for (size_t i = 0; i < action->n_retire; i++) {
-        sr_audit_detail(description, "retire", "%" PRIx64, action->retire[i]);
+    for (size_t i = 0; i < action->n_clusters; i++) {
+        sr_audit_detail(description, "adopt", "%" PRIx64, action->clusters[i]);
+    }
+    if (action->n_clusters > 0) {
+        sr_audit_detail(description, "retire", "%d", action->retire != 0);
+        sr_audit_detail(description, "forced", "%d", action->forced != 0);
     }
 }
 
@@ -196,11 +200,17 @@ static int carry_out(struct step *step, const Strongroom__V1__PendingAction *act
 {
     remove_action(step, action);
     describe_action(step, operation, action);
-    if (action->n_retire > 0) {
-        Strongroom__BackupAdopt retire = STRONGROOM__BACKUP_ADOPT__INIT;
-        retire.cluster_id = action->retire;
-        retire.n_cluster_id = action->n_retire;
-        return change_catalog(step, STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE, retire);
+    if (action->n_clusters > 0) {
+        Strongroom__BackupAdopt adopt = STRONGROOM__BACKUP_ADOPT__INIT;
+        adopt.cluster_id = action->clusters;
+        adopt.n_cluster_id = action->n_clusters;
+        adopt.retire = action->retire;
+        adopt.forced = action->forced;
+        adopt.take_over = action->take_over;
+        return change_catalog(step,
+                              action->forced ? STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT
+                                             : STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE,
+                              adopt);
     }
     if (!load(step, action->settings, action->n_settings) ||
         (step->error = sr_policy_check_effects(step->store, step->current, &step->policy)) !=
@@ -408,24 +418,37 @@ static void apply_revocations(struct step *step, const Strongroom__V1__Revocatio
     step->store->apply_context->audit.skip_entry = count == old_count;
 }
 
-/* The adoption takes effect now, and only the deletion of the backups waits. */
-static int apply_retirement(struct step *step, Strongroom__BackupAdopt adopt)
+static void request_adoption(struct step *step, const Strongroom__BackupAdopt *adopt)
+{
+    for (size_t i = 0; i < step->next.n_pending; i++) {
+        const Strongroom__V1__PendingAction *action = step->pending[i];
+        if (action->n_clusters == adopt->n_cluster_id && action->retire == adopt->retire &&
+            action->forced == adopt->forced && action->take_over == adopt->take_over &&
+            memcmp(action->clusters, adopt->cluster_id, action->n_clusters * sizeof(uint64_t)) ==
+                0) {
+            step->pending_id = action->id;
+        }
+    }
+    if (step->pending_id == 0 && add_action(step) != NULL) {
+        step->added.clusters = adopt->cluster_id;
+        step->added.n_clusters = adopt->n_cluster_id;
+        step->added.retire = adopt->retire;
+        step->added.forced = adopt->forced;
+        step->added.take_over = adopt->take_over;
+    }
+}
+
+/* A plain adoption takes effect now. What can lose records waits: deleting the backups, or keys
+ * that this cluster may lack. */
+static int apply_adoption(struct step *step, Strongroom__BackupAdopt adopt)
 {
     if (adopt.n_cluster_id == 0 || adopt.n_cluster_id > SR_BACKUP_RELATED_MAX) {
         step->error = SR_API_BACKUP_INVALID;
         return SR_OK;
     }
-    adopt.retire = step->next.version == 0 || step->current->erasure.grace_period_ms == 0;
-    for (size_t i = 0; i < step->next.n_pending; i++) {
-        const Strongroom__V1__PendingAction *action = step->pending[i];
-        if (!adopt.retire && action->n_retire == adopt.n_cluster_id &&
-            memcmp(action->retire, adopt.cluster_id, action->n_retire * sizeof(uint64_t)) == 0) {
-            step->pending_id = action->id;
-        }
-    }
-    if (!adopt.retire && step->pending_id == 0 && add_action(step) != NULL) {
-        step->added.retire = adopt.cluster_id;
-        step->added.n_retire = adopt.n_cluster_id;
+    if (step->next.version > 0 && step->current->erasure.grace_period_ms > 0) {
+        request_adoption(step, &adopt);
+        adopt.retire = adopt.forced = false;
     }
     int status = step->error == SR_API_NONE
                      ? change_catalog(step, STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT, adopt)
@@ -441,7 +464,7 @@ static int apply_retirement(struct step *step, Strongroom__BackupAdopt adopt)
 static int dispatch(struct step *step)
 {
     if (step->command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP) {
-        return apply_retirement(step, *step->command->backup->adopt);
+        return apply_adoption(step, *step->command->backup->adopt);
     }
     const Strongroom__V1__PolicyChange *change = step->command->policy;
     if (change->random.len != SR_POLICY_RANDOM_BYTES || step->next.version == UINT32_MAX ||

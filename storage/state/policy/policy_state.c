@@ -39,7 +39,7 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
     for (size_t i = 0; is_valid && i < state->n_pending; i++) {
         const Strongroom__V1__PendingAction *action = state->pending[i];
         is_valid = action->elapsed_ms <= action->grace_period_ms &&
-                   (action->n_settings > 0) != (action->n_retire > 0) &&
+                   (action->n_settings > 0) != (action->n_clusters > 0) &&
                    are_valid(action->settings, action->n_settings);
     }
     if (is_valid) {

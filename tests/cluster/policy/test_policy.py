@@ -343,11 +343,37 @@ def test_retiring_backups_needs_a_second_administrator(protected):
 
     assert "pending confirm" in cluster.strongroom("backup", "adopt", "--retire", "--force", "--take-over", client="root").stderr
     [action] = run(cluster, "pending", "list")
-    assert (action["kind"], action["clusters"]) == ("retire", [old]) and action["left_ms"] > 6 * 86400000
+    assert (action["kind"], action["clusters"]) == ("adoption", [old]) and action["left_ms"] > 6 * 86400000
     assert "other than its requester" in error_of(cluster, "pending", "confirm", action["id"])
     assert stored and listing(protected.target / old / "full") == stored
     run(cluster, "pending", "confirm", action["id"], client="officer")
     wait_for(lambda: not listing(protected.target / old), "the backups to be deleted")
+
+
+def test_destroying_keys_that_only_a_predecessor_has_needs_a_second_administrator(protected):
+    cluster = protected.cluster
+    node = cluster.nodes[0]
+    point = run(cluster, "put", "person/1/allergy", "none")[0]["revision"]
+    run(cluster, "backup", "create")
+    run(cluster, "put", "person/2/allergy", "penicillin")
+    run(cluster, "backup", "create")
+    old = node.stored_cluster_id()
+    protected.end()
+    cluster.nodes = [node]
+    done = protected.restore("--at", point)
+    assert done.returncode == 0, done.stderr
+    node.start()
+    cluster.wait_ready()
+
+    def has_keys():
+        return any(protected.target.glob(f"subjects/*/{old}-*"))
+
+    assert "pending confirm" in cluster.strongroom("backup", "adopt", "--force", "--take-over", client="root").stderr
+    assert has_keys()
+    [action] = run(cluster, "pending", "list")
+    run(cluster, "pending", "confirm", action["id"], client="officer")
+    wait_for(lambda: not has_keys(), "the subject keys to be deleted")
+    assert listing(protected.target / old / "full")
 
 
 def test_the_operations_of_a_transaction_are_limited_by_the_policy(one_node):

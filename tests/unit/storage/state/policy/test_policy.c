@@ -36,8 +36,6 @@ static void each_setting_has_a_weaker_direction(void **state)
         /* stronger, weaker */
         {"auth.required=true", ""},
         {"auth.password_min_length=12", "auth.password_min_length=11"},
-        {"auth.max_login_attempts=1000", "auth.max_login_attempts=0"},
-        {"auth.token_max_age=1h", ""},
         {"storage.history_retention=0", "storage.history_retention=366d"},
         {"encryption.master_key.max_age=36500d", "encryption.master_key.max_age=0"},
         {"auth.required=true", "auth.required=true auth.client_certificates=optional"},
@@ -54,7 +52,10 @@ static void each_setting_has_a_weaker_direction(void **state)
                                           "encryption.backup_secret.max_age=1s",
                                           "erasure.grace_period=365d",
                                           "erasure.subjects[0]=*/",
-                                          "client.share_percent=1"};
+                                          "client.share_percent=1",
+                                          "auth.token_max_age=1s",
+                                          "auth.max_login_attempts=1",
+                                          "auth.max_staleness=1s"};
     (void)state;
     for (size_t i = 0; i < sizeof(harmful) / sizeof(harmful[0]); i++) {
         assert_int_equal(order_of("", harmful[i]), SR_POLICY_WEAKER);
