@@ -452,7 +452,7 @@ class Cluster:
 
     def apply_policy(self, settings=None):
         """Applies settings, such as {"audit.retention": "1d"}, and the changes that Node.write_config has noted. If
-        that weakens the policy, a second administrator confirms it. Returns when all running nodes follow it."""
+        that weakens the policy, a second administrator confirms it, if there is one. Returns when all running nodes follow it."""
         changes, self.policy_changes = {**self.policy_changes, **(settings or {})}, {}
         if not changes:
             return
@@ -470,8 +470,10 @@ class Cluster:
         path = self.dir / "applied.yaml"
         path.write_text(json.dumps(wanted, default=str))
         result = json.loads(self.strongroom("policy", "apply", path, "--json", nodes=nodes, client=client).stdout)
-        if "pending" in result:
-            second = next(name for name in self.administrators() if name != client)
+        second = next((name for name in self.administrators() if name != client), None) if "pending" in result else None
+        if "pending" in result and second is None:
+            result["version"] += 1  # when the grace period ends
+        elif "pending" in result:
             result = json.loads(self.strongroom("pending", "confirm", str(result["pending"]), "--json", nodes=nodes,
                                                 client=second).stdout)
         if "cluster.administrators" in changes:

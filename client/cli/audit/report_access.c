@@ -8,6 +8,7 @@
 #include "client/cli/auth/auth.h"
 #include "proto/encryption.pb-c.h"
 #include "proto/node.pb-c.h"
+#include "proto/policy.pb-c.h"
 
 /* A certificate that expires sooner needs attention. */
 #define CERTIFICATE_DAYS_MIN 14
@@ -175,10 +176,38 @@ static void list_other_paths(struct report *report)
     }
 }
 
+/* Reports whether one administrator can weaken the policy or destroy a key unnoticed, or is about
+ * to. */
+static void check_grace_period(struct report *report)
+{
+    const Strongroom__V1__PolicyGetResponse *response =
+        report_call(report, "/strongroom.v1.Policy/Get", NULL,
+                    &strongroom__v1__policy_get_response__descriptor);
+    if (response == NULL || response->state == NULL) {
+        return;
+    }
+    const Strongroom__V1__PolicyState *state = response->state;
+    for (size_t i = 0; i < state->n_settings; i++) {
+        if (strcmp(state->settings[i]->path, "erasure.grace_period") == 0 &&
+            strcmp(state->settings[i]->value, "0") == 0) {
+            report_add_finding(report, REPORT_ATTENTION,
+                               "The grace period is 0: one administrator can weaken the policy, or "
+                               "destroy a key, at once.");
+        }
+    }
+    if (state->n_pending > 0) {
+        report_add_finding(report, REPORT_ATTENTION,
+                           "Pending actions that weaken the policy or delete another cluster's "
+                           "data: %zu. See `strongroom pending list`.",
+                           state->n_pending);
+    }
+}
+
 void report_permissions(struct report *report)
 {
     list_users(report);
     list_other_paths(report);
+    check_grace_period(report);
     (void)report_check_gap(report, AUDIT_GAP_UNAUTHENTICATED, REPORT_ATTENTION);
     report_check_audit_coverage(report);
     report_add_audit_entries(report, REPORT_TOPIC_ACCESS);

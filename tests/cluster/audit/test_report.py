@@ -89,7 +89,8 @@ def test_the_reported_audit_log_heads_verify(deployment, report):
     [policy] = report["Policy"]
     assert policy["reads_recorded_below"] == ["person/"] and policy["kept_for_days"] // 365 == 6
     assert "person/" in report["Changes of the audit policy"][0]["detail"]
-    assert [row["operation"] for row in report["Changes of the policy, and pending actions"]] == ["policy.init"]
+    assert [row["operation"] for row in report["Changes of the policy, and pending actions"]] == [
+        "policy.init", "policy.revoke", "policy.apply"]
 
 
 def test_record_accesses_and_failed_logins_are_listed(deployment, report):
@@ -233,6 +234,7 @@ def start_with_another_log(node):
 def test_zone_failures_have_the_reported_effect(deployment, report):
     cluster, (first, second, third) = deployment.cluster, deployment.nodes
     assert [tuple(row.values()) for row in report["Zones"]] == [(node.zone, [node.name], 2, 2, True) for node in deployment.nodes]
+    cluster.apply_policy({"erasure.grace_period": "0"})
     third.kill()
     wait_for(lambda: cluster.strongroom("put", "a", "b", check=False).returncode == 0, "a write without a zone")
     erasing.erase(cluster, "person/1/", "--wait", "1", code=5)
@@ -267,6 +269,7 @@ def test_unconfigured_features_need_attention(one_node):
     report = Report(one_node)
     for section_id, text in (("log", "audit log is disabled"), ("logins", "audit log is disabled"), ("restores", "no backup targets"),
                              ("zones", "loses its quorum"), ("access", "Authentication is disabled"),
+                             ("access", "The grace period is 0"),
                              ("standbys", "All records would be lost")):
         report.expect(section_id, "attention", text)
     assert "Failed logins" not in report.tables
@@ -324,7 +327,8 @@ def test_time_without_authentication_or_auditing_needs_attention(one_node):
     blind, clean = (Report(one_node, "--record", "person/1", "--since", *words) for words in ([later], [start, "--until", end]))
     for section_id in ("log", "record", "keys", "logins", "access"):
         blind.expect(section_id, "attention", "Auditing was disabled from")
-        assert clean.sections[section_id]["result"] == "ok"
+        assert [one["text"][:21] for one in clean.sections[section_id]["findings"] if one["result"] != "ok"] == (
+            ["The grace period is 0"] if section_id == "access" else [])
 
 
 def test_an_exposed_master_key_and_failing_or_unknown_targets_are_reported(tmp_path):

@@ -17,6 +17,7 @@ from harness import policy
 from harness.admin import metric, page, wait_unready
 from harness.alerts import RULES, promtool
 from harness.audit import cluster as audited
+from harness.audit.report import Report
 from harness.auth.tls import connect
 from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, nested, to_yaml, wait_for
@@ -161,6 +162,7 @@ def test_one_stolen_certificate_weakens_nothing_and_fires_an_alert(protected, tm
     run(cluster, "user", "grant-role", "app", "root")
     assert "cluster.administrators" in error_of(cluster, "pending", "confirm", result["pending"], client="app")
     firing(node, tmp_path, ["policy"])
+    Report(cluster, client="root").expect("access", "attention", "Pending actions that weaken the policy")
 
     run(cluster, "erase", "person/1/", "--reason", "theft", "--yes")
     for client in ("root", "app"):

@@ -60,6 +60,7 @@ def deployment(tmp_path_factory):
         for node in cluster.nodes:
             reload(node, {"client.tls.crl": cluster.pki.path("ca.crl")})
         cluster.wait_revoked()
+        cluster.apply_policy({"erasure.grace_period": "1s"})
         made.wait_backed_up()
         wait_for(lambda: any(one["test_passed"] for one in cli_json(cluster, "backup", "list")[0]), "a restore test")
         yield made
