@@ -65,6 +65,9 @@ class Machine:
             "--reset-env", "env", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", "DEBIAN_FRONTEND=noninteractive",
             *(f"{key}={value}" for key, value in variables.items())])
 
+    def log(self):
+        return self.run("journalctl -u strongroom -n 40 -o cat")
+
     def unit(self, field):
         return self.run(f"systemctl show -P {field} strongroom").strip()
 

@@ -214,6 +214,8 @@ def test_directory_target(site):
     words = first.run("strongroom key generate recovery --out /srv/recovery.pub", "strongroom")
     first.run('umask 077; echo "$LINE" >/srv/paper', "strongroom", LINE=re.search("strongroom-recovery-private.*", words)[0])
     first.run(f"{MAKE_DIR} {TARGET}")
+    for node in site.nodes:  # the unit makes the directory writable only if it exists at the start
+        follow("rolling-restart", node)
     public = first.run("grep ^strongroom-recovery /srv/recovery.pub").strip()
     configure(site, "backup",
               f"{{recovery_keys: [{public}], targets: [{{name: vault, url: 'file://{TARGET}'}}]}}")
