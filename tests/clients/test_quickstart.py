@@ -44,6 +44,22 @@ def test_plain_is_only_the_store(location):
     assert not re.search("auth:|audit|backup|erasure", (directory / "policy.yaml").read_text().replace(str(directory), ""))
 
 
+def test_a_node_that_starts_slowly_is_not_taken_for_dead(location, tmp_path):
+    """Until it has executed strongroomd, the process has another command line."""
+    _, _, options = location
+    (tmp_path / "setsid").write_text("""#!/bin/sh
+        DAEMON=$1 CONFIG=$3 exec sh -c 'sleep 1; exec "$DAEMON" --config "$CONFIG"'""")
+    (tmp_path / "setsid").chmod(0o755)
+    run(QUICKSTART, "--plain", "--nodes", "1", *options, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
+
+
+def test_a_node_that_exits_is_reported(location, tmp_path):
+    _, _, options = location
+    (tmp_path / "setsid").symlink_to("/bin/false")
+    failed = run(QUICKSTART, "--plain", "--nodes", "1", *options, code=1, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
+    assert "n1 has exited" in failed.stderr
+
+
 def test_the_tour_passes_its_checks_and_leaves_nothing(location):
     directory, base, options = location
     printed = run(QUICKSTART, "tour", *options).stdout
