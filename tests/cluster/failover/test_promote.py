@@ -48,6 +48,15 @@ def roles(cluster):
     return {name: member["role"] for name, member in cluster.members()["members"].items()}
 
 
+def stop_behind(cluster, standby, key, value):
+    """Stops a standby, and replicates a write to the others, so that it is not ahead of any. Equal revisions do not
+    ensure that, because the leader can append an entry of its own at any time."""
+    replicate(cluster)
+    standby.stop()
+    put(cluster.wait_leader(), key, value)
+    replicate(cluster, [node for node in cluster.secondary if node is not standby])
+
+
 def test_failover_fencing_and_rebuilding(make):
     cluster = make(3, 3)
     s1, s2, s3 = cluster.secondary
@@ -204,9 +213,11 @@ def test_an_unfinished_promotion_survives_a_restart_and_can_be_canceled(make):
 def test_a_standby_that_cannot_detach_is_left_out(make):
     cluster = make(1, 3, has_faults=True)
     s1 = cluster.secondary[0]
-    replicate(cluster)
-    (s1.dir / "faults").write_text("write lineage 28\n")
+    stop_behind(cluster, s1, b"a", b"1")
     lose(cluster.primary)
+    s1.start()
+    wait_leaderless(cluster.secondary)
+    (s1.dir / "faults").write_text("write lineage 28\n")
     assert promote(cluster)["voters"] == 2
     assert s1.wait_exit() == 5 and "No space left" in s1.log()  # systemd does not restart it
     (s1.dir / "faults").unlink()
@@ -218,10 +229,8 @@ def test_standbys_that_missed_the_promotion_follow_it_unless_they_are_ahead(make
     cluster = make(1, 3, storage={"history_retention_revisions": 1000})
     [n1], (s1, s2, s3) = cluster.primary, cluster.secondary
     first = put(n1, b"a", b"0")
-    put(n1, b"a", b"1")
-    replicate(cluster)
+    stop_behind(cluster, s2, b"a", b"1")
     s1.stop()
-    s2.stop()
     put(n1, b"a", b"only s3 has this")
     replicate(cluster, [s3])
     lose([n1, s3])
