@@ -96,7 +96,7 @@ TEST(a_repeat_returns_the_original_response)
     put_named("p/1", "Eve");
     EXPECT(OK, indexed_put, db, T("p/1"), T("Ada"), &NAME("Ada"), 1, WITH(.repeat = &id));
     assert_int_equal(last->revision, revision);
-    id.bytes[15] ^= 1;
+    id.bytes[8] ^= 1; /* an unused ID; the next write may differ only in the last byte */
     EXPECT(TIMEOUT, indexed_put, db, T("p/1"), T("Ada"), &NAME("Ada"), 1, WITH(.repeat = &id));
     assert_int_equal(count_named("Eve"), 1);
 }
