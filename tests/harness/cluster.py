@@ -17,6 +17,7 @@ import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import messages, policy, readiness
+from harness.runner.report import last_line
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("STRONGROOM_BUILD", ROOT / "build" / "release")).resolve()
@@ -533,9 +534,13 @@ class Cluster:
 
     def strongroom(self, *arguments, nodes=None, check=True, client="app", env=None):
         """A successful `cluster reload` also applies the changes of the policy."""
-        result = subprocess.run([STRONGROOM, *arguments], capture_output=True, text=True,
-                                timeout=WAIT_TIMEOUT_S, check=False,
-                                env={**self.environment(nodes, client), **(env or {})})
+        try:
+            result = subprocess.run([STRONGROOM, *arguments], capture_output=True, text=True,
+                                    timeout=WAIT_TIMEOUT_S, check=False,
+                                    env={**self.environment(nodes, client), **(env or {})})
+        except subprocess.TimeoutExpired:
+            self.check_alive()  # the likely cause
+            raise
         if check:
             assert result.returncode == 0, f"strongroom {arguments}: {result.stderr}"
         if arguments[:2] == ("cluster", "reload") and result.returncode == 0:
@@ -580,7 +585,8 @@ class Cluster:
     def check_alive(self):
         """Asserts that no started node has exited unexpectedly."""
         for node in self.nodes:
-            assert node.process is None or node.is_running(), f"{node.name} died:\n{node.log()}"
+            assert node.process is None or node.is_running(), (
+                f"{node.name} exited with {node.process.returncode}: {last_line(node.log())}\n{node.log()}")
 
     def still_serves(self):
         """Asserts that a write through each running node can be read from all of them, except for standbys."""

@@ -8,13 +8,15 @@ import subprocess
 import threading
 
 from harness.cluster import LONG_TIMEOUT_S, STRONGROOM, WAIT_TIMEOUT_S
+from harness.runner.report import reason_in
 
 
 def run(*command, code=0, env=None, **options):
     """Runs a command and expects this exit code. env is added to os.environ."""
     done = subprocess.run(command, capture_output=True, text=True, timeout=LONG_TIMEOUT_S, check=False,
                           env={**os.environ, **(env or {})}, **options)
-    assert done.returncode == code, f"{command}\n{done.stdout}{done.stderr}"
+    assert done.returncode == code, (f"exit code {done.returncode}: {reason_in(done.stdout + done.stderr)}\n"
+                                     f"{command}\n{done.stdout}{done.stderr}")
     return done
 
 

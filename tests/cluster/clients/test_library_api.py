@@ -14,6 +14,7 @@ import pytest
 
 from harness.cluster import BUILD, LONG_TIMEOUT_S
 from harness.etcd import Etcd
+from harness.runner.report import reason_in
 
 PROGRAMS = pathlib.Path(os.environ.get("STRONGROOM_LIBRARY_BUILD", BUILD)) / "tests" / "library"
 
@@ -22,7 +23,7 @@ def run(name, environment):
     done = subprocess.run([PROGRAMS / f"api_{name}"], env=environment, timeout=LONG_TIMEOUT_S,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace")
     print(done.stdout)
-    assert done.returncode == 0, done.stdout
+    assert done.returncode == 0, f"exit code {done.returncode}: {reason_in(done.stdout)}"
 
 
 @pytest.mark.parametrize("name", ["keys", "records", "blobs", "indexes", "loops", "memory"])

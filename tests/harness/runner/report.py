@@ -24,6 +24,7 @@ LISTED_MAX = 15  # failures in the summary, which must fit on a screen
 REASON_CHARACTERS = 160
 # What the compilers, the sanitizers, cmocka, and our programs print for a failure. The most specific is first.
 REASONS = (r"^SUMMARY: \w+Sanitizer.*", r"^\[  ERROR   \] --- .*(\n\[   LINE   \] .*)?", r"^\[   LINE   \] .*",
+           r"^(critical|warning)  .*", r"^quickstart: .*",
            r"^.*\berror\b:.*", r"^\S+:\d+: .*", r"^.*\b(FAILED|failed|fatal)\b.*")
 
 Result = collections.namedtuple("Result", "status name reason seconds")
