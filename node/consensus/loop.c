@@ -49,8 +49,13 @@ static void take_done(struct sr_consensus *consensus)
 
 static void take_applied(struct sr_consensus *consensus)
 {
-    uint64_t applied = sr_store_applied_index(consensus->options.store);
-    sr_consensus_membership_sync(consensus); /* at least up to that index */
+    uint64_t applied = 0;
+    uint64_t epoch = 0;
+    do { /* the core must get the membership of exactly that index: see its rule 5 */
+        epoch = consensus->membership.epoch;
+        applied = sr_store_applied_index(consensus->options.store);
+        sr_consensus_membership_sync(consensus);
+    } while (consensus->membership.epoch != epoch);
     sr_core_applied(consensus->core, applied);
 }
 
