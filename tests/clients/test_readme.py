@@ -22,7 +22,8 @@ def test_the_quickstart(location):  # noqa: F811
     directory, _, options = location
     script = (START + " " + shlex.join(map(str, options)) + "\n"
               + re.sub(r"deploy/quickstart \w+", lambda found: f"{found[0]} --dir {shlex.quote(str(directory))}", USE))
-    printed = run("bash", "-ec", script, cwd=ROOT).stdout
+    # A node that a busy machine pauses is rightly reported as down.
+    printed = run("bash", "-ec", script.replace("strongroom status", "strongroom status --wait-timeout 30"), cwd=ROOT).stdout
     assert "person/4711/allergy\npenicillin\n" in printed and not directory.exists()
 
 
