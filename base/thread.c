@@ -18,6 +18,9 @@ int sr_thread_start(pthread_t *ret, void *(*run)(void *), void *arg)
     sigset_t all;
     sigset_t before;
     sigfillset(&all);
+    /* A fault with its signal blocked kills the process without running the handler. */
+    sigdelset(&all, SIGBUS);
+    sigdelset(&all, SIGSEGV);
     sr_check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
     int error = pthread_create(ret, NULL, run, arg);
     sr_check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);

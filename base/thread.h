@@ -7,7 +7,8 @@
 
 #include <pthread.h>
 
-/* As pthread_create, but the new thread has all signals blocked. Returns 0 or an errno. */
+/* As pthread_create, but the new thread blocks all signals except SIGBUS and SIGSEGV, which
+ * report its own faults. Returns 0 or an errno. */
 int sr_thread_start(pthread_t *ret, void *(*run)(void *), void *arg);
 /* Starts a detached thread that runs until the process exits. @name has at most 15 characters, and
  * @run receives NULL. Aborts on failure. */
