@@ -64,7 +64,7 @@ static void free_generations(struct generation *generation)
     while (generation != NULL) {
         struct generation *older = generation->older;
         sr_config_free(generation->file);
-        sr_policy_close(&generation->policy.policy);
+        sr_policy_cache_close(&generation->policy);
         sr_free(generation->backup);
         sr_free(generation);
         generation = older;

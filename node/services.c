@@ -164,7 +164,7 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
         .request_timeout_ms = config->client.request_timeout_ms,
         .administrators = config->policy.cluster.administrators,
         .administrator_count = config->policy.cluster.administrators_count,
-        .lacks_policy = config->cluster.joined && config->cluster.initial_policy == NULL,
+        .has_joined = config->cluster.joined,
         .zone_failure_tolerance = (int)config->policy.cluster.zone_failure_tolerance,
         .progress = sr_node_progress,
         .hash_reports = get_hash_reports,

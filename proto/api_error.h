@@ -224,7 +224,8 @@ enum sr_grpc_code {
       "strongroom: backup.allowed_regions: a member is in another region")                         \
     X(ACTION_NOT_PENDING, NOT_FOUND, "strongroom: id: no such action is pending")                  \
     X(TOO_MANY_PENDING, RESOURCE_EXHAUSTED,                                                        \
-      "strongroom: too many actions are pending: confirm or cancel some")
+      "strongroom: too many actions are pending: confirm or cancel some")                          \
+    X(CERTIFICATE_REVOKED, PERMISSION_DENIED, "strongroom: the client's certificate is revoked")
 
 enum sr_api_error {
 #define X(name, code, text) SR_API_##name,

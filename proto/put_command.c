@@ -130,6 +130,7 @@ bool sr_put_command_unpack(struct sr_bytes packed, struct sr_put_command *ret)
     command->request_digest = take_fixed(&reader, 23);
     command->plain_sizes = take_bytes(&reader, 25);
     command->attribution = take_bytes(&reader, 26);
+    command->revocation_id = take_fixed(&reader, 28);
     reader.failed |= command->request_id.len != 0 && command->request_id.len != SR_REQUEST_ID_BYTES;
     return is_consumed(&reader) && put.data != NULL && unpack_put(put, ret) &&
            (caller.data == NULL || unpack_caller(caller, ret));

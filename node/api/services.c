@@ -53,6 +53,7 @@ static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom_
     }
     api_fill_caller(api, call, caller);
     command->user = caller;
+    command->revocation_id = call->revocation_id;
     pending->is_anonymous = !api_auth_is_enabled(api);
     return true;
 }

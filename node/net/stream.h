@@ -110,6 +110,8 @@ bool sr_stream_peer_key(const struct sr_stream *stream, uint8_t ret_key[32]);
 /* Returns the serial number of the peer's certificate, big-endian. Valid for the life of the
  * stream. */
 struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream);
+/* Returns the revocation ID (tls_revoked.h) of the peer's certificate; 0: there is none. */
+uint64_t sr_stream_peer_revocation_id(const struct sr_stream *stream);
 /* Returns the peer's address for logs, such as "127.0.0.1:4711". */
 const char *sr_stream_peer_address(const struct sr_stream *stream);
 

@@ -173,6 +173,11 @@ struct sr_bytes sr_stream_peer_serial(const struct sr_stream *stream)
     return (struct sr_bytes){ASN1_STRING_get0_data(serial), (size_t)ASN1_STRING_length(serial)};
 }
 
+uint64_t sr_stream_peer_revocation_id(const struct sr_stream *stream)
+{
+    return sr_stream_is_anonymous(stream) ? 0 : sr_tls_peer_revocation_id(stream->ssl);
+}
+
 bool sr_stream_has_alpn(const struct sr_stream *stream, const char *protocol)
 {
     return sr_tls_has_alpn(stream->ssl, protocol);

@@ -99,6 +99,8 @@ enum sr_tls_status sr_tls_revalidate(const SSL *ssl, struct tls_validation *vali
 /* tls_revoked.c */
 /* Sets bundle->listed from its lists. */
 void sr_tls_load_revocation_ids(struct sr_tls_bundle *bundle);
+/* As sr_stream_peer_revocation_id, for a peer with a certificate. */
+uint64_t sr_tls_peer_revocation_id(const SSL *ssl);
 /* Whether the cluster has revoked a certificate of @path. Issuers are in @path or @bundle. */
 bool sr_tls_port_has_revoked(struct sr_tls_port *port, const struct sr_tls_bundle *bundle,
                              STACK_OF(X509) * path);

@@ -57,6 +57,7 @@ struct rpc_call *rpc_call_new(struct rpc_connection *connection, int32_t stream_
     call->call.path = "";
     call->call.token = "";
     call->call.actor = connection->actor;
+    call->call.revocation_id = connection->revocation_id;
     call->call.is_anonymous = connection->is_anonymous;
     call->call.has_logged_in = &connection->has_logged_in;
     call->call.client = (struct sr_bytes){connection->client, connection->client_size};
@@ -186,6 +187,7 @@ void rpc_set_client_identity(struct rpc_connection *connection, const struct sr_
     size_t size = serial.size < SR_SERIAL_BYTES_MAX ? serial.size : SR_SERIAL_BYTES_MAX;
     size_t address_size = strnlen(address, SR_CLIENT_BYTES_MAX - 1 - size);
     snprintf(connection->actor, sizeof(connection->actor), "%s", sr_stream_peer_name(stream));
+    connection->revocation_id = sr_stream_peer_revocation_id(stream);
     connection->client[0] = (uint8_t)size;
     memcpy(connection->client + 1, serial.data, size);
     memcpy(connection->client + 1 + size, address, address_size);

@@ -51,6 +51,7 @@ struct sr_call {
     uint8_t request_id[16];
     uint8_t request_tag[16];
     struct sr_bytes client;      /* serial number length (u8), certificate serial number, address */
+    uint64_t revocation_id;      /* of the certificate (node/net/tls_revoked.h); 0: none */
     struct sr_bytes attribution; /* packed, from the metadata (proto/attribution.h) */
     bool is_anonymous;           /* the client presented no certificate, and actor is "" */
     /* If is_anonymous, the service sets this after a valid password or token. Until then, the

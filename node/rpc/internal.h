@@ -189,6 +189,7 @@ struct rpc_connection {
     char actor[SR_ACTOR_BYTES_MAX + 1];
     uint8_t client[SR_CLIENT_BYTES_MAX]; /* as in struct sr_call */
     size_t client_size;
+    uint64_t revocation_id;
 };
 
 /* Whether the client has presented neither a certificate, nor a valid password or token. */

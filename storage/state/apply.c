@@ -58,7 +58,7 @@ void sr_apply_context_free(struct sr_apply_context *context)
     drop_outcomes(context);
     sr_arena_close(&context->arena);
     sr_statehash_free(context->hash);
-    sr_policy_close(&context->policy.policy);
+    sr_policy_cache_close(&context->policy);
     sr_access_free(context->access);
     sr_audit_description_close(&context->audit.description);
     sr_buf_wipe(&context->audit.builder.bytes);

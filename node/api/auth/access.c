@@ -22,6 +22,8 @@
 #include "proto/attribution.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/history.pb-c.h"
+#include "storage/state/cluster/cluster.h"
+#include "storage/state/cluster/cluster_command.h"
 
 #define DELEGATED (COMPACTS | READS_AUDIT | ERASES)
 
@@ -62,6 +64,20 @@ void api_access_refresh(struct sr_api *api)
 {
     sr_policy_cache_refresh(&api->policy, api->env->store);
     (void)sr_access_refresh(api_access(api), api->env->store);
+}
+
+bool api_is_joining(struct sr_api *api)
+{
+    if (api->env->has_joined && !api->has_own_entry) {
+        Strongroom__Membership *membership = NULL;
+        if (sr_store_membership(api->env->store, &membership, NULL) == SR_OK) {
+            const Strongroom__MemberInfo *self = sr_cluster_member(membership, api->env->member_id);
+            api->has_own_entry = self != NULL && self->feature_level > 0;
+        }
+        strongroom__membership__free_unpacked(membership, NULL);
+        api_access_refresh(api); /* the rules must be at least as new */
+    }
+    return api->env->has_joined && !api->has_own_entry;
 }
 
 bool api_access_has_rules(struct sr_api *api)
@@ -110,6 +126,9 @@ enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
 {
     const struct sr_access *access = api_access(api);
     strongroom__caller__init(ret);
+    if (sr_policy_cache_revokes(&api->policy, call->revocation_id)) {
+        return SR_API_CERTIFICATE_REVOKED; /* its connection is about to be closed */
+    }
     if (!sr_access_auth_state(access)->enabled) {
         return api_awaits_authentication(api) ? SR_API_AUTH_PENDING : SR_API_NONE;
     }
@@ -272,7 +291,8 @@ bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call)
 {
     size_t count = 0;
     char *const *names = api_administrators(api, &count);
-    return sr_policy_lists(names, count, call->actor);
+    return sr_policy_lists(names, count, call->actor) &&
+           !sr_policy_cache_revokes(&api->policy, call->revocation_id);
 }
 
 static bool is_administrator(struct sr_api *api, const struct sr_call *call)
@@ -377,7 +397,7 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
     if ((flags & OPEN) != 0) {
         return true;
     }
-    if (api->policy.version == 0 && api->env->lacks_policy && (flags & DIAGNOSTIC) == 0) {
+    if ((flags & DIAGNOSTIC) == 0 && api_is_joining(api)) {
         sr_call_fail_api(call, SR_API_POLICY_UNKNOWN);
         return false;
     }

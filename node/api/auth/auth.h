@@ -58,6 +58,9 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
                         unsigned flags);
 /* Updates api_access from the store. This invalidates all pointers obtained from it. */
 void api_access_refresh(struct sr_api *api);
+/* Whether this node has joined, and has not yet applied the entry that records its first start.
+ * Until then its rules are those of the cluster's past, and it authorizes no call. */
+bool api_is_joining(struct sr_api *api);
 /* Whether replicated rules govern reads: permissions, or an audit policy. */
 bool api_access_has_rules(struct sr_api *api);
 /* Whether those rules may lack a change that is older than auth.max_staleness (decision 0129). A

@@ -297,6 +297,7 @@ struct sr_api {
     /* The cluster's policy as of the last api_access_refresh. While there is none, the initial
      * policy in the environment applies. */
     struct sr_policy_cache policy;
+    bool has_own_entry; /* see api_is_joining */
 
     /* The call that is being dispatched. */
     unsigned tries;        /* how many times it has run before */

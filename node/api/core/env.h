@@ -35,7 +35,7 @@ struct sr_api_env {
     /* Like login_rules and audit, these apply only until the state has a policy. */
     char *const *administrators;
     size_t administrator_count;
-    bool lacks_policy; /* the node has joined, and has no initial policy for that time */
+    bool has_joined; /* the node is not an initial member, so they never authorize a call */
     struct sr_passwords *passwords;
     uint64_t max_staleness_ms; /* of the permissions that authorize a call; 0: unlimited */
     Strongroom__LoginPolicy login_rules;

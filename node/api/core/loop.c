@@ -290,7 +290,7 @@ void api_close(struct sr_api *api)
         }
     }
     api_identities_close(api);
-    sr_policy_close(&api->policy.policy);
+    sr_policy_cache_close(&api->policy);
     sr_arena_close(&api->arena);
     sr_buf_close(&api->reply);
     sr_free(api);

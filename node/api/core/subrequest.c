@@ -52,6 +52,7 @@ void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
     subrequest->api = api;
     subrequest->has_client = true;
     subrequest->actor = sr_strdup(call->actor);
+    subrequest->revocation_id = call->revocation_id;
     sr_buf_append(&subrequest->client, call->client.data, call->client.size);
     sr_buf_append(&subrequest->attribution, call->attribution.data, call->attribution.size);
     call->on_fail = NULL; /* the subrequests are audited instead */
@@ -205,6 +206,7 @@ void api_subrequest_send(struct api_subrequest *subrequest, const char *path,
         .path = path,
         .message = {subrequest->request.data, subrequest->request.size},
         .actor = subrequest->actor,
+        .revocation_id = subrequest->revocation_id,
         .client = {subrequest->client.data, subrequest->client.size},
         .attribution = {subrequest->attribution.data, subrequest->attribution.size},
         .token = subrequest->token,

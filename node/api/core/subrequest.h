@@ -31,6 +31,7 @@ struct api_subrequest {
     bool wants_tick;            /* step runs on the next tick */
     char *actor;
     struct sr_buf client;
+    uint64_t revocation_id;
     struct sr_buf attribution;
     char *token; /* a secret */
 

@@ -79,7 +79,11 @@ static bool can_seal(const struct sr_api *api, const struct sr_call *call)
 static void handle_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const char *reason = ((const Strongroom__V1__SealRequest *)message)->reason;
-    if (!can_seal(api, call)) {
+    if (api_is_joining(api)) {
+        sr_call_fail_api(call, SR_API_POLICY_UNKNOWN);
+        return;
+    }
+    if (!can_seal(api, call) || sr_policy_cache_revokes(&api->policy, call->revocation_id)) {
         sr_call_fail(call, SR_GRPC_PERMISSION_DENIED,
                      "strongroom: only the certificates in cluster.sealers may seal, or without "
                      "that list those in cluster.administrators");

@@ -581,6 +581,9 @@ static bool is_former_administrator(const struct sr_policy *policy,
 enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Command *command)
 {
     const struct sr_policy *policy = sr_policy_current(store);
+    if (sr_policy_cache_revokes(&store->apply_context->policy, command->revocation_id)) {
+        return SR_API_CERTIFICATE_REVOKED; /* the node that accepted the connection was lagging */
+    }
     return policy == NULL                             ? SR_API_NONE
            : bypasses_policy(command)                 ? SR_API_POLICY_INVALID
            : is_former_administrator(policy, command) ? SR_API_NOT_ADMINISTRATOR

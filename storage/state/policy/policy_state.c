@@ -4,6 +4,7 @@
  */
 #include "storage/state/policy/policy_state.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -120,17 +121,50 @@ bool sr_policy_needs_init(const struct sr_store *store, const Strongroom__V1__Po
     return state->version == 0 || state->cluster_id != store->options.cluster_id;
 }
 
+static int compare_ids(const void *a, const void *b)
+{
+    uint64_t first = *(const uint64_t *)a;
+    uint64_t second = *(const uint64_t *)b;
+    return first < second ? -1 : first > second;
+}
+
 static void update(struct sr_policy_cache *cache, const struct sr_system_record *record)
 {
-    cache->epoch = record != NULL ? record->epoch : 0;
-    if (cache->version != version_of(record)) {
-        Strongroom__V1__PolicyState *state = sr_policy_state_unpack(record);
+    if (cache->epoch == (record != NULL ? record->epoch : 0) &&
+        cache->version == version_of(record)) {
+        return;
+    }
+    Strongroom__V1__PolicyState *state = sr_policy_state_unpack(record);
+    if (cache->version != state->version) {
         sr_policy_close(&cache->policy);
         sr_check(sr_policy_unpack(state->settings, state->n_settings, &cache->policy,
                                   &(struct sr_err){0}) == SR_OK);
-        cache->version = state->version;
-        sr_policy_state_free(state);
     }
+    cache->epoch = state->epoch;
+    cache->version = state->version;
+    sr_free(cache->revoked);
+    cache->revoked = NULL;
+    cache->revoked_count = state->n_revoked;
+    if (state->n_revoked > 0) {
+        cache->revoked = sr_calloc(state->n_revoked, sizeof(uint64_t));
+        memcpy(cache->revoked, state->revoked, state->n_revoked * sizeof(uint64_t));
+        qsort(cache->revoked, state->n_revoked, sizeof(uint64_t), compare_ids);
+    }
+    sr_policy_state_free(state);
+}
+
+void sr_policy_cache_close(struct sr_policy_cache *cache)
+{
+    sr_policy_close(&cache->policy);
+    sr_free(cache->revoked);
+    *cache = (struct sr_policy_cache){0};
+}
+
+bool sr_policy_cache_revokes(const struct sr_policy_cache *cache, uint64_t revocation_id)
+{
+    return revocation_id != 0 && cache->revoked_count > 0 &&
+           bsearch(&revocation_id, cache->revoked, cache->revoked_count, sizeof(uint64_t),
+                   compare_ids) != NULL;
 }
 
 void sr_policy_cache_refresh(struct sr_policy_cache *cache, struct sr_store *store)

@@ -11,12 +11,18 @@
 /* PolicyChange.random: the audit log's salt key, an erasure epoch key, and the erasure lineage. */
 #define SR_POLICY_RANDOM_BYTES (32 + 32 + 8)
 
-/* One thread's copy of the policy. Zero-initialize it, and close its policy. */
+/* One thread's copy of the policy. Zero-initialize it, and close it. */
 struct sr_policy_cache {
     uint64_t epoch;   /* of the record */
     uint64_t version; /* 0: there is no policy */
     struct sr_policy policy;
+    uint64_t *revoked; /* revocation IDs, sorted */
+    size_t revoked_count;
 };
+
+void sr_policy_cache_close(struct sr_policy_cache *cache);
+/* Whether the certificate with @revocation_id is revoked. False for 0. */
+bool sr_policy_cache_revokes(const struct sr_policy_cache *cache, uint64_t revocation_id);
 
 /* ---- Any thread ---- */
 

@@ -8,6 +8,7 @@ import signal
 import subprocess
 from contextlib import closing, suppress
 
+import grpc
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.hashes import SHA256
@@ -115,6 +116,25 @@ def test_one_voters_list_revokes_on_every_node_for_good(cluster):
         wait_for(lambda: connect(good, node.client_port), f"{node.name} to start")
         assert not connect(stolen, node.client_port)
         node.kill()
+
+
+def test_a_voter_that_missed_a_revocation_serves_no_current_record(cluster):
+    down, *up = cluster.nodes
+    cluster.pki.client("lost")
+    assert down.stop() == 0
+    cluster.pki.make("revoke", cluster.pki.path("lost.crt"))
+    reload(up[0], {"client.tls.crl": cluster.pki.path("ca.crl")})
+    wait_for(lambda: "cluster's revocations" in up[1].log(), "the revocation")
+    cluster.put("k", "written after the revocation", nodes=up)
+    with down.channel(client="lost") as channel:
+        kv = rpc_pb2_grpc.KVStub(channel)
+        down.start()
+        while "cluster's revocations" not in down.log():  # until then, its port accepts the certificate
+            cluster.check_alive()
+            for method, request in ((kv.Range, rpc_pb2.RangeRequest(key=b"k")), (kv.Put, rpc_pb2.PutRequest(key=b"k"))):
+                with pytest.raises(grpc.RpcError):
+                    method(request, timeout=WAIT_TIMEOUT_S)
+    assert cluster.get("k") == "written after the revocation"
 
 
 def test_an_alarm_does_not_block_a_revocation(node):

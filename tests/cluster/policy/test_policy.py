@@ -126,6 +126,24 @@ def test_the_weakest_node_changes_no_rule_as_the_leader(protected):
         assert run(cluster, "pending", "list")[i]["left_ms"] > 6 * 86400000
 
 
+def test_a_rebuilt_node_never_follows_its_initial_policy(protected):
+    cluster = protected.cluster
+    node, *up = cluster.nodes
+    cluster.pki.client("successor")
+    [result] = run(cluster, "policy", "apply", edited(cluster, {"cluster.administrators": ["root", "successor"]}))
+    run(cluster, "pending", "confirm", result["pending"], client="officer")
+    assert node.stop() == 0
+    cluster.strongroom("node", "rebuild", "--config", node.config_path, client="root", nodes=up)
+    with node.channel(client="officer") as channel:
+        node.start()
+
+        def is_denied():
+            with pytest.raises(grpc.RpcError) as rejected:
+                channel.unary_unary("/strongroom.v1.Node/Seal")(b"", timeout=WAIT_TIMEOUT_S, wait_for_ready=True)
+            return rejected.value.code() == grpc.StatusCode.PERMISSION_DENIED
+        wait_for(is_denied, "the node to have the current policy")
+
+
 def firing(node, tmp_path, kinds):
     """Asserts that the node's metrics fire StrongroomActionPending for exactly these kinds."""
     samples = re.findall(r"(?m)^(strongroom_(?:pending_actions|node_info))\{(.*)\} (\S+)$", page(node, "metrics"))

@@ -48,6 +48,7 @@ static struct sr_buf put_with(unsigned fields)
     command.request_id = (ProtobufCBinaryData){has[11] ? SR_REQUEST_ID_BYTES : 0, bytes};
     command.request_digest = has[11] ? UINT64_C(0x1122334455667788) : 0;
     command.actor = has[12] ? name : none;
+    command.revocation_id = has[12] ? UINT64_MAX : 0;
     command.wall_ms = has[13] ? UINT64_C(1800000000000) : 0;
     command.client = (ProtobufCBinaryData){has[14] ? 9 : 0, bytes + 1};
     command.key_epoch = has[15] ? UINT32_MAX : 0;

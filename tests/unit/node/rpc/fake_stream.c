@@ -94,6 +94,12 @@ struct sr_bytes sr_stream_peer_serial(const struct sr_stream *self)
     return sr_bytes_of("1");
 }
 
+uint64_t sr_stream_peer_revocation_id(const struct sr_stream *self)
+{
+    (void)self;
+    return 0;
+}
+
 const char *sr_stream_peer_address(const struct sr_stream *self)
 {
     (void)self;

@@ -211,6 +211,9 @@ static void revocations_are_a_bounded_set_that_only_nodes_extend(void **state)
     rejected(*state, policy_revoke(NULL, 9, SR_REVOKED_PER_COMMAND_MAX + 1), SR_API_POLICY_INVALID);
     applied(*state, policy_apply("ada", STRONG " auth.password_min_length=9"));
     expect_revoked(*state, 4, 0, 0);
+    Strongroom__Command *late = policy_apply("ada", WEAK);
+    late->revocation_id = 2;
+    rejected(*state, late, SR_API_CERTIFICATE_REVOKED);
     uint64_t busy_ca = UINT64_C(1) << SR_REVOKED_ISSUER_SHIFT;
     for (uint64_t first = 0; first < SR_REVOKED_MAX; first += SR_REVOKED_PER_COMMAND_MAX) {
         applied(*state, policy_revoke(NULL, busy_ca + first, SR_REVOKED_PER_COMMAND_MAX));
