@@ -106,8 +106,9 @@ static int apply_cluster(struct sr_store *store, const Strongroom__Command *comm
         return status;
     }
     status = sr_erasure_apply_membership(store, hash, is_promotion(command), err);
-    return status == SR_OK && is_promotion(command) ? sr_policy_apply_promotion(store, err)
-                                                    : status;
+    return status == SR_OK && is_promotion(command)
+               ? sr_policy_apply_promotion(store, command->wall_ms, err)
+               : status;
 }
 
 static size_t txn_ops_max(struct sr_store *store)

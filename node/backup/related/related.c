@@ -109,7 +109,9 @@ static int check_nothing_is_lost(const struct sr_related_task *task,
                                  const struct sr_related_survey *survey, struct sr_err *err)
 {
     const Strongroom__BackupEntry *oldest = oldest_backup(catalog, task->config->name);
-    if (survey->backups == 0 || related->forced) {
+    bool is_forced = related->forced && (related->forced_until_ms == 0 ||
+                                         survey->newest_ms <= related->forced_until_ms);
+    if (survey->backups == 0 || is_forced) {
         return SR_OK;
     }
     if (!related->is_predecessor) {

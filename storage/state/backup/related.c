@@ -116,6 +116,8 @@ static enum sr_api_error apply_adopt(struct next *next, const Strongroom__Backup
                 related->adopted = true;
                 related->retire = adopt->retire;
                 related->forced = related->forced || adopt->forced;
+                related->forced_until_ms =
+                    adopt->forced ? adopt->forced_until_ms : related->forced_until_ms;
                 related->take_over = adopt->take_over;
                 related->error = no_text;
             }

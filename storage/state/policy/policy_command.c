@@ -147,8 +147,11 @@ static Strongroom__V1__PendingAction *add_action(struct step *step)
     return action;
 }
 
-static void restart_grace_periods(Strongroom__V1__PolicyState *state)
+/* The new cluster may lack the last cancellations and requests of its predecessor. So the periods
+ * restart, and the IDs jump ahead like revisions. */
+static void inherit_actions(Strongroom__V1__PolicyState *state, uint64_t now_ms)
 {
+    state->last_id = state->last_id > now_ms / 1000 ? state->last_id : now_ms / 1000;
     for (size_t i = 0; i < state->n_pending; i++) {
         state->pending[i]->elapsed_ms = 0;
         state->pending[i]->is_counting = false;
@@ -206,7 +209,7 @@ static int carry_out(struct step *step, const Strongroom__V1__PendingAction *act
         adopt.n_cluster_id = action->n_clusters;
         adopt.retire = action->retire;
         adopt.forced = action->forced;
-        adopt.take_over = action->take_over;
+        adopt.forced_until_ms = action->time_ms; /* that cluster may have run since */
         return change_catalog(step,
                               action->forced ? STRONGROOM__BACKUP_CHANGE__CHANGE_ADOPT
                                              : STRONGROOM__BACKUP_CHANGE__CHANGE_RETIRE,
@@ -230,6 +233,9 @@ static int apply_init(struct step *step, const Strongroom__V1__PolicyApplyReques
 {
     struct sr_audit_context *audit = &step->store->apply_context->audit;
     int status = SR_OK;
+    if (step->next.epoch > 0 && sr_policy_needs_init(step->store, &step->next)) {
+        inherit_actions(&step->next, step->command->wall_ms);
+    }
     if (step->next.version == 0) {
         status = load(step, request->settings, request->n_settings) ? replace_policy(step) : SR_OK;
         if (status == SR_OK && step->error == SR_API_NONE) {
@@ -237,7 +243,6 @@ static int apply_init(struct step *step, const Strongroom__V1__PolicyApplyReques
         }
     } else {
         if (sr_policy_needs_init(step->store, &step->next)) {
-            restart_grace_periods(&step->next);
             status = sr_policy_apply_effects(step->change, step->command, step->current,
                                              step->current, step->err);
         }
@@ -423,7 +428,7 @@ static void request_adoption(struct step *step, const Strongroom__BackupAdopt *a
     for (size_t i = 0; i < step->next.n_pending; i++) {
         const Strongroom__V1__PendingAction *action = step->pending[i];
         if (action->n_clusters == adopt->n_cluster_id && action->retire == adopt->retire &&
-            action->forced == adopt->forced && action->take_over == adopt->take_over &&
+            action->forced == adopt->forced &&
             memcmp(action->clusters, adopt->cluster_id, action->n_clusters * sizeof(uint64_t)) ==
                 0) {
             step->pending_id = action->id;
@@ -434,7 +439,6 @@ static void request_adoption(struct step *step, const Strongroom__BackupAdopt *a
         step->added.n_clusters = adopt->n_cluster_id;
         step->added.retire = adopt->retire;
         step->added.forced = adopt->forced;
-        step->added.take_over = adopt->take_over;
     }
 }
 
@@ -531,12 +535,12 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
     return status;
 }
 
-int sr_policy_apply_promotion(struct sr_store *store, struct sr_err *err)
+int sr_policy_apply_promotion(struct sr_store *store, uint64_t now_ms, struct sr_err *err)
 {
     Strongroom__V1__PolicyState *state =
         sr_policy_state_unpack(store->system_records[SR_SYSTEM_POLICY]);
-    restart_grace_periods(state);
-    int status = state->n_pending > 0 ? sr_policy_state_install(store, *state, err) : SR_OK;
+    inherit_actions(state, now_ms);
+    int status = state->version > 0 ? sr_policy_state_install(store, *state, err) : SR_OK;
     sr_policy_state_free(state);
     return status;
 }

@@ -15,6 +15,6 @@ enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Comm
 int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command,
                     struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err);
 /* Restarts the grace periods after a promotion, whose log may lack the last cancellations. */
-int sr_policy_apply_promotion(struct sr_store *store, struct sr_err *err);
+int sr_policy_apply_promotion(struct sr_store *store, uint64_t now_ms, struct sr_err *err);
 
 #endif

@@ -4,8 +4,10 @@
 import contextlib
 import copy
 import json
+import os
 import re
 import shutil
+import time
 import time
 
 import grpc
@@ -370,7 +372,8 @@ def test_retiring_backups_needs_a_second_administrator(protected):
     wait_for(lambda: not listing(protected.target / old), "the backups to be deleted")
 
 
-def test_destroying_keys_that_only_a_predecessor_has_needs_a_second_administrator(protected):
+@pytest.mark.parametrize("backs_up_again", [False, True])
+def test_destroying_keys_that_only_a_predecessor_has_needs_a_second_administrator(protected, backs_up_again):
     cluster = protected.cluster
     node = cluster.nodes[0]
     point = run(cluster, "put", "person/1/allergy", "none")[0]["revision"]
@@ -391,8 +394,14 @@ def test_destroying_keys_that_only_a_predecessor_has_needs_a_second_administrato
     assert "pending confirm" in cluster.strongroom("backup", "adopt", "--force", "--take-over", client="root").stderr
     assert has_keys()
     [action] = run(cluster, "pending", "list")
+    if backs_up_again:  # as it appears at the target
+        for path in (protected.target / old / "full").iterdir():
+            os.utime(path, (time.time() + 1,) * 2)
     run(cluster, "pending", "confirm", action["id"], client="officer")
-    wait_for(lambda: not has_keys(), "the subject keys to be deleted")
+    if backs_up_again:
+        assert "writes that this cluster lacks" in error_of(cluster, "backup", "adopt") and has_keys()
+    else:
+        wait_for(lambda: not has_keys(), "the subject keys to be deleted")
     assert listing(protected.target / old / "full")
 
 
