@@ -31,10 +31,19 @@ static bool is_listed(char *const *names, unsigned count, const char *name)
     return false;
 }
 
+/* Who reports a successor. Certificates and CAs change while an old machine is away, so the
+ * members' word can replace a part of the verification (decision 0139). */
+enum confirmation {
+    UNCONFIRMED,
+    BY_ONE,     /* a voter, or the only standby: the signer may have been revoked */
+    BY_MAJORITY /* of two or more standbys, which could stop the cluster anyway */
+};
+
 /* The argument of check_signature. */
 struct verification {
     struct sr_node *node;
-    bool is_confirmed; /* enough members report the decision, so its signer may have been revoked */
+    struct sr_statement reported; /* the decision that has the confirmation */
+    enum confirmation confirmation;
     bool has_failed;
 };
 
@@ -45,6 +54,13 @@ static int check_signature(void *arg, const Strongroom__Signature *signature,
     struct verification *verification = arg;
     struct sr_node *node = verification->node;
     const struct sr_config *config = atomic_load(&node->shared_config);
+    enum confirmation confirmation =
+        memcmp(statement->digest, verification->reported.digest, SR_SHA256_BYTES) == 0
+            ? verification->confirmation
+            : UNCONFIRMED;
+    if (confirmation == BY_MAJORITY) {
+        return SR_OK;
+    }
     bool is_approval = statement->kind == SR_STATEMENT_APPROVAL;
     if (member == NULL &&
         !is_listed(config->cluster.failover_operators, config->cluster.failover_operators_count,
@@ -58,8 +74,8 @@ static int check_signature(void *arg, const Strongroom__Signature *signature,
     struct sr_tls_port *port =
         sr_certificates_port(node->certificates, member != NULL ? SR_PORT_PEER : SR_PORT_CLIENT);
     enum sr_tls_tolerance tolerance = statement->kind != SR_STATEMENT_DECISION ? SR_TLS_STRICT
-                                      : verification->is_confirmed ? SR_TLS_ALLOW_REVOKED
-                                                                   : SR_TLS_ALLOW_EXPIRED;
+                                      : confirmation == BY_ONE ? SR_TLS_ALLOW_REVOKED
+                                                               : SR_TLS_ALLOW_EXPIRED;
     struct sr_bytes digest = {statement->digest, sizeof(statement->digest)};
     int status = sr_tls_check_signature(port, signature, digest, member, tolerance, err);
     verification->has_failed |= status != SR_OK;
@@ -182,28 +198,29 @@ int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_fa
 
 /* ---- A successor ---- */
 
-/* Records that @reporter has the successor @cluster_id. Returns whether a voter or a majority of
- * the standbys has reported it. Those could stop the cluster without any signature (decision 0140).
- */
-static bool is_confirmed(struct sr_node *node, const Strongroom__Membership *membership,
-                         uint64_t reporter, uint64_t cluster_id)
+/* Records that @reporter has the successor that @decision has created. */
+static enum confirmation confirm(struct sr_node *node, const Strongroom__Membership *membership,
+                                 uint64_t reporter, const struct sr_statement *decision)
 {
     size_t standbys = 0;
     size_t reports = 0;
+    bool is_voter = false;
     for (size_t i = 0; i < membership->n_members && i < SR_MEMBERS_MAX; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
-        if (member->id == reporter && member->voter) {
-            return true;
-        }
+        is_voter |= member->id == reporter && member->voter;
         if (member->id == reporter) {
             node->successor_reports[i].member = reporter;
-            node->successor_reports[i].cluster_id = cluster_id;
+            node->successor_reports[i].decision = *decision;
         }
         standbys += member->standby;
         reports += member->standby && node->successor_reports[i].member == member->id &&
-                   node->successor_reports[i].cluster_id == cluster_id;
+                   memcmp(node->successor_reports[i].decision.digest, decision->digest,
+                          SR_SHA256_BYTES) == 0;
     }
-    return reports > standbys / 2;
+    bool is_majority = reports > standbys / 2;
+    return is_majority && reports > 1 ? BY_MAJORITY
+           : is_majority || is_voter  ? BY_ONE
+                                      : UNCONFIRMED;
 }
 
 bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage *lineage)
@@ -217,8 +234,9 @@ bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage 
     Strongroom__V1__LineageFile *file = sr_node_lineage_file(node);
     Strongroom__Membership *membership = NULL;
     if (sr_store_membership(node->store, &membership, &err) == SR_OK) {
-        verification.is_confirmed = is_confirmed(
-            node, membership, member, sr_lineage_successor(lineage, cluster_id)->cluster_id);
+        verification.reported = sr_statement_of_promotion(
+            SR_STATEMENT_DECISION, sr_lineage_successor(lineage, cluster_id));
+        verification.confirmation = confirm(node, membership, member, &verification.reported);
         node->successor =
             sr_verified_successor(&verifier, file, membership, lineage, cluster_id, &err);
         strongroom__membership__free_unpacked(membership, NULL);

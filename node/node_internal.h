@@ -21,6 +21,7 @@
 #include "node/datadir/datadir.h"
 #include "node/datadir/scrubber.h"
 #include "node/encryption/rotation.h"
+#include "node/failover/statement.h"
 #include "node/node.h"
 #include "node/restart_check.h"
 #include "node/snapshot/snapshots.h"
@@ -76,7 +77,8 @@ struct sr_node {
     struct sr_log_rate ignored_successors;
     _Atomic(uint64_t) unverified_successor_ns; /* when one was last reported; monotonic; 0: never */
     struct {
-        uint64_t member, cluster_id;
+        uint64_t member;
+        struct sr_statement decision;
     } successor_reports[SR_MEMBERS_MAX];      /* by position in the membership; consensus loop */
     _Atomic(Strongroom__Lineage *) successor; /* once consensus has reported one; owned */
     struct sr_defragment_queue defragment;

@@ -225,7 +225,8 @@ def test_a_decision_cannot_skip_a_standby_or_invent_its_source(cluster):
     assert records(s3) == {b"a": b"1"}
 
 
-def test_a_revoked_signer_fences_only_with_a_majority_of_the_standbys(cluster):
+@pytest.mark.parametrize("change", ["revoked", "another CA"])
+def test_a_revoked_signer_fences_only_with_a_majority_of_the_standbys(cluster, change):
     n1, _, s2, s3 = cluster.nodes
     replicate(cluster)
     lose([n1])
@@ -234,9 +235,12 @@ def test_a_revoked_signer_fences_only_with_a_majority_of_the_standbys(cluster):
     for node in (s2, s3):
         node.stop()
     cluster.pki.make("revoke", cluster.pki.path("failover.crt"))
-    configure(n1, {"client.tls.crl": cluster.pki.path("ca.crl")})
+    configure(n1, {"client.tls.crl": cluster.pki.path("ca.crl")} if change == "revoked" else
+              {"client.tls.ca": Pki(cluster.dir / "new").path("ca.crt")})
     n1.start()
-    wait_for(lambda: "ignoring a promotion" in n1.log() and n1.status(), "the report of one standby")
-    assert cluster.findings([n1])["promotion_unverified", "n1"]["severity"] == "critical"
+    wait_for(lambda: "ignoring a promotion" in n1.log(), "the report of one standby")
+    if change == "revoked":
+        wait_for(n1.status, "n1 to serve")
+        assert cluster.findings([n1])["promotion_unverified", "n1"]["severity"] == "critical"
     s2.start()
     assert n1.wait_exit() == EXIT_SUPERSEDED
