@@ -25,7 +25,7 @@ uint64_t sr_clock_wall_ms(void);
  * all peers and clients would appear to have timed out. Call it once, in a long-running process. */
 void sr_clock_watch(void);
 
-/* Waits on @cond, which must use CLOCK_MONOTONIC, until sr_clock_monotonic_ns reaches @until_ns.
+/* Waits on @cond, which is from sr_cond_init, until sr_clock_monotonic_ns reaches @until_ns.
  * Returns false if the deadline had already passed. Otherwise recheck the predicate, as after
  * pthread_cond_wait. */
 bool sr_clock_wait(pthread_cond_t *cond, pthread_mutex_t *mutex, uint64_t until_ns);

@@ -13,7 +13,7 @@
 
 #include "base/check.h"
 
-int sr_thread_start(pthread_t *ret, void *(*run)(void *), void *arg)
+int sr_thread_start(pthread_t *ret, const char *name, void *(*run)(void *), void *arg)
 {
     sigset_t all;
     sigset_t before;
@@ -24,15 +24,26 @@ int sr_thread_start(pthread_t *ret, void *(*run)(void *), void *arg)
     sr_check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
     int error = pthread_create(ret, NULL, run, arg);
     sr_check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+    if (error == 0) {
+        (void)pthread_setname_np(*ret, name);
+    }
     return error;
 }
 
 void sr_thread_start_detached(const char *name, void *(*run)(void *))
 {
     pthread_t thread;
-    sr_check(sr_thread_start(&thread, run, NULL) == 0);
-    pthread_setname_np(thread, name);
+    sr_check(sr_thread_start(&thread, name, run, NULL) == 0);
     sr_check(pthread_detach(thread) == 0);
+}
+
+void sr_cond_init(pthread_cond_t *cond)
+{
+    pthread_condattr_t attributes;
+    sr_check(pthread_condattr_init(&attributes) == 0);
+    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
+    sr_check(pthread_cond_init(cond, &attributes) == 0);
+    pthread_condattr_destroy(&attributes);
 }
 
 #define NICE 10

@@ -7,19 +7,18 @@
 #include "node/restart_check.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/thread.h"
+#include "base/worker.h"
 #include "node/preflight.h"
 
 #define DATA_INTERVAL_MS   UINT64_C(1000)
 #define CONFIG_INTERVAL_MS UINT64_C(60000)
 #define KEY_DELAY_MS       UINT64_C(10000) /* soon, to find a source that works only once */
-#define STOP_TIMEOUT_S     3
+#define STOP_TIMEOUT_MS    1500            /* for each of two threads */
 
 enum { DATA, CONFIG, MASTER_KEY, TASK_COUNT };
 
@@ -30,7 +29,7 @@ struct task {
     uint64_t interval_ms;
     /* Returns false to stop the task. @finding has SR_OK if the check passed. */
     bool (*run)(struct sr_restart_check *check, struct sr_err *finding);
-    pthread_t thread;
+    struct sr_worker worker;
     bool has_finding; /* under the mutex */
 };
 
@@ -41,7 +40,6 @@ struct sr_restart_check {
     uint64_t key_checked_ms;   /* monotonic; 0: never */
     struct sr_err key_finding; /* at that time */
     pthread_mutex_t mutex;
-    pthread_cond_t wake;
     atomic_bool is_stopping; /* set under the mutex */
 };
 
@@ -125,23 +123,10 @@ static void report(struct task *task, const struct sr_err *finding)
     }
 }
 
-/* False: the check is stopping. */
-static bool pause_for(struct sr_restart_check *check, uint64_t ms)
-{
-    uint64_t until_ns = sr_clock_monotonic_ns() + ms * 1000000;
-    pthread_mutex_lock(&check->mutex);
-    while (!check->is_stopping && sr_clock_wait(&check->wake, &check->mutex, until_ns)) {
-    }
-    bool continues = !check->is_stopping;
-    pthread_mutex_unlock(&check->mutex);
-    return continues;
-}
-
 static void *run_task(void *arg)
 {
     struct task *task = arg;
-    (void)pthread_setname_np(pthread_self(), task->name);
-    for (uint64_t ms = task->delay_ms; pause_for(task->check, ms); ms = task->interval_ms) {
+    for (uint64_t ms = task->delay_ms; sr_worker_sleep(&task->worker, ms); ms = task->interval_ms) {
         struct sr_err finding = {0};
         if (!task->run(task->check, &finding)) {
             break;
@@ -156,7 +141,6 @@ struct sr_restart_check *sr_restart_check_start(const struct sr_restart_check_op
     struct sr_restart_check *check = sr_zalloc(sizeof(*check));
     uint64_t scrub_ms = options->config->storage.scrub_interval_ms;
     uint64_t config_ms = scrub_ms < CONFIG_INTERVAL_MS ? scrub_ms : CONFIG_INTERVAL_MS;
-    pthread_condattr_t monotonic;
     check->options = *options;
     check->tasks[DATA] = (struct task){.name = "sr-check-data",
                                        .delay_ms = DATA_INTERVAL_MS,
@@ -172,13 +156,10 @@ struct sr_restart_check *sr_restart_check_start(const struct sr_restart_check_op
                       .interval_ms = config_ms,
                       .run = check_master_key};
     sr_check(pthread_mutex_init(&check->mutex, NULL) == 0);
-    sr_check(pthread_condattr_init(&monotonic) == 0);
-    sr_check(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);
-    sr_check(pthread_cond_init(&check->wake, &monotonic) == 0);
-    pthread_condattr_destroy(&monotonic);
     for (size_t i = 0; i < TASK_COUNT; i++) {
         check->tasks[i].check = check;
-        sr_check(sr_thread_start(&check->tasks[i].thread, run_task, &check->tasks[i]) == 0);
+        sr_worker_init(&check->tasks[i].worker);
+        sr_worker_start(&check->tasks[i].worker, check->tasks[i].name, run_task, &check->tasks[i]);
     }
     return check;
 }
@@ -186,18 +167,14 @@ struct sr_restart_check *sr_restart_check_start(const struct sr_restart_check_op
 /* False: a thread is blocked, and was detached. Only the check of the data uses the node. */
 static bool join_tasks(struct sr_restart_check *check)
 {
-    struct timespec until;
     bool are_joined = true;
-    sr_check(pthread_join(check->tasks[DATA].thread, NULL) == 0);
-    sr_check(clock_gettime(CLOCK_REALTIME, &until) == 0);
-    until.tv_sec += STOP_TIMEOUT_S;
+    sr_worker_stop(&check->tasks[DATA].worker);
     for (size_t i = DATA + 1; i < TASK_COUNT; i++) {
-        if (pthread_timedjoin_np(check->tasks[i].thread, NULL, &until) != 0) {
+        if (!sr_worker_stop_within(&check->tasks[i].worker, STOP_TIMEOUT_MS)) {
             sr_log(SR_LOG_WARN, "node", "a restart check is blocked",
                    "check=%s hint=\"check the file systems of the configuration, keys, and "
                    "certificates\"",
                    check->tasks[i].name);
-            sr_check(pthread_detach(check->tasks[i].thread) == 0);
             are_joined = false;
         }
     }
@@ -211,12 +188,13 @@ void sr_restart_check_stop(struct sr_restart_check *check)
     }
     pthread_mutex_lock(&check->mutex);
     check->is_stopping = true;
-    pthread_cond_broadcast(&check->wake);
     pthread_mutex_unlock(&check->mutex);
     if (!join_tasks(check)) {
         return; /* a thread still uses @check */
     }
-    pthread_cond_destroy(&check->wake);
+    for (size_t i = 0; i < TASK_COUNT; i++) {
+        sr_worker_close(&check->tasks[i].worker);
+    }
     pthread_mutex_destroy(&check->mutex);
     sr_free(check);
 }

@@ -271,7 +271,6 @@ int strongroom_fd(const struct strongroom *client)
 static void *run_thread(void *arg)
 {
     struct strongroom *client = arg;
-    pthread_setname_np(pthread_self(), "strongroom");
     client_lock(client);
     while (client->has_thread) {
         client_unlock(client);
@@ -297,7 +296,7 @@ bool loop_open(struct strongroom *client, bool has_thread)
         return false;
     }
     loop_use_fast_tick(client);
-    errno = has_thread ? sr_thread_start(&client->thread, run_thread, client) : 0;
+    errno = has_thread ? sr_thread_start(&client->thread, "strongroom", run_thread, client) : 0;
     client->has_thread = has_thread && errno == 0;
     return errno == 0;
 }

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/thread.h"
 
 #define POLL_MS 5
 
@@ -51,7 +52,8 @@ void sr_owner_lookup(const struct sr_config_backup *config, unsigned timeout_ms,
         readers[i].result = &ret->results[i];
         ret->results[i].target = config->targets[i].name;
         if (sr_target_open(&location, &readers[i].target, &ret->results[i].err) == SR_OK) {
-            sr_check(pthread_create(&readers[i].thread, NULL, read_owner, &readers[i]) == 0);
+            sr_check(
+                sr_thread_start(&readers[i].thread, "sr-owner-read", read_owner, &readers[i]) == 0);
         }
     }
     for (unsigned i = 0; i < count; i++) {

@@ -6,7 +6,6 @@
  */
 #include "node/backup/scheduler.h"
 
-#include <pthread.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -14,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/worker.h"
 #include "node/backup/audit_mover.h"
 #include "node/backup/job.h"
 #include "node/backup/related/ownership.h"
@@ -33,7 +33,7 @@ struct thread {
     struct sr_backup_scheduler *scheduler;
     struct sr_backup_job *job; /* NULL: it runs no job */
     unsigned target;           /* its position, if the thread serves one */
-    pthread_t id;
+    struct sr_worker worker;
 };
 
 struct sr_backup_scheduler {
@@ -44,41 +44,30 @@ struct sr_backup_scheduler {
     struct sr_related_task related[SR_BACKUP_TARGETS_MAX];
     struct sr_ownership ownership[SR_BACKUP_TARGETS_MAX];
     struct thread threads[JOBS_MAX + 2 * SR_BACKUP_TARGETS_MAX + 2];
-    unsigned thread_count;
-    pthread_mutex_t mutex;  /* guards what `changed` signals */
-    pthread_cond_t changed; /* context.stopping, or a job's `requested` */
+    atomic_uint thread_count; /* each is initialized before it is counted */
 };
 
 /* ---- Threads ---- */
-
-/* Waits for the next round or a wakeup. Returns false on shutdown. */
-static bool wait_for_tick(struct sr_backup_scheduler *scheduler, uint64_t tick_ms)
-{
-    uint64_t until_ns = sr_clock_monotonic_ns() + tick_ms * UINT64_C(1000000);
-    pthread_mutex_lock(&scheduler->mutex);
-    if (!atomic_load(&scheduler->context.stopping)) {
-        (void)sr_clock_wait(&scheduler->changed, &scheduler->mutex, until_ns);
-    }
-    pthread_mutex_unlock(&scheduler->mutex);
-    return !atomic_load(&scheduler->context.stopping);
-}
 
 static uint64_t min_u64(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
 }
 
-static void run_job(struct sr_backup_scheduler *scheduler, struct sr_backup_job *job)
+static void *run_job(void *arg)
 {
+    struct thread *thread = arg;
+    struct sr_backup_job *job = thread->job;
     /* Compression uses an entire core, so run at low priority. A failure to set it is ignored. */
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), JOB_NICE);
     uint64_t tick_ms = JOB_TICK_MS;
     if (job->kind == SR_ARCHIVE_INCREMENTAL) {
-        tick_ms = min_u64(tick_ms, scheduler->context.config->incremental_interval_ms);
+        tick_ms = min_u64(tick_ms, thread->scheduler->context.config->incremental_interval_ms);
     }
-    while (wait_for_tick(scheduler, tick_ms)) {
+    while (sr_worker_sleep(&thread->worker, tick_ms)) {
         sr_backup_job_step(job);
     }
+    return NULL;
 }
 
 /* The revision after which some target still needs the history. INT64_MAX: no target needs any, or
@@ -127,13 +116,15 @@ static void update_state(struct sr_backup_scheduler *scheduler)
     strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
-static void run_renewer(struct sr_backup_scheduler *scheduler)
+static void *run_renewer(void *arg)
 {
+    struct thread *thread = arg;
+    struct sr_backup_scheduler *scheduler = thread->scheduler;
     const struct sr_backup_context *context = &scheduler->context;
     uint64_t renew_ns = context->config->claim_timeout_ms * UINT64_C(1000000) / 5;
     uint64_t tick_ms = min_u64(RENEWER_TICK_MS, context->config->claim_timeout_ms / 10);
     uint64_t renewed_ns = 0;
-    while (wait_for_tick(scheduler, tick_ms)) {
+    while (sr_worker_sleep(&thread->worker, tick_ms)) {
         uint64_t now_ns = sr_clock_monotonic_ns();
         update_state(scheduler);
         if (now_ns - renewed_ns < renew_ns) {
@@ -144,23 +135,13 @@ static void run_renewer(struct sr_backup_scheduler *scheduler)
             sr_backup_job_renew(&scheduler->jobs[i]);
         }
     }
-}
-
-static void *run_jobs(void *arg)
-{
-    struct thread *thread = arg;
-    if (thread->job == NULL) {
-        run_renewer(thread->scheduler);
-    } else {
-        run_job(thread->scheduler, thread->job);
-    }
     return NULL;
 }
 
 static void *run_mover(void *arg)
 {
-    const struct thread *thread = arg;
-    while (wait_for_tick(thread->scheduler, JOB_TICK_MS)) {
+    struct thread *thread = arg;
+    while (sr_worker_sleep(&thread->worker, JOB_TICK_MS)) {
         sr_audit_mover_step(&thread->scheduler->mover);
     }
     return NULL;
@@ -168,8 +149,8 @@ static void *run_mover(void *arg)
 
 static void *run_related(void *arg)
 {
-    const struct thread *thread = arg;
-    while (wait_for_tick(thread->scheduler, JOB_TICK_MS)) {
+    struct thread *thread = arg;
+    while (sr_worker_sleep(&thread->worker, JOB_TICK_MS)) {
         sr_related_step(&thread->scheduler->related[thread->target]);
     }
     return NULL;
@@ -177,7 +158,7 @@ static void *run_related(void *arg)
 
 static void *run_ownership(void *arg)
 {
-    const struct thread *thread = arg;
+    struct thread *thread = arg;
     struct sr_backup_scheduler *scheduler = thread->scheduler;
     uint64_t step_ms = scheduler->context.config->claim_timeout_ms / SR_OWNER_STEPS;
     do { /* a node that restarts checks for a successor at once */
@@ -185,29 +166,31 @@ static void *run_ownership(void *arg)
             atomic_store(&thread->job[0].became_owner, true);
             atomic_store(&thread->job[1].became_owner, true);
         }
-    } while (wait_for_tick(scheduler, min_u64(JOB_TICK_MS, step_ms / 2)));
+    } while (sr_worker_sleep(&thread->worker, min_u64(JOB_TICK_MS, step_ms / 2)));
     return NULL;
 }
 
-static void start_thread(struct sr_backup_scheduler *scheduler, void *(*run)(void *arg),
-                         struct sr_backup_job *job, unsigned target)
+static void start_thread(struct sr_backup_scheduler *scheduler, const char *name,
+                         void *(*run)(void *arg), struct sr_backup_job *job, unsigned target)
 {
-    struct thread *thread = &scheduler->threads[scheduler->thread_count++];
+    struct thread *thread = &scheduler->threads[scheduler->thread_count];
     *thread = (struct thread){.scheduler = scheduler, .job = job, .target = target};
-    sr_check(pthread_create(&thread->id, NULL, run, thread) == 0);
+    sr_worker_init(&thread->worker);
+    scheduler->thread_count++;
+    sr_worker_start(&thread->worker, name, run, thread);
 }
 
 void sr_backup_scheduler_start(struct sr_backup_scheduler *scheduler)
 {
     sr_check(scheduler->thread_count == 0);
-    start_thread(scheduler, run_jobs, NULL, 0);
-    start_thread(scheduler, run_mover, NULL, 0);
+    start_thread(scheduler, "sr-backup-claim", run_renewer, NULL, 0);
+    start_thread(scheduler, "sr-audit-mover", run_mover, NULL, 0);
     for (unsigned i = 0; i < scheduler->job_count; i++) {
-        start_thread(scheduler, run_jobs, &scheduler->jobs[i], 0);
+        start_thread(scheduler, "sr-backup", run_job, &scheduler->jobs[i], 0);
     }
     for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
-        start_thread(scheduler, run_related, NULL, i);
-        start_thread(scheduler, run_ownership, &scheduler->jobs[2 * i], i);
+        start_thread(scheduler, "sr-backup-adopt", run_related, NULL, i);
+        start_thread(scheduler, "sr-backup-owner", run_ownership, &scheduler->jobs[2 * i], i);
     }
 }
 
@@ -216,10 +199,10 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
     if (scheduler == NULL || atomic_load(&scheduler->context.stopping)) {
         return;
     }
-    pthread_mutex_lock(&scheduler->mutex);
     atomic_store(&scheduler->context.stopping, true);
-    pthread_cond_broadcast(&scheduler->changed);
-    pthread_mutex_unlock(&scheduler->mutex);
+    for (unsigned i = 0; i < scheduler->thread_count; i++) {
+        sr_worker_cancel(&scheduler->threads[i].worker);
+    }
     for (unsigned i = 0; i < scheduler->job_count; i++) {
         sr_target_cancel(scheduler->jobs[i].target);
         if (scheduler->jobs[i].keys.separate_target != NULL) {
@@ -232,9 +215,8 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
     }
     sr_audit_mover_cancel(&scheduler->mover);
     for (unsigned i = 0; i < scheduler->thread_count; i++) {
-        pthread_join(scheduler->threads[i].id, NULL);
+        sr_worker_stop(&scheduler->threads[i].worker);
     }
-    scheduler->thread_count = 0;
 }
 
 /* ---- Open and close ---- */
@@ -305,12 +287,6 @@ int sr_backup_scheduler_open(const struct sr_backup_scheduler_options *options,
 {
     struct sr_backup_scheduler *scheduler = sr_zalloc(sizeof(*scheduler));
     struct sr_backup_context *context = &scheduler->context;
-    pthread_condattr_t attributes;
-    sr_check(pthread_condattr_init(&attributes) == 0);
-    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
-    sr_check(pthread_cond_init(&scheduler->changed, &attributes) == 0);
-    pthread_condattr_destroy(&attributes);
-    pthread_mutex_init(&scheduler->mutex, NULL);
     context->config = options->config;
     context->cluster_name = options->cluster_name;
     context->member_name = options->member_name;
@@ -338,8 +314,9 @@ void sr_backup_scheduler_free(struct sr_backup_scheduler *scheduler)
     }
     sr_backup_scheduler_stop(scheduler);
     close_jobs(scheduler);
-    pthread_cond_destroy(&scheduler->changed);
-    pthread_mutex_destroy(&scheduler->mutex);
+    for (unsigned i = 0; i < scheduler->thread_count; i++) {
+        sr_worker_close(&scheduler->threads[i].worker);
+    }
     sr_free(scheduler);
 }
 
@@ -347,12 +324,12 @@ void sr_backup_scheduler_free(struct sr_backup_scheduler *scheduler)
 
 unsigned sr_backup_scheduler_run_now(struct sr_backup_scheduler *scheduler)
 {
-    pthread_mutex_lock(&scheduler->mutex);
     for (unsigned i = 0; i < scheduler->job_count; i += 2) {
         atomic_store(&scheduler->jobs[i].requested, true);
     }
-    pthread_cond_broadcast(&scheduler->changed);
-    pthread_mutex_unlock(&scheduler->mutex);
+    for (unsigned i = 0; i < scheduler->thread_count; i++) {
+        sr_worker_wake(&scheduler->threads[i].worker);
+    }
     return scheduler->job_count / 2;
 }
 

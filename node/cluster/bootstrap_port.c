@@ -89,7 +89,7 @@ static int listen_and_run(struct sr_bootstrap_port *port, const struct sr_tls_fi
         return sr_err_set(err, SR_LIMIT, "out of file descriptors");
     }
     int status = sr_peers_open(&options, &port->peers, err);
-    int failed = status == SR_OK ? sr_thread_start(&port->thread, run, port) : 0;
+    int failed = status == SR_OK ? sr_thread_start(&port->thread, "sr-bootstrap", run, port) : 0;
     status = failed != 0 ? sr_err_errno(err, SR_LIMIT, failed, "start a thread") : status;
     if (status != SR_OK) {
         on_stop(port);

@@ -8,8 +8,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "base/check.h"
-#include "base/clock.h"
+#include "base/worker.h"
 #include "node/cluster/audit.h"
 #include "node/cluster/erasure.h"
 #include "node/cluster/policy/task.h"
@@ -32,10 +31,7 @@ struct sr_controller_loop {
     Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
     struct sr_erasure_task erasure;
     struct sr_policy_task policy;
-    pthread_t thread;
-    pthread_mutex_t mutex; /* protects stopping */
-    pthread_cond_t changed;
-    bool stopping;
+    struct sr_worker worker;
 };
 
 /* ---- The controller's environment ---- */
@@ -212,23 +208,11 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
 
 /* ---- The thread ---- */
 
-/* Waits for the next round. Returns false if the loop is stopping. */
-static bool wait_for_tick(struct sr_controller_loop *loop, unsigned tick_ms)
-{
-    uint64_t deadline_ns = sr_clock_monotonic_ns() + tick_ms * UINT64_C(1000000);
-    pthread_mutex_lock(&loop->mutex);
-    while (!loop->stopping && sr_clock_wait(&loop->changed, &loop->mutex, deadline_ns)) {
-    }
-    bool is_running = !loop->stopping;
-    pthread_mutex_unlock(&loop->mutex);
-    return is_running;
-}
-
 static void *run_rounds(void *arg)
 {
     struct sr_controller_loop *loop = arg;
     unsigned tick_ms = 0;
-    while (wait_for_tick(loop, tick_ms)) {
+    while (sr_worker_sleep(&loop->worker, tick_ms)) {
         sr_policy_task_tick(&loop->policy, &loop->options);
         loop->options.follow_policy(loop->options.arg);
         if (loop->wanted != loop->options.config) {
@@ -254,17 +238,12 @@ struct sr_controller_loop *
 sr_controller_loop_start(const struct sr_controller_loop_options *options)
 {
     struct sr_controller_loop *loop = sr_zalloc(sizeof(*loop));
-    pthread_condattr_t attributes;
     loop->options = *options;
     loop->wanted = options->config;
     struct sr_controller_options controller = describe_controller(loop);
     loop->controller = sr_controller_new(&controller);
-    sr_check(pthread_condattr_init(&attributes) == 0);
-    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
-    sr_check(pthread_cond_init(&loop->changed, &attributes) == 0);
-    pthread_condattr_destroy(&attributes);
-    pthread_mutex_init(&loop->mutex, NULL);
-    sr_check(pthread_create(&loop->thread, NULL, run_rounds, loop) == 0);
+    sr_worker_init(&loop->worker);
+    sr_worker_start(&loop->worker, "sr-controller", run_rounds, loop);
     return loop;
 }
 
@@ -273,13 +252,7 @@ void sr_controller_loop_stop(struct sr_controller_loop *loop)
     if (loop == NULL) {
         return;
     }
-    pthread_mutex_lock(&loop->mutex);
-    loop->stopping = true;
-    pthread_cond_signal(&loop->changed);
-    pthread_mutex_unlock(&loop->mutex);
-    pthread_join(loop->thread, NULL);
-    pthread_cond_destroy(&loop->changed);
-    pthread_mutex_destroy(&loop->mutex);
+    sr_worker_close(&loop->worker);
     sr_controller_free(loop->controller);
     sr_free(loop);
 }

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "node/peer/bulk.h"
 
 /* How long to retry: a node that was just started may not be listening yet. */
@@ -122,7 +123,7 @@ bool sr_probes_start(struct sr_probes *probes, uint64_t origin, uint64_t sequenc
         probe->name = sr_strdup(name);
         probe->address = sr_strdup(address);
         atomic_store(&probe->is_done, false);
-        probe->is_used = pthread_create(&probe->thread, NULL, run_probe, probe) == 0;
+        probe->is_used = sr_thread_start(&probe->thread, "sr-probe", run_probe, probe) == 0;
         if (!probe->is_used) {
             sr_free(probe->name);
             sr_free(probe->address);

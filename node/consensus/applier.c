@@ -17,6 +17,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "node/consensus/compaction_pacer.h"
 #include "proto/limits.h"
 #include "storage/state/entry.h"
@@ -292,10 +293,8 @@ struct sr_applier *sr_applier_start(const struct sr_applier_options *options)
     sr_mailbox_init(&applier->entries, SR_APPLY_ENTRIES_MAX, NULL, NULL);
     sr_mailbox_init(&applier->flush_wakeups, 1, NULL, NULL);
     sr_mailbox_init(&applier->flushed, 1, NULL, NULL);
-    sr_check(pthread_create(&applier->storage_thread, NULL, storage_main, applier) == 0);
-    sr_check(pthread_create(&applier->flush_thread, NULL, flush_main, applier) == 0);
-    pthread_setname_np(applier->storage_thread, "sr-storage");
-    pthread_setname_np(applier->flush_thread, "sr-flush");
+    sr_check(sr_thread_start(&applier->storage_thread, "sr-storage", storage_main, applier) == 0);
+    sr_check(sr_thread_start(&applier->flush_thread, "sr-flush", flush_main, applier) == 0);
     return applier;
 }
 

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "node/consensus/core/log_start.h"
 #include "node/consensus/loop.h"
 #include "node/net/loop_heartbeat.h"
@@ -148,13 +149,9 @@ static int open_peers(struct sr_consensus *consensus, const struct sr_consensus_
 
 static void init_sync(struct sr_consensus *consensus)
 {
-    pthread_condattr_t attributes;
-    sr_check(pthread_condattr_init(&attributes) == 0);
-    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
     consensus->info_mutex = sr_alloc(sizeof(*consensus->info_mutex));
     sr_check(pthread_mutex_init(consensus->info_mutex, NULL) == 0);
-    sr_check(pthread_cond_init(&consensus->info_changed, &attributes) == 0);
-    pthread_condattr_destroy(&attributes);
+    sr_cond_init(&consensus->info_changed);
     /* These are unbounded: consensus counts pending requests itself, also after dequeuing them. */
     sr_mailbox_init(&consensus->proposals, SIZE_MAX, sr_consensus_wake, consensus);
     sr_mailbox_init(&consensus->reads, SIZE_MAX, sr_consensus_wake, consensus);

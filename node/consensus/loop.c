@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "node/net/loop_heartbeat.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -236,14 +237,14 @@ int sr_consensus_loop_open(struct sr_consensus *consensus)
     return SR_OK;
 }
 
-static void run_loop(void *arg)
+static void *run_loop(void *arg)
 {
     struct sr_consensus *consensus = arg;
-    pthread_setname_np(pthread_self(), "sr-consensus");
     sr_loop_heartbeat();
     sr_mailbox_defer_wakeups(true);
     uv_run(&consensus->loop, UV_RUN_DEFAULT);
     sr_loop_heartbeat_stop();
+    return NULL;
 }
 
 void sr_consensus_loop_run(struct sr_consensus *consensus)
@@ -252,14 +253,14 @@ void sr_consensus_loop_run(struct sr_consensus *consensus)
     publish_info(consensus); /* services read this node's role at startup */
     sr_check(uv_timer_start(&consensus->tick, on_tick, tick_ms, tick_ms) == 0);
     sr_check(uv_prepare_start(&consensus->prepare, on_prepare) == 0);
-    sr_check(uv_thread_create(&consensus->thread, run_loop, consensus) == 0);
+    sr_check(sr_thread_start(&consensus->thread, "sr-consensus", run_loop, consensus) == 0);
 }
 
 void sr_consensus_loop_stop(struct sr_consensus *consensus)
 {
     atomic_store(&consensus->stopping, true);
     sr_consensus_wake(consensus);
-    sr_check(uv_thread_join(&consensus->thread) == 0);
+    sr_check(pthread_join(consensus->thread, NULL) == 0);
 }
 
 void sr_consensus_loop_close(struct sr_consensus *consensus)

@@ -73,7 +73,7 @@ struct sr_consensus {
     struct sr_consensus_truncation truncation;
 
     uv_loop_t loop;
-    uv_thread_t thread;
+    pthread_t thread;
     struct sr_wake wake;
     uv_timer_t tick;
     uv_timer_t group_commit; /* only triggers an iteration */

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "base/thread.h"
 
 /* Retry interval on a full disk. Space may be freed automatically or by an operator. */
 #define FULL_RETRY_MS 1000
@@ -159,10 +160,8 @@ struct sr_writer *sr_writer_start(const struct sr_writer_options *options)
     sr_mailbox_init(&writer->ops, UNBOUNDED, NULL, NULL);
     sr_mailbox_init(&writer->tasks, UNBOUNDED, NULL, NULL);
     sr_mailbox_init(&writer->pause, 1, NULL, NULL);
-    sr_check(pthread_create(&writer->writer_thread, NULL, writer_main, writer) == 0);
-    sr_check(pthread_create(&writer->worker_thread, NULL, worker_main, writer) == 0);
-    pthread_setname_np(writer->writer_thread, "sr-log-writer");
-    pthread_setname_np(writer->worker_thread, "sr-log-worker");
+    sr_check(sr_thread_start(&writer->writer_thread, "sr-log-writer", writer_main, writer) == 0);
+    sr_check(sr_thread_start(&writer->worker_thread, "sr-log-worker", worker_main, writer) == 0);
     return writer;
 }
 

@@ -14,12 +14,11 @@
 
 #include "base/alloc.h"
 #include "base/buf.h"
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/crc32.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "base/thread.h"
+#include "base/worker.h"
 
 #define NS_PER_MS        UINT64_C(1000000)
 #define TICK_MS          UINT64_C(1000)
@@ -33,10 +32,7 @@ struct sr_clock_guard {
     uint64_t saved_ms;  /* the reference at the last attempt to save it */
     uint64_t ticked_ms; /* monotonic */
     bool has_jumped;
-    pthread_t thread;
-    pthread_mutex_t mutex;
-    pthread_cond_t wake;
-    bool is_stopping; /* under the mutex */
+    struct sr_worker worker;
 };
 
 /* The saved reference; 0: none. */
@@ -102,23 +98,11 @@ static void tick(struct sr_clock_guard *guard)
     report(guard, wall_ms);
 }
 
-/* False: the thread must exit. */
-static bool wait_for_tick(struct sr_clock_guard *guard)
-{
-    uint64_t until_ns = (guard->ticked_ms + TICK_MS) * NS_PER_MS;
-    pthread_mutex_lock(&guard->mutex);
-    while (!guard->is_stopping && sr_clock_wait(&guard->wake, &guard->mutex, until_ns)) {
-    }
-    bool continues = !guard->is_stopping;
-    pthread_mutex_unlock(&guard->mutex);
-    return continues;
-}
-
 static void *run(void *arg)
 {
-    (void)pthread_setname_np(pthread_self(), "sr-wall-clock");
-    while (wait_for_tick(arg)) {
-        tick(arg);
+    struct sr_clock_guard *guard = arg;
+    while (sr_worker_sleep(&guard->worker, TICK_MS)) {
+        tick(guard);
     }
     return NULL;
 }
@@ -127,7 +111,6 @@ struct sr_clock_guard *sr_clock_guard_start(const struct sr_datadir *dir,
                                             const struct sr_config *config)
 {
     struct sr_clock_guard *guard = sr_zalloc(sizeof(*guard));
-    pthread_condattr_t monotonic;
     (void)snprintf(guard->path, sizeof(guard->path), "%s/clock", dir->path);
     sr_clock_guard_configure(guard, config);
     guard->saved_ms = load(guard->path);
@@ -136,12 +119,8 @@ struct sr_clock_guard *sr_clock_guard_start(const struct sr_datadir *dir,
     sr_commit_clock_set_downtime(wall_ms > guard->reference_ms ? wall_ms - guard->reference_ms : 0);
     guard->ticked_ms = sr_clock_monotonic_ns() / NS_PER_MS;
     tick(guard);
-    sr_check(pthread_mutex_init(&guard->mutex, NULL) == 0);
-    sr_check(pthread_condattr_init(&monotonic) == 0);
-    sr_check(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);
-    sr_check(pthread_cond_init(&guard->wake, &monotonic) == 0);
-    pthread_condattr_destroy(&monotonic);
-    sr_check(sr_thread_start(&guard->thread, run, guard) == 0);
+    sr_worker_init(&guard->worker);
+    sr_worker_start(&guard->worker, "sr-wall-clock", run, guard);
     return guard;
 }
 
@@ -152,15 +131,8 @@ void sr_clock_guard_configure(struct sr_clock_guard *guard, const struct sr_conf
 
 void sr_clock_guard_stop(struct sr_clock_guard *guard)
 {
-    if (guard == NULL) {
-        return;
+    if (guard != NULL) {
+        sr_worker_close(&guard->worker);
+        sr_free(guard);
     }
-    pthread_mutex_lock(&guard->mutex);
-    guard->is_stopping = true;
-    pthread_cond_signal(&guard->wake);
-    pthread_mutex_unlock(&guard->mutex);
-    sr_check(pthread_join(guard->thread, NULL) == 0);
-    pthread_cond_destroy(&guard->wake);
-    pthread_mutex_destroy(&guard->mutex);
-    sr_free(guard);
 }

@@ -12,13 +12,12 @@
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/worker.h"
 #include "node/datadir/needs_check.h"
 #include "node/datadir/scrub_file.h"
 #include "proto/budgets.h"
@@ -38,22 +37,8 @@ struct sr_scrubber {
     struct sr_scrub_progress progress;
     _Atomic uint64_t interval_ms;
     _Atomic uint64_t bytes_per_second;
-    pthread_t thread;
-    pthread_mutex_t mutex;
-    pthread_cond_t wake;
-    bool stopping; /* under the mutex */
+    struct sr_worker worker;
 };
-
-/* Returns false if the thread must exit. */
-static bool sleep_until(struct sr_scrubber *scrubber, uint64_t until_ns)
-{
-    pthread_mutex_lock(&scrubber->mutex);
-    while (!scrubber->stopping && sr_clock_wait(&scrubber->wake, &scrubber->mutex, until_ns)) {
-    }
-    bool keep_running = !scrubber->stopping;
-    pthread_mutex_unlock(&scrubber->mutex);
-    return keep_running;
-}
 
 /* Reads the database into the page cache, unless it would evict pages in use (decision 0102).
  * Errors are left to the readers that need the data. */
@@ -70,7 +55,7 @@ static void warm_up(struct sr_scrubber *scrubber)
         void *piece = sr_alloc(BATCH_BYTES_MAX);
         (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM); /* the kernel must not read faster */
         uint64_t next_ns = 0;
-        for (off_t at = 0; at < file.st_size && sleep_until(scrubber, next_ns);
+        for (off_t at = 0; at < file.st_size && sr_worker_sleep_until(&scrubber->worker, next_ns);
              at += (off_t)BATCH_BYTES_MAX) {
             next_ns =
                 sr_clock_monotonic_ns() + BATCH_BYTES_MAX * NS_PER_S / WARM_UP_BYTES_PER_SECOND;
@@ -90,10 +75,10 @@ static void report(struct sr_scrubber *scrubber, uint64_t bytes)
                             bytes, progress->completed_ms);
 }
 
-static uint64_t poll_interval_ns(const struct sr_scrubber *scrubber)
+static uint64_t poll_interval_ms(const struct sr_scrubber *scrubber)
 {
     uint64_t interval_ms = scrubber->interval_ms;
-    return (interval_ms < POLL_INTERVAL_MS ? interval_ms : POLL_INTERVAL_MS) * NS_PER_MS;
+    return interval_ms < POLL_INTERVAL_MS ? interval_ms : POLL_INTERVAL_MS;
 }
 
 /* A completion date in the future also makes a pass due, so that a wrong clock cannot delay it. */
@@ -101,7 +86,7 @@ static bool wait_until_due(struct sr_scrubber *scrubber)
 {
     struct sr_scrub_progress *progress = &scrubber->progress;
     while (!progress->is_running &&
-           sleep_until(scrubber, sr_clock_monotonic_ns() + poll_interval_ns(scrubber))) {
+           sr_worker_sleep(&scrubber->worker, poll_interval_ms(scrubber))) {
         uint64_t now_ms = sr_clock_wall_ms();
         progress->is_running = now_ms < progress->completed_ms ||
                                now_ms - progress->completed_ms >= scrubber->interval_ms;
@@ -135,7 +120,7 @@ static int run_pass(struct sr_scrubber *scrubber, struct sr_err *err)
 {
     uint64_t save_ns = 0;
     uint64_t next_ns = 0;
-    while (sleep_until(scrubber, next_ns)) {
+    while (sr_worker_sleep_until(&scrubber->worker, next_ns)) {
         uint64_t started_ns = sr_clock_monotonic_ns();
         uint64_t bytes = 0;
         int status = step(scrubber, &bytes, err);
@@ -162,7 +147,6 @@ static void *run(void *arg)
     struct sr_err err = {0};
     int status = SR_OK;
 
-    (void)pthread_setname_np(pthread_self(), "sr-scrub");
     /* Not sr_background_thread: in the idle I/O class a read can wait for seconds, and the database
      * grows while a batch is open. */
     (void)setpriority(PRIO_PROCESS, 0, NICE);
@@ -187,8 +171,6 @@ static void *run(void *arg)
 struct sr_scrubber *sr_scrubber_start(const struct sr_scrubber_options *options)
 {
     struct sr_scrubber *scrubber = sr_zalloc(sizeof(*scrubber));
-    pthread_condattr_t monotonic;
-
     scrubber->options = *options;
     sr_scrubber_configure(scrubber, options->config);
     sr_scrub_file_read(options->state_dir, &scrubber->progress);
@@ -197,28 +179,17 @@ struct sr_scrubber *sr_scrubber_start(const struct sr_scrubber_options *options)
         sr_scrub_file_write(options->state_dir, &scrubber->progress);
     }
     report(scrubber, 0);
-    sr_check(pthread_mutex_init(&scrubber->mutex, NULL) == 0);
-    sr_check(pthread_condattr_init(&monotonic) == 0);
-    sr_check(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);
-    sr_check(pthread_cond_init(&scrubber->wake, &monotonic) == 0);
-    pthread_condattr_destroy(&monotonic);
-    sr_check(pthread_create(&scrubber->thread, NULL, run, scrubber) == 0);
+    sr_worker_init(&scrubber->worker);
+    sr_worker_start(&scrubber->worker, "sr-scrub", run, scrubber);
     return scrubber;
 }
 
 void sr_scrubber_stop(struct sr_scrubber *scrubber)
 {
-    if (scrubber == NULL) {
-        return;
+    if (scrubber != NULL) {
+        sr_worker_close(&scrubber->worker);
+        sr_free(scrubber);
     }
-    pthread_mutex_lock(&scrubber->mutex);
-    scrubber->stopping = true;
-    pthread_cond_signal(&scrubber->wake);
-    pthread_mutex_unlock(&scrubber->mutex);
-    sr_check(pthread_join(scrubber->thread, NULL) == 0);
-    pthread_cond_destroy(&scrubber->wake);
-    pthread_mutex_destroy(&scrubber->mutex);
-    sr_free(scrubber);
 }
 
 void sr_scrubber_configure(struct sr_scrubber *scrubber, const struct sr_config *config)

@@ -71,7 +71,7 @@ static void finish(struct sr_rotation *rotation, const struct sr_err *result)
     for (int ms = 0;
          rotation->is_reencrypted && ms < RESPONSE_WAIT_MS && atomic_load(&queue->waiters) > 0;
          ms += RESPONSE_POLL_MS) {
-        (void)sr_clock_sleep(RESPONSE_POLL_MS, &rotation->stop);
+        (void)sr_clock_sleep(RESPONSE_POLL_MS, &rotation->worker.is_stopping);
     }
 }
 

@@ -5,6 +5,7 @@
 #ifndef SR_NODE_ENCRYPTION_INTERNAL_H
 #define SR_NODE_ENCRYPTION_INTERNAL_H
 
+#include "base/worker.h"
 #include "node/encryption/reencrypt.h"
 #include "node/encryption/rotation.h"
 #include "storage/state/cluster/cluster.h"
@@ -12,8 +13,7 @@
 struct sr_rotation {
     struct sr_rotation_options options;
     const struct sr_config *_Atomic config;
-    pthread_t thread;
-    atomic_bool stop;
+    struct sr_worker worker;
     uint64_t started_ms;
     _Atomic uint64_t serving_since_ms;   /* since when the node serves; 0: not yet */
     pthread_mutex_t rotate_mutex;        /* held while a key changes, which may take long */

@@ -15,7 +15,7 @@ static int fetch_master_keys(struct sr_rotation *rotation, struct sr_master_keys
                              struct sr_err *err)
 {
     struct sr_master_key_source source = sr_config_master_key(rotation->config);
-    return sr_master_keys_load(&source, &rotation->stop, ret, err);
+    return sr_master_keys_load(&source, &rotation->worker.is_stopping, ret, err);
 }
 
 int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret,

@@ -113,7 +113,6 @@ static void *copy_main(void *arg)
 {
     struct copy_job *copy_job = arg;
     struct sr_snapshot_writer *writer = NULL;
-    pthread_setname_np(pthread_self(), "sr-reencrypt");
     sr_background_thread();
     int status = sr_snapshot_writer_open(&copy_job->options, &writer, copy_job->err);
     status = status == SR_OK ? copy_chunks(copy_job, writer, copy_job->err) : status;
@@ -141,7 +140,7 @@ static int copy_snapshot(struct sr_reencrypt *reencrypt, const struct sr_store_o
     sr_rate_init(&copy_job.rate, bytes_per_second > min_rate ? bytes_per_second : min_rate,
                  sr_clock_monotonic_ns());
     pthread_t thread;
-    int number = sr_thread_start(&thread, copy_main, &copy_job);
+    int number = sr_thread_start(&thread, "sr-reencrypt", copy_main, &copy_job);
     if (number == 0) {
         pthread_join(thread, NULL);
     }

@@ -118,7 +118,7 @@ int sr_rotation_request_restart(struct sr_rotation *rotation, bool acquire, stru
     }
     /* A member that received SIGTERM before it saw our lock does not wait for us. Check again when
      * the leader has had time to report it. */
-    (void)sr_clock_sleep(rotation->config->raft.election_timeout_ms, &rotation->stop);
+    (void)sr_clock_sleep(rotation->config->raft.election_timeout_ms, &rotation->worker.is_stopping);
     return check_restart(rotation, &needs_lock, err);
 }
 

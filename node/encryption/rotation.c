@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/thread.h"
 #include "node/encryption/internal.h"
 
 #define ROUND_MS  250
@@ -39,7 +38,7 @@ static void set_blocker(struct sr_rotation *rotation, enum sr_key_kind kind, int
     bool is_new = status != SR_OK && strcmp(rotation->blockers[kind].text, err->text) != 0;
     rotation->blockers[kind] = status == SR_OK ? (struct sr_err){0} : *err;
     pthread_mutex_unlock(&rotation->mutex);
-    if (is_new && !atomic_load(&rotation->stop)) {
+    if (is_new && !atomic_load(&rotation->worker.is_stopping)) {
         sr_log(status == SR_AGAIN ? SR_LOG_INFO : SR_LOG_WARN, "encryption", "key rotation blocked",
                "kind=%s reason=\"%s\"", sr_key_kind_name(kind), err->text);
     }
@@ -48,10 +47,10 @@ static void set_blocker(struct sr_rotation *rotation, enum sr_key_kind kind, int
 /* Waits briefly for the membership of a cluster that has just been created. */
 static void await_membership(struct sr_rotation *rotation)
 {
-    while (!atomic_load(&rotation->stop) &&
+    while (!atomic_load(&rotation->worker.is_stopping) &&
            sr_store_membership_epoch(rotation->options.store) == 0 &&
            sr_rotation_now_ms() - rotation->started_ms < 3 * SECOND_MS) {
-        (void)sr_clock_sleep(ROUND_MS, &rotation->stop);
+        (void)sr_worker_sleep(&rotation->worker, ROUND_MS);
     }
 }
 
@@ -61,10 +60,11 @@ int sr_rotation_rotate(struct sr_rotation *rotation, enum sr_key_kind kind, cons
     sr_check(kind <= SR_BACKUP_SECRET_KEY);
     pthread_mutex_lock(&rotation->rotate_mutex);
     await_membership(rotation);
-    int status = atomic_load(&rotation->stop) ? sr_rotation_outcome(SR_API_STOPPED, err)
-                 : kind == SR_MASTER_KEY      ? sr_master_key_rewrap(rotation, actor, err)
-                 : kind == SR_DATA_KEY        ? sr_data_key_rotate(rotation, actor, err)
-                                              : sr_backup_secret_rotate(rotation, actor, err);
+    int status = atomic_load(&rotation->worker.is_stopping)
+                     ? sr_rotation_outcome(SR_API_STOPPED, err)
+                 : kind == SR_MASTER_KEY ? sr_master_key_rewrap(rotation, actor, err)
+                 : kind == SR_DATA_KEY   ? sr_data_key_rotate(rotation, actor, err)
+                                         : sr_backup_secret_rotate(rotation, actor, err);
     pthread_mutex_unlock(&rotation->rotate_mutex);
     if (status == SR_OK) {
         set_blocker(rotation, kind, status, err);
@@ -162,7 +162,7 @@ static void *rotation_main(void *arg)
     uint64_t request_due_ms = 0;
     struct sr_err err;
     (void)sr_reencrypt_discard(&rotation->reencrypt, &err); /* the next step will report an error */
-    while (!rotation->is_reencrypted && sr_clock_sleep(ROUND_MS, &rotation->stop)) {
+    while (!rotation->is_reencrypted && sr_worker_sleep(&rotation->worker, ROUND_MS)) {
         sr_rotation_release_lock(rotation);
         if (sr_rotation_now_ms() >= request_due_ms) {
             request_due_ms = serve_rewrap_request(rotation);
@@ -183,7 +183,7 @@ static void *rotation_main(void *arg)
         rotation->options.on_reencrypted(rotation->options.arg);
     }
     while (rotation->is_reencrypted && sr_reencrypt_catch_up(&rotation->reencrypt, &err) == SR_OK) {
-        (void)sr_clock_sleep(ROUND_MS, &rotation->stop); /* while clients drain */
+        (void)sr_worker_sleep(&rotation->worker, ROUND_MS); /* while clients drain */
     }
     return NULL;
 }
@@ -192,6 +192,7 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
                                       const struct sr_config *config)
 {
     struct sr_rotation *rotation = sr_zalloc(sizeof(*rotation));
+    sr_worker_init(&rotation->worker);
     rotation->options = *options;
     rotation->started_ms = sr_rotation_now_ms();
     rotation->truncate_index = sr_raftlog_last_retired_key_index(options->log);
@@ -199,15 +200,14 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
                                                 .store = options->store,
                                                 .log = options->log,
                                                 .consensus = options->consensus,
-                                                .stop = &rotation->stop};
+                                                .stop = &rotation->worker.is_stopping};
     pthread_mutex_init(&rotation->rotate_mutex, NULL);
     pthread_mutex_init(&rotation->mutex, NULL);
     sr_rotation_configure(rotation, config);
     rotation->blockers[SR_DATA_KEY] = install_failure;
     install_failure = (struct sr_err){0};
     sr_uses_load(rotation);
-    sr_check(sr_thread_start(&rotation->thread, rotation_main, rotation) == 0);
-    pthread_setname_np(rotation->thread, "sr-rotation");
+    sr_worker_start(&rotation->worker, "sr-rotation", rotation_main, rotation);
     return rotation;
 }
 
@@ -219,8 +219,7 @@ void sr_rotation_set_serving(struct sr_rotation *rotation)
 void sr_rotation_stop(struct sr_rotation *rotation)
 {
     if (rotation != NULL) {
-        atomic_store(&rotation->stop, true);
-        pthread_join(rotation->thread, NULL);
+        sr_worker_stop(&rotation->worker);
         pthread_mutex_lock(&rotation->rotate_mutex); /* a requested rotation may still run */
         pthread_mutex_unlock(&rotation->rotate_mutex);
     }
@@ -245,6 +244,7 @@ void sr_rotation_free(struct sr_rotation *rotation, bool is_healthy)
         }
     }
     sr_store_close(rotation->reencrypt.copy);
+    sr_worker_close(&rotation->worker);
     pthread_mutex_destroy(&rotation->rotate_mutex);
     pthread_mutex_destroy(&rotation->mutex);
     sr_free(rotation);

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/worker.h"
 #include "node/net/tls_revoked.h"
 
 #define POLL_INTERVAL_MS 5000
@@ -36,11 +37,7 @@ struct sr_certificates {
     int64_t warned_day;       /* day of the last warnings, counted from 1970 */
     size_t warned_expired;    /* how many had expired then */
     struct sr_certificates_owner owner;
-    pthread_t thread;
-    pthread_mutex_t mutex;
-    pthread_cond_t changed;
-    bool is_stopping;
-    bool is_running;
+    struct sr_worker worker;
 };
 
 static int64_t now_s(void)
@@ -267,17 +264,9 @@ void sr_certificates_poll(struct sr_certificates *certificates)
 static void *watch_certificates(void *arg)
 {
     struct sr_certificates *certificates = arg;
-    pthread_mutex_lock(&certificates->mutex);
-    while (!certificates->is_stopping) {
-        pthread_mutex_unlock(&certificates->mutex);
+    do {
         sr_certificates_poll(certificates);
-        uint64_t deadline_ns = sr_clock_monotonic_ns() + POLL_INTERVAL_MS * UINT64_C(1000000);
-        pthread_mutex_lock(&certificates->mutex);
-        while (!certificates->is_stopping &&
-               sr_clock_wait(&certificates->changed, &certificates->mutex, deadline_ns)) {
-        }
-    }
-    pthread_mutex_unlock(&certificates->mutex);
+    } while (sr_worker_sleep(&certificates->worker, POLL_INTERVAL_MS));
     return NULL;
 }
 
@@ -302,12 +291,7 @@ struct sr_certificates *sr_certificates_new(struct sr_tls_bundle *bundles[SR_POR
         certificates->ports[i].tls = bundles[i] == NULL ? NULL : sr_tls_port_new(bundles[i]);
     }
     sr_check(pthread_mutex_init(&certificates->changing, NULL) == 0);
-    pthread_condattr_t attributes;
-    sr_check(pthread_condattr_init(&attributes) == 0);
-    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
-    sr_check(pthread_mutex_init(&certificates->mutex, NULL) == 0);
-    sr_check(pthread_cond_init(&certificates->changed, &attributes) == 0);
-    pthread_condattr_destroy(&attributes);
+    sr_worker_init(&certificates->worker);
     return certificates;
 }
 
@@ -315,23 +299,14 @@ void sr_certificates_start(struct sr_certificates *certificates,
                            const struct sr_certificates_owner *owner)
 {
     certificates->owner = *owner;
-    sr_check(!certificates->is_running && !certificates->is_stopping);
-    sr_check(pthread_create(&certificates->thread, NULL, watch_certificates, certificates) == 0);
-    pthread_setname_np(certificates->thread, "sr-certificates");
-    certificates->is_running = true;
+    sr_worker_start(&certificates->worker, "sr-certificates", watch_certificates, certificates);
 }
 
 void sr_certificates_stop(struct sr_certificates *certificates)
 {
-    if (certificates == NULL || !certificates->is_running) {
-        return;
+    if (certificates != NULL) {
+        sr_worker_stop(&certificates->worker);
     }
-    certificates->is_running = false;
-    pthread_mutex_lock(&certificates->mutex);
-    certificates->is_stopping = true;
-    pthread_cond_signal(&certificates->changed);
-    pthread_mutex_unlock(&certificates->mutex);
-    pthread_join(certificates->thread, NULL);
 }
 
 void sr_certificates_free(struct sr_certificates *certificates)
@@ -339,12 +314,10 @@ void sr_certificates_free(struct sr_certificates *certificates)
     if (certificates == NULL) {
         return;
     }
-    sr_check(!certificates->is_running);
+    sr_worker_close(&certificates->worker);
     for (size_t i = 0; i < SR_PORT_COUNT; i++) {
         sr_tls_port_free(certificates->ports[i].tls);
     }
     pthread_mutex_destroy(&certificates->changing);
-    pthread_cond_destroy(&certificates->changed);
-    pthread_mutex_destroy(&certificates->mutex);
     sr_free(certificates);
 }

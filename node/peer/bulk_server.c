@@ -8,20 +8,21 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "base/thread.h"
 #include "node/peer/peers_internal.h"
 
 struct bulk_call {
     struct bulk_call *next; /* in peers->bulk_calls */
     struct sr_peers *peers;
     struct sr_bulk *bulk;
-    uv_thread_t thread;
+    pthread_t thread;
     Strongroom__Hello response; /* to the peer's hello */
     uint64_t member;
     uint8_t key[32]; /* of the peer's certificate */
     atomic_bool is_done;
 };
 
-static void serve_bulk(void *arg)
+static void *serve_bulk(void *arg)
 {
     struct bulk_call *call = arg;
     struct sr_err err = {0};
@@ -34,6 +35,7 @@ static void serve_bulk(void *arg)
     }
     sr_bulk_close(call->bulk);
     atomic_store(&call->is_done, true);
+    return NULL;
 }
 
 void bulk_reap(struct sr_peers *peers, bool all)
@@ -45,7 +47,7 @@ void bulk_reap(struct sr_peers *peers, bool all)
             at = &call->next;
             continue;
         }
-        sr_check(uv_thread_join(&call->thread) == 0);
+        sr_check(pthread_join(call->thread, NULL) == 0);
         *at = call->next;
         sr_free(call);
     }
@@ -83,7 +85,7 @@ bool bulk_serve(struct sr_peers *peers, struct sr_stream *stream, const Strongro
     call->member = hello->member_id;
     call->bulk = sr_bulk_accept(blocking, &peers->is_bulk_stopped);
     link_fill_response(peers, &call->response, hello);
-    if (uv_thread_create(&call->thread, serve_bulk, call) != 0) {
+    if (sr_thread_start(&call->thread, "sr-bulk", serve_bulk, call) != 0) {
         sr_log(SR_LOG_ERROR, "peer", "failed to start a thread for a bulk connection", "");
         sr_bulk_close(call->bulk);
         sr_free(call);

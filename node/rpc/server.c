@@ -14,12 +14,8 @@
 static struct sr_rpc *rpc_new(const struct sr_rpc_options *options)
 {
     struct sr_rpc *rpc = sr_zalloc(sizeof(*rpc));
-    pthread_condattr_t attributes;
-    sr_check(pthread_condattr_init(&attributes) == 0);
-    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
     sr_check(pthread_mutex_init(&rpc->drain_mutex, NULL) == 0);
-    sr_check(pthread_cond_init(&rpc->drain_cond, &attributes) == 0);
-    pthread_condattr_destroy(&attributes);
+    sr_cond_init(&rpc->drain_cond);
     atomic_store(&rpc->metrics.methods[0].path, "other");
     sr_rpc_set_connections_max(rpc, options->connections_max == 0 ? SR_CONNECTIONS_MAX
                                                                   : options->connections_max);
@@ -115,7 +111,7 @@ void sr_rpc_start(struct sr_rpc *rpc)
     for (unsigned i = 0; i < rpc->loop_count; i++) {
         struct rpc_loop *loop = &rpc->loops[i];
         sr_check(loop->handler.on_tick != NULL);
-        sr_check(sr_thread_start(&loop->thread, run_loop, loop) == 0);
+        sr_check(sr_thread_start(&loop->thread, "sr-client-loop", run_loop, loop) == 0);
     }
     rpc->running = true;
 }

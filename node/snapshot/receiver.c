@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/thread.h"
+#include "base/worker.h"
 #include "node/peer/bulk.h"
 #include "storage/mvcc/store.h"
 #include "storage/snapshot/snapshot.h"
@@ -32,12 +33,9 @@ struct sr_snapshot_receiver {
     struct sr_snapshot_receiver_options options;
     struct sr_snapshot_receiver_metrics metrics;
     pthread_mutex_t mutex;
-    pthread_cond_t changed;
-    pthread_t thread;
+    struct sr_worker worker;
     uint64_t member; /* the sender; the mutex guards this and the next */
     uint64_t requested_until_ms;
-    atomic_bool stop;
-    bool is_stopped;
 };
 
 /* ---- One attempt ---- */
@@ -111,7 +109,7 @@ static int connect_to(struct attempt *attempt, struct sr_err *err)
         .purpose = STRONGROOM__HELLO__PURPOSE__SNAPSHOT,
         .feature_level = options->feature_level,
         .tls = options->tls,
-        .stop = &attempt->receiver->stop,
+        .stop = &attempt->receiver->worker.is_stopping,
     };
     return sr_bulk_connect(&bulk, &attempt->bulk, err);
 }
@@ -333,12 +331,12 @@ static uint64_t await_request(struct sr_snapshot_receiver *receiver)
     unsigned keep_ms = receiver->options.keep_ms != 0 ? receiver->options.keep_ms : KEEP_MS;
     uint64_t until_ns = (now_ms() + keep_ms) * 1000000;
     uint64_t member = 0;
-    pthread_mutex_lock(&receiver->mutex);
     do {
+        pthread_mutex_lock(&receiver->mutex);
         member = now_ms() < receiver->requested_until_ms ? receiver->member : 0;
-    } while (member == 0 && !atomic_load(&receiver->stop) &&
-             sr_clock_wait(&receiver->changed, &receiver->mutex, until_ns));
-    pthread_mutex_unlock(&receiver->mutex);
+        pthread_mutex_unlock(&receiver->mutex);
+    } while (member == 0 && sr_clock_monotonic_ns() < until_ns &&
+             sr_worker_sleep_until(&receiver->worker, until_ns));
     return member;
 }
 
@@ -348,7 +346,7 @@ static uint64_t next_source(struct sr_snapshot_receiver *receiver)
     for (;;) {
         struct sr_err err = {0};
         uint64_t member = await_request(receiver);
-        if (atomic_load(&receiver->stop)) {
+        if (atomic_load(&receiver->worker.is_stopping)) {
             return 0;
         }
         if (member != 0) {
@@ -385,7 +383,7 @@ static void *run_receiver(void *arg)
         }
         bool made_progress = sr_counter_read(&receiver->metrics.received_bytes) != before;
         pause = made_progress ? PAUSE_MS : pause * 2 < PAUSE_MAX_MS ? pause * 2 : PAUSE_MAX_MS;
-        (void)sr_clock_sleep(pause, &receiver->stop);
+        (void)sr_clock_sleep(pause, &receiver->worker.is_stopping);
     }
     return NULL;
 }
@@ -394,28 +392,18 @@ struct sr_snapshot_receiver *
 sr_snapshot_receiver_start(const struct sr_snapshot_receiver_options *options)
 {
     struct sr_snapshot_receiver *receiver = sr_zalloc(sizeof(*receiver));
-    pthread_condattr_t attributes;
     receiver->options = *options;
-    sr_check(pthread_condattr_init(&attributes) == 0);
-    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
     sr_check(pthread_mutex_init(&receiver->mutex, NULL) == 0);
-    sr_check(pthread_cond_init(&receiver->changed, &attributes) == 0);
-    pthread_condattr_destroy(&attributes);
-    sr_check(pthread_create(&receiver->thread, NULL, run_receiver, receiver) == 0);
+    sr_worker_init(&receiver->worker);
+    sr_worker_start(&receiver->worker, "sr-snap-receive", run_receiver, receiver);
     return receiver;
 }
 
 void sr_snapshot_receiver_stop(struct sr_snapshot_receiver *receiver)
 {
-    if (receiver == NULL || receiver->is_stopped) {
-        return;
+    if (receiver != NULL) {
+        sr_worker_stop(&receiver->worker);
     }
-    pthread_mutex_lock(&receiver->mutex);
-    atomic_store(&receiver->stop, true);
-    pthread_cond_signal(&receiver->changed);
-    pthread_mutex_unlock(&receiver->mutex);
-    pthread_join(receiver->thread, NULL);
-    receiver->is_stopped = true;
 }
 
 void sr_snapshot_receiver_free(struct sr_snapshot_receiver *receiver)
@@ -423,9 +411,8 @@ void sr_snapshot_receiver_free(struct sr_snapshot_receiver *receiver)
     if (receiver == NULL) {
         return;
     }
-    sr_snapshot_receiver_stop(receiver);
+    sr_worker_close(&receiver->worker);
     pthread_mutex_destroy(&receiver->mutex);
-    pthread_cond_destroy(&receiver->changed);
     sr_free(receiver);
 }
 
@@ -434,8 +421,8 @@ void sr_snapshot_receiver_request(struct sr_snapshot_receiver *receiver, uint64_
     pthread_mutex_lock(&receiver->mutex);
     receiver->member = member;
     receiver->requested_until_ms = now_ms() + REQUEST_TTL_MS;
-    pthread_cond_signal(&receiver->changed);
     pthread_mutex_unlock(&receiver->mutex);
+    sr_worker_wake(&receiver->worker);
 }
 
 const struct sr_snapshot_receiver_metrics *

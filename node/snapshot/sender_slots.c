@@ -7,11 +7,11 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/thread.h"
 
 #define SWEEP_MS   1000
 #define RECLAIM_MS 5000
@@ -158,35 +158,26 @@ static void sweep(struct sr_sender_slots *slots)
 static void *run_sweeper(void *arg)
 {
     struct sr_sender_slots *slots = arg;
-    pthread_mutex_lock(&slots->mutex);
-    while (!slots->is_stopping) {
-        uint64_t until_ms = now_ms() + SWEEP_MS;
-        (void)sr_clock_wait(&slots->changed, &slots->mutex, until_ms * UINT64_C(1000000));
+    while (sr_worker_sleep(&slots->sweeper, SWEEP_MS)) {
+        pthread_mutex_lock(&slots->mutex);
         sweep(slots);
+        pthread_mutex_unlock(&slots->mutex);
     }
-    pthread_mutex_unlock(&slots->mutex);
     return NULL;
 }
 
 void sr_sender_slots_start(struct sr_sender_slots *slots, unsigned keep_ms)
 {
-    pthread_condattr_t attributes;
     slots->keep_ms = keep_ms;
-    sr_check(pthread_condattr_init(&attributes) == 0);
-    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
-    sr_check(pthread_cond_init(&slots->changed, &attributes) == 0);
-    pthread_condattr_destroy(&attributes);
+    sr_cond_init(&slots->changed);
     sr_check(pthread_mutex_init(&slots->mutex, NULL) == 0);
-    sr_check(pthread_create(&slots->thread, NULL, run_sweeper, slots) == 0);
+    sr_worker_init(&slots->sweeper);
+    sr_worker_start(&slots->sweeper, "sr-snap-sweep", run_sweeper, slots);
 }
 
 void sr_sender_slots_stop(struct sr_sender_slots *slots)
 {
-    pthread_mutex_lock(&slots->mutex);
-    slots->is_stopping = true;
-    pthread_cond_broadcast(&slots->changed);
-    pthread_mutex_unlock(&slots->mutex);
-    pthread_join(slots->thread, NULL);
+    sr_worker_close(&slots->sweeper);
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
         sr_check(!slots->slots[i].is_used);
         sr_snapshot_reader_close(slots->slots[i].reader);

@@ -17,6 +17,7 @@
 
 #include <pthread.h>
 
+#include "base/worker.h"
 #include "proto/limits.h"
 #include "storage/snapshot/snapshot.h"
 
@@ -35,8 +36,7 @@ struct sr_sender_slots {
     unsigned keep_ms;
     pthread_mutex_t mutex;
     pthread_cond_t changed;
-    pthread_t thread;
-    bool is_stopping;
+    struct sr_worker sweeper;
     struct sr_sender_slot slots[SR_PEER_BULK_MAX];
 };
 

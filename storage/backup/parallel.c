@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/thread.h"
 
 struct pool {
     const struct sr_parallel *parallel;
@@ -82,8 +83,8 @@ static void run_workers(struct pool *pool)
     for (size_t i = 0; i < worker_count; i++) {
         workers[i] = (struct worker){.pool = pool, .target = targets->list[i]};
     }
-    while (count + 1 < worker_count &&
-           pthread_create(&workers[count + 1].thread, NULL, work, &workers[count + 1]) == 0) {
+    while (count + 1 < worker_count && sr_thread_start(&workers[count + 1].thread, "sr-parallel",
+                                                       work, &workers[count + 1]) == 0) {
         count++;
     }
     if (worker_count > 0) {

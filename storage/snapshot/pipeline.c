@@ -115,9 +115,8 @@ static bool run_concurrently(const struct sr_pipeline *pipeline, int *ret_status
     pthread_t thread;
     sr_check(pthread_mutex_init(&queue.mutex, NULL) == 0);
     sr_check(pthread_cond_init(&queue.changed, NULL) == 0);
-    bool is_started = sr_thread_start(&thread, run_producer, &queue) == 0;
+    bool is_started = sr_thread_start(&thread, "sr-pipeline", run_producer, &queue) == 0;
     if (is_started) {
-        (void)pthread_setname_np(thread, "sr-pipeline");
         *ret_status = consume_queued(&queue, err);
         sr_check(pthread_join(thread, NULL) == 0);
     }

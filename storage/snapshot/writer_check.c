@@ -104,7 +104,7 @@ int sr_snapshot_writer_verify(struct sr_snapshot_writer *writer, uint64_t versio
     if (status != SR_OK || writer->store->lmdb.fully_checked) {
         return status == SR_OK ? read_back(arg, err) : status;
     }
-    if (sr_thread_start(&thread, run_full_check, &check) != 0) {
+    if (sr_thread_start(&thread, "sr-snap-check", run_full_check, &check) != 0) {
         status = check_fully(writer->store, err);
         return status == SR_OK ? read_back(arg, err) : status;
     }

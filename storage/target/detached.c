@@ -22,6 +22,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "storage/target/target_impl.h"
 
 enum state { IDLE, RUNNING, CHUNK_READY, DONE };
@@ -325,7 +326,8 @@ static int run_on_worker(struct sr_target *target, struct job *job, chunk_cb on_
     int status = SR_OK;
     pthread_mutex_lock(&worker->mutex);
     if (!detached->has_thread) {
-        detached->has_thread = pthread_create(&detached->thread, NULL, run_worker, worker) == 0;
+        detached->has_thread =
+            sr_thread_start(&detached->thread, "sr-target", run_worker, worker) == 0;
         status = detached->has_thread
                      ? SR_OK
                      : sr_err_set(err, SR_LIMIT, "failed to start the worker thread");
@@ -503,13 +505,9 @@ static const struct sr_target_kind detached_kind = {
 
 struct sr_target *sr_target_detach(struct sr_target *inner, unsigned timeout_ms)
 {
-    pthread_condattr_t attributes;
     struct detached *detached = sr_zalloc(sizeof(*detached));
     struct worker *worker = sr_zalloc(sizeof(*worker));
-    sr_check(pthread_condattr_init(&attributes) == 0);
-    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
-    sr_check(pthread_cond_init(&worker->changed, &attributes) == 0);
-    pthread_condattr_destroy(&attributes);
+    sr_cond_init(&worker->changed);
     pthread_mutex_init(&worker->mutex, NULL);
     worker->inner = inner;
     detached->base.kind = &detached_kind;

@@ -68,7 +68,7 @@ static void visit_members(struct status *status, const struct sr_remote *remote)
             sr_remote_redirect(&visit->remote, member->client_urls, member->n_client_urls);
             visit->remote.timeout_ms =
                 remote->has_default_timeout ? MEMBER_TIMEOUT_MS : remote->timeout_ms;
-            sr_check(sr_thread_start(&visit->thread, run_visit, visit) == 0);
+            sr_check(sr_thread_start(&visit->thread, "sr-status", run_visit, visit) == 0);
             visit->has_thread = true;
         }
     }

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "proto/lineage.h"
 #include "storage/state/cluster/cluster_command.h"
 
@@ -124,7 +125,7 @@ void survey_run(struct survey *survey)
     for (size_t i = 0; i < survey->count; i++) {
         for (; started < survey->count; started++) {
             struct survey_peer *peer = &survey->peers[started];
-            sr_check(pthread_create(&peer->thread, NULL, query, peer) == 0);
+            sr_check(sr_thread_start(&peer->thread, "sr-survey", query, peer) == 0);
         }
         pthread_join(survey->peers[i].thread, NULL);
         const sr_failover_status *status = survey->peers[i].status;

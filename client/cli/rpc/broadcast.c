@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/thread.h"
 #include "client/cli/util/output.h"
 #include "client/cli/util/progress.h"
 #include "proto/limits.h"
@@ -35,7 +36,7 @@ static struct node_call *find_or_start_call(struct broadcast *broadcast, char *u
     node_call->name = node_call->url = url;
     sr_remote_open_like(&node_call->remote, broadcast->remote);
     sr_remote_redirect(&node_call->remote, &url, 1);
-    sr_check(pthread_create(&node_call->thread, NULL, run_node_call, node_call) == 0);
+    sr_check(sr_thread_start(&node_call->thread, "sr-broadcast", run_node_call, node_call) == 0);
     return node_call;
 }
 

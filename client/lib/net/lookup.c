@@ -55,7 +55,7 @@ struct lookup *lookup_start(const struct address *address, const struct pem_path
         return NULL;
     }
     pthread_t thread;
-    int error = sr_thread_start(&thread, run_lookup, lookup);
+    int error = sr_thread_start(&thread, "sr-lookup", run_lookup, lookup);
     if (error != 0) {
         lookup->references = 1;
         lookup_release(lookup);

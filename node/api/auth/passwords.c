@@ -17,6 +17,7 @@
 #include "base/list.h"
 #include "base/secret.h"
 #include "base/siphash.h"
+#include "base/thread.h"
 #include "proto/limits.h"
 #include "storage/encryption/aead.h"
 
@@ -180,7 +181,7 @@ struct sr_passwords *sr_passwords_new(const struct sr_origins *origins)
     sr_check(pthread_mutex_init(&passwords->mutex, NULL) == 0);
     sr_check(pthread_cond_init(&passwords->changed, NULL) == 0);
     for (size_t i = 0; i < THREADS; i++) {
-        sr_check(pthread_create(&passwords->threads[i], NULL, run, passwords) == 0);
+        sr_check(sr_thread_start(&passwords->threads[i], "sr-password", run, passwords) == 0);
     }
     return passwords;
 }

@@ -88,7 +88,6 @@ static void run_lookup(struct sr_store *store, struct lookup *lookup)
 static void *run_thread(void *arg)
 {
     struct api_prefetcher *prefetcher = arg;
-    pthread_setname_np(pthread_self(), "sr-prefetch");
     pthread_mutex_lock(&prefetcher->mutex);
     while (!prefetcher->is_stopping) {
         struct lookup *lookup = pop(&prefetcher->queued);
@@ -158,7 +157,7 @@ static bool ensure_thread(struct api_prefetcher *prefetcher)
 {
     size_t count = prefetcher->thread_count;
     if (count <= prefetcher->unfinished && count < THREADS_MAX &&
-        sr_thread_start(&prefetcher->threads[count], run_thread, prefetcher) == 0) {
+        sr_thread_start(&prefetcher->threads[count], "sr-prefetch", run_thread, prefetcher) == 0) {
         prefetcher->thread_count++;
     }
     return prefetcher->thread_count > 0;

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/thread.h"
 #include "node/api/core/internal.h"
 
 #define FLUSH_POLL_MS 5
@@ -51,8 +52,7 @@ bool api_worker_start(struct sr_api *api, struct api_worker *worker, struct sr_c
     sr_list_init(&worker->all);
     sr_list_append(&api->workers, &worker->all);
     api_stream_open(api, &worker->stream, call, &kind->stream);
-    sr_check(pthread_create(&worker->thread, NULL, worker_main, worker) == 0);
-    pthread_setname_np(worker->thread, kind->name);
+    sr_check(sr_thread_start(&worker->thread, kind->name, worker_main, worker) == 0);
     return true;
 }
 

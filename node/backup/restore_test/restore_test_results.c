@@ -42,14 +42,14 @@ bool restore_test_publish(struct restore_test_job *job,
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_RESTORE_TEST;
     change.restore_test = cast.out;
-    for (unsigned i = 0; i < ATTEMPTS_MAX && !atomic_load(&tests->stopping); i++) {
+    for (unsigned i = 0; i < ATTEMPTS_MAX && !atomic_load(&tests->worker.is_stopping); i++) {
         error = tests->options.env.change(tests->options.env.arg, &change);
         if (error == SR_API_NONE || is_final_error(error)) {
             break;
         }
-        (void)sr_clock_sleep(PAUSE_MS, &tests->stopping);
+        (void)sr_clock_sleep(PAUSE_MS, &tests->worker.is_stopping);
     }
-    if (error != SR_API_NONE && !atomic_load(&tests->stopping)) {
+    if (error != SR_API_NONE && !atomic_load(&tests->worker.is_stopping)) {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_CATALOG], 1);
         sr_log(SR_LOG_WARN, "backup", "failed to record restore test result",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, outcome->sequence,
@@ -164,7 +164,7 @@ void restore_test_import_all(struct restore_test_job *job, const Strongroom__Bac
         return; /* the backup jobs report target errors */
     }
     size_t count = found.count < LIST_MAX ? found.count : LIST_MAX;
-    for (size_t i = 0; i < count && !atomic_load(&job->tests->stopping); i++) {
+    for (size_t i = 0; i < count && !atomic_load(&job->tests->worker.is_stopping); i++) {
         const Strongroom__BackupEntry *entry =
             sr_backup_entry(catalog, job->config->name, found.sequences[i]);
         if (entry != NULL && (!entry->test_passed || entry == newest)) {

@@ -68,7 +68,7 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Backu
     struct sr_err err = {0};
     Strongroom__BackupRestoreTest outcome = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
     if (sr_restore_test_result_put(result, job->target, &err) != SR_OK &&
-        !atomic_load(&job->tests->stopping)) {
+        !atomic_load(&job->tests->worker.is_stopping)) {
         sr_count(&job->metrics.failed[SR_RESTORE_TEST_RESULT_UPLOAD], 1);
         sr_log(SR_LOG_WARN, "backup", "failed to upload restore test result; ignoring",
                "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, entry->sequence,
@@ -136,7 +136,7 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
         .state_bytes = (uint64_t)sr_gauge_read(&sr_store_metrics(options->store)->in_use_bytes),
         .signing_seed = secret->signing_seed,
         .tester = options->member_name,
-        .stop = &tests->stopping,
+        .stop = &tests->worker.is_stopping,
     };
     status = sr_restore_test(&test_options, ret, err);
     sr_backup_secret_free(secret);
@@ -192,7 +192,7 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCata
     } else if (status == SR_OK) {
         log_result(job, result);
         publish_result(job, entry, result);
-    } else if (!atomic_load(&job->tests->stopping)) {
+    } else if (!atomic_load(&job->tests->worker.is_stopping)) {
         postpone(job, reason_of(status), err.text);
     }
     sr_restore_test_result_close(result);

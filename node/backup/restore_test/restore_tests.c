@@ -127,7 +127,7 @@ static void poll_target(struct restore_test_job *job, const Strongroom__BackupCa
 
 void sr_restore_tests_step(struct sr_restore_tests *tests)
 {
-    for (unsigned i = 0; i < tests->job_count && !atomic_load(&tests->stopping); i++) {
+    for (unsigned i = 0; i < tests->job_count && !atomic_load(&tests->worker.is_stopping); i++) {
         struct sr_err err = {0};
         Strongroom__BackupCatalog *catalog = NULL;
         if (sr_store_catalog_epoch(tests->options.store) == 0 ||
@@ -144,24 +144,11 @@ void sr_restore_tests_step(struct sr_restore_tests *tests)
 
 /* ---- The thread ---- */
 
-/* Waits for the next round. Returns false on shutdown. */
-static bool wait_for_tick(struct sr_restore_tests *tests)
-{
-    uint64_t until_ns = sr_clock_monotonic_ns() + TICK_MS * UINT64_C(1000000);
-    pthread_mutex_lock(&tests->mutex);
-    if (!atomic_load(&tests->stopping) && !tests->woken) {
-        (void)sr_clock_wait(&tests->changed, &tests->mutex, until_ns);
-    }
-    tests->woken = false;
-    pthread_mutex_unlock(&tests->mutex);
-    return !atomic_load(&tests->stopping);
-}
-
 static void *run_tests(void *arg)
 {
     struct sr_restore_tests *tests = arg;
     sr_background_thread();
-    while (wait_for_tick(tests)) {
+    while (sr_worker_sleep(&tests->worker, TICK_MS)) {
         sr_restore_tests_step(tests);
     }
     return NULL;
@@ -169,40 +156,29 @@ static void *run_tests(void *arg)
 
 void sr_restore_tests_start(struct sr_restore_tests *tests)
 {
-    sr_check(!tests->running);
-    tests->running = true;
-    sr_check(pthread_create(&tests->thread, NULL, run_tests, tests) == 0);
+    sr_worker_start(&tests->worker, "sr-restore-test", run_tests, tests);
 }
 
 void sr_restore_tests_wake(struct sr_restore_tests *tests)
 {
     if (tests != NULL) {
-        pthread_mutex_lock(&tests->mutex);
-        tests->woken = true;
-        pthread_cond_broadcast(&tests->changed);
-        pthread_mutex_unlock(&tests->mutex);
+        sr_worker_wake(&tests->worker);
     }
 }
 
 void sr_restore_tests_stop(struct sr_restore_tests *tests)
 {
-    if (tests == NULL || atomic_load(&tests->stopping)) {
+    if (tests == NULL || atomic_load(&tests->worker.is_stopping)) {
         return;
     }
-    pthread_mutex_lock(&tests->mutex);
-    atomic_store(&tests->stopping, true);
-    pthread_cond_broadcast(&tests->changed);
-    pthread_mutex_unlock(&tests->mutex);
+    sr_worker_cancel(&tests->worker);
     for (unsigned i = 0; i < tests->job_count; i++) {
         sr_target_cancel(tests->jobs[i].target);
         if (tests->jobs[i].subject_keys != NULL) {
             sr_target_cancel(tests->jobs[i].subject_keys);
         }
     }
-    if (tests->running) {
-        pthread_join(tests->thread, NULL);
-        tests->running = false;
-    }
+    sr_worker_stop(&tests->worker);
 }
 
 /* ---- Open and close ---- */
@@ -263,12 +239,7 @@ int sr_restore_tests_open(const struct sr_restore_tests_options *options,
                           struct sr_restore_tests **ret, struct sr_err *err)
 {
     struct sr_restore_tests *tests = sr_zalloc(sizeof(*tests));
-    pthread_condattr_t attributes;
-    sr_check(pthread_condattr_init(&attributes) == 0);
-    sr_check(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
-    sr_check(pthread_cond_init(&tests->changed, &attributes) == 0);
-    pthread_condattr_destroy(&attributes);
-    pthread_mutex_init(&tests->mutex, NULL);
+    sr_worker_init(&tests->worker);
     tests->options = *options;
     int status = prepare(tests, err);
     if (status != SR_OK) {
@@ -296,8 +267,7 @@ void sr_restore_tests_free(struct sr_restore_tests *tests)
     }
     sr_restore_tests_stop(tests);
     sr_restore_tests_retire(tests);
-    pthread_cond_destroy(&tests->changed);
-    pthread_mutex_destroy(&tests->mutex);
+    sr_worker_close(&tests->worker);
     sr_free(tests);
 }
 

@@ -13,6 +13,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/worker.h"
 #include "node/backup/restore_test/restore_tests.h"
 #include "storage/backup/manifest.h"
 
@@ -38,12 +39,7 @@ struct sr_restore_tests {
     char path[PATH_MAX]; /* of the scratch directory */
     struct restore_test_job jobs[SR_BACKUP_TARGETS_MAX];
     unsigned job_count;
-    atomic_bool stopping;
-    bool running;
-    pthread_t thread;
-    pthread_mutex_t mutex;
-    pthread_cond_t changed; /* signals stopping and woken */
-    bool woken;
+    struct sr_worker worker;
 };
 
 /* restore_test_run.c: tests @entry, the newest full backup of its target, and publishes the result.

@@ -152,6 +152,13 @@ WRAP(int, pthread_create,
     return 0;
 }
 
+WRAP(int, pthread_setname_np, (pthread_t id, const char *name))
+{
+    (void)id;
+    (void)name;
+    return 0;
+}
+
 /* Runs each thread of a dead member once. */
 static void run_all(void)
 {

@@ -20,7 +20,7 @@ static void a_thread_handles_only_its_own_faults(void **state)
     (void)state;
     pthread_t thread;
     sigset_t mask;
-    assert_int_equal(sr_thread_start(&thread, read_mask, &mask), 0);
+    assert_int_equal(sr_thread_start(&thread, "sr-test", read_mask, &mask), 0);
     assert_int_equal(pthread_join(thread, NULL), 0);
     assert_true(sigismember(&mask, SIGTERM) && sigismember(&mask, SIGPIPE));
     assert_false(sigismember(&mask, SIGBUS) || sigismember(&mask, SIGSEGV));

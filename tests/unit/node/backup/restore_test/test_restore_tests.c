@@ -456,7 +456,7 @@ static void test_stopped_in_the_middle(void **state)
     char path[256];
     (void)state;
     sr_restore_tests_step(tester->restore_tests);
-    stop_at_start = &tester->restore_tests->stopping;
+    stop_at_start = &tester->restore_tests->worker.is_stopping;
     sr_restore_tests_step(tester->restore_tests);
     assert_null(stop_at_start);
     assert_int_equal(result_of(tester, ""), NOT_TESTED);
