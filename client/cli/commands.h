@@ -35,15 +35,8 @@ bool command_arg_syntax(const struct command *command, int index, char out[WORD_
  * @words, which must have @count + 1 elements, for the arguments. */
 void parse_words(struct command_context *ctx, char **words, int count);
 /* Validates what parse_words found. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE.
- * @renamed is the result of renamed_command. */
-int parse_validate(struct command_context *ctx, const char *renamed);
-
-/* ---- renamed.c ---- */
-
-/* Returns the replacement if @words, terminated by NULL, use a former command; or else NULL. */
-const char *renamed_command(char *const *words);
-/* Returns the replacement for the former option @name, or NULL. */
-const char *renamed_option(const char *name);
+ */
+int parse_validate(struct command_context *ctx);
 
 /* ---- help.c ---- */
 

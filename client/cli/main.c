@@ -11,9 +11,8 @@
 static int run(char **words, int count)
 {
     static struct command_context ctx;
-    const char *renamed = renamed_command(words);
     parse_words(&ctx, words, count);
-    int code = parse_validate(&ctx, renamed);
+    int code = parse_validate(&ctx);
     if (code == EXIT_DONE && option_is_set(&ctx, "--help")) {
         help_print(stdout, ctx.definition);
     } else if (code == EXIT_DONE) {

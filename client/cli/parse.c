@@ -104,10 +104,6 @@ static int reject_command(const struct command_context *ctx)
 
 static int reject_option(const struct command_context *ctx, const char *name)
 {
-    const char *renamed = renamed_option(name);
-    if (renamed != NULL && command_find_option(ctx->definition, renamed) != NULL) {
-        return command_usage(ctx, "%s was renamed to %s", name, renamed);
-    }
     struct suggestion suggestion = {.word = name};
     const struct command_option *option = NULL;
     char known[WORD_BYTES];
@@ -178,14 +174,10 @@ static int check_args(const struct command_context *ctx)
     return EXIT_DONE;
 }
 
-int parse_validate(struct command_context *ctx, const char *renamed)
+int parse_validate(struct command_context *ctx)
 {
     const char *format = option_text(ctx, "--output", "text");
     output_choose(option_is_set(ctx, "--json") ? "json" : format != NULL ? format : "text");
-    if (renamed != NULL) {
-        return output_failure(ctx->command, EXIT_USAGE, "`strongroom --help` lists the commands",
-                              "this command was renamed to `strongroom %s`", renamed);
-    }
     if (ctx->definition->run == NULL && ctx->arg_count > 0) {
         return reject_command(ctx);
     }

@@ -100,9 +100,6 @@ static int check_misplaced(const struct sr_config_source *source,
         if (sr_schema_find(schema, path) != NULL) {
             continue;
         }
-        if (sr_config_renamed(path) != NULL) {
-            return sr_config_reject(source, err, path, "renamed to %s", sr_config_renamed(path));
-        }
         if (sr_schema_find(is_policy ? &sr_config_schema : &sr_policy_schema, path) != NULL) {
             return sr_config_reject(source, err, path, "belongs in %s",
                                     is_policy ? "each node's file"

@@ -11,7 +11,4 @@
 /* Describes struct sr_config. */
 extern const struct sr_config_key sr_config_schema;
 
-/* If @path was renamed, returns its current name; otherwise NULL. Implemented in renamed.c. */
-const char *sr_config_renamed(const char *path);
-
 #endif
