@@ -332,7 +332,7 @@ static void enqueue(enum sr_log_level level, const struct log_line *line)
     queued->level = level;
     queued->size = line->used;
     memcpy(queued->text, line->text, line->used);
-    sr_mailbox_post_always(&queue, &queued->msg);
+    sr_mailbox_post(&queue, &queued->msg);
 }
 
 void sr_log_flush(void)
@@ -411,7 +411,7 @@ static void *write_queue(void *arg)
 void sr_log_start(void)
 {
     sr_check(!atomic_load(&is_queued));
-    sr_mailbox_init(&queue, SIZE_MAX, NULL, NULL); /* enqueue bounds it by LINES_WAITING_MAX */
+    sr_mailbox_init(&queue, NULL, NULL); /* enqueue bounds it by LINES_WAITING_MAX */
     sr_thread_start_detached("sr-log", write_queue);
     atomic_store(&is_queued, true);
 }

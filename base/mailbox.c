@@ -41,12 +41,10 @@ static void wake_once(struct sr_mailbox *box)
     }
 }
 
-void sr_mailbox_init(struct sr_mailbox *box, size_t count_max, void (*wake)(void *arg),
-                     void *wake_arg)
+void sr_mailbox_init(struct sr_mailbox *box, void (*wake)(void *arg), void *wake_arg)
 {
     atomic_init(&box->head, NULL);
     atomic_init(&box->count, 0);
-    box->count_max = count_max;
     box->wake = wake == NULL ? wake_waiter : wake;
     box->wake_arg = wake == NULL ? box : wake_arg;
     atomic_init(&box->wake_threshold, 0);
@@ -71,16 +69,7 @@ static void push_chain(struct sr_mailbox *box, struct sr_msg *newest, struct sr_
     } while (!atomic_compare_exchange_weak(&box->head, &head, newest));
 }
 
-bool sr_mailbox_post(struct sr_mailbox *box, struct sr_msg *msg)
-{
-    if (atomic_load_explicit(&box->count, memory_order_relaxed) >= box->count_max) {
-        return false;
-    }
-    sr_mailbox_post_always(box, msg);
-    return true;
-}
-
-void sr_mailbox_post_always(struct sr_mailbox *box, struct sr_msg *msg)
+void sr_mailbox_post(struct sr_mailbox *box, struct sr_msg *msg)
 {
     push_chain(box, msg, msg, 1);
     wake_once(box);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Passes messages between threads through a bounded multi-producer, single-consumer queue.
+ * Passes messages between threads through a multi-producer, single-consumer queue. It has no limit:
+ * each producer bounds its messages, for example to one for each open call.
  *
  * Messages embed a struct sr_msg; posting neither copies nor allocates. The mailbox owns a message
- * from a successful post until the consumer takes it. Each producer's messages arrive in order.
+ * from a post until the consumer takes it. Each producer's messages arrive in order.
  *
  * The consumer is woken through @wake, at most once after each take. An event loop supplies its own
  * callback; a plain thread sleeps in sr_mailbox_wait.
@@ -24,7 +25,6 @@ struct sr_msg {
 struct sr_mailbox {
     _Atomic(struct sr_msg *) head; /* newest first */
     atomic_size_t count;
-    size_t count_max;
     void (*wake)(void *arg);
     void *wake_arg;
     atomic_size_t wake_threshold;
@@ -32,21 +32,17 @@ struct sr_mailbox {
     atomic_int waiter;    /* for sr_mailbox_wait only: a futex */
 };
 
-/* Initializes @box. @count_max bounds the queue. If @wake is NULL, the consumer uses
+/* Initializes @box. If @wake is NULL, the consumer uses
  * sr_mailbox_wait. */
-void sr_mailbox_init(struct sr_mailbox *box, size_t count_max, void (*wake)(void *arg),
-                     void *wake_arg);
+void sr_mailbox_init(struct sr_mailbox *box, void (*wake)(void *arg), void *wake_arg);
 void sr_mailbox_close(struct sr_mailbox *box); /* must be empty */
 
-/* Posts @msg from any thread. Returns false if the queue is full; the caller then keeps @msg. */
-bool sr_mailbox_post(struct sr_mailbox *box, struct sr_msg *msg);
-/* Posts without checking the bound. Use it for responses and shutdown, which must not fail;
- * responses are bounded by the number of requests. */
-void sr_mailbox_post_always(struct sr_mailbox *box, struct sr_msg *msg);
-/* Posts a NULL-terminated list, oldest first, with one wakeup and without checking the bound. */
+/* Posts @msg from any thread. */
+void sr_mailbox_post(struct sr_mailbox *box, struct sr_msg *msg);
+/* Posts a NULL-terminated list, oldest first, with one wakeup. */
 void sr_mailbox_post_list(struct sr_mailbox *box, struct sr_msg *oldest);
 
-/* Like sr_mailbox_post_always, but if this thread defers wakeups, the consumer is woken at the end
+/* Like sr_mailbox_post, but if this thread defers wakeups, the consumer is woken at the end
  * of the iteration. It then receives the entire batch and does not preempt the producer. The
  * mailbox must stay valid until then. */
 void sr_mailbox_post_deferred(struct sr_mailbox *box, struct sr_msg *msg);

@@ -324,7 +324,7 @@ struct sr_join_server *sr_join_server_new(struct sr_origins *origins, struct sr_
     sr_check(pthread_mutex_init(&server->mutex, NULL) == 0);
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
         struct claimer *claimer = &server->claimers[i];
-        sr_mailbox_init(&claimer->mailbox, 1, NULL, NULL); /* results ignore this limit */
+        sr_mailbox_init(&claimer->mailbox, NULL, NULL);
         claimer->origin = sr_origins_add(origins, &claimer->mailbox);
     }
     return server;

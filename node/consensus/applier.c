@@ -290,9 +290,9 @@ struct sr_applier *sr_applier_start(const struct sr_applier_options *options)
 {
     struct sr_applier *applier = sr_zalloc(sizeof(*applier));
     applier->options = *options;
-    sr_mailbox_init(&applier->entries, SR_APPLY_ENTRIES_MAX, NULL, NULL);
-    sr_mailbox_init(&applier->flush_wakeups, 1, NULL, NULL);
-    sr_mailbox_init(&applier->flushed, 1, NULL, NULL);
+    sr_mailbox_init(&applier->entries, NULL, NULL);
+    sr_mailbox_init(&applier->flush_wakeups, NULL, NULL);
+    sr_mailbox_init(&applier->flushed, NULL, NULL);
     sr_check(sr_thread_start(&applier->storage_thread, "sr-storage", storage_main, applier) == 0);
     sr_check(sr_thread_start(&applier->flush_thread, "sr-flush", flush_main, applier) == 0);
     return applier;

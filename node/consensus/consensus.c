@@ -153,10 +153,10 @@ static void init_sync(struct sr_consensus *consensus)
     sr_check(pthread_mutex_init(consensus->info_mutex, NULL) == 0);
     sr_cond_init(&consensus->info_changed);
     /* These are unbounded: consensus counts pending requests itself, also after dequeuing them. */
-    sr_mailbox_init(&consensus->proposals, SIZE_MAX, sr_consensus_wake, consensus);
-    sr_mailbox_init(&consensus->reads, SIZE_MAX, sr_consensus_wake, consensus);
-    sr_mailbox_init(&consensus->ops_done, SIZE_MAX, sr_consensus_wake, consensus);
-    sr_mailbox_init(&consensus->tasks_done, SIZE_MAX, sr_consensus_wake, consensus);
+    sr_mailbox_init(&consensus->proposals, sr_consensus_wake, consensus);
+    sr_mailbox_init(&consensus->reads, sr_consensus_wake, consensus);
+    sr_mailbox_init(&consensus->ops_done, sr_consensus_wake, consensus);
+    sr_mailbox_init(&consensus->tasks_done, sr_consensus_wake, consensus);
 }
 
 static void start_threads(struct sr_consensus *consensus)

@@ -22,7 +22,7 @@ struct sr_proposer *sr_proposer_new(struct sr_origins *origins)
 {
     struct sr_proposer *proposer = sr_zalloc(sizeof(*proposer));
     pthread_mutex_init(&proposer->mutex, NULL);
-    sr_mailbox_init(&proposer->mailbox, 1, NULL, NULL); /* results ignore this limit */
+    sr_mailbox_init(&proposer->mailbox, NULL, NULL);
     proposer->origin = sr_origins_add(origins, &proposer->mailbox);
     return proposer;
 }

@@ -12,7 +12,6 @@
 
 /* Retry interval on a full disk. Space may be freed automatically or by an operator. */
 #define FULL_RETRY_MS 1000
-#define UNBOUNDED     SIZE_MAX
 
 struct sr_writer {
     struct sr_writer_options options;
@@ -119,7 +118,7 @@ static void do_tasks(struct sr_writer *writer, struct sr_msg *list)
             continue;
         }
         sr_core_task_run(task, writer->options.log);
-        sr_mailbox_post_always(writer->options.tasks_done, &task->msg);
+        sr_mailbox_post(writer->options.tasks_done, &task->msg);
     }
 }
 
@@ -157,9 +156,9 @@ struct sr_writer *sr_writer_start(const struct sr_writer_options *options)
 {
     struct sr_writer *writer = sr_zalloc(sizeof(*writer));
     writer->options = *options;
-    sr_mailbox_init(&writer->ops, UNBOUNDED, NULL, NULL);
-    sr_mailbox_init(&writer->tasks, UNBOUNDED, NULL, NULL);
-    sr_mailbox_init(&writer->pause, 1, NULL, NULL);
+    sr_mailbox_init(&writer->ops, NULL, NULL);
+    sr_mailbox_init(&writer->tasks, NULL, NULL);
+    sr_mailbox_init(&writer->pause, NULL, NULL);
     sr_check(sr_thread_start(&writer->writer_thread, "sr-log-writer", writer_main, writer) == 0);
     sr_check(sr_thread_start(&writer->worker_thread, "sr-log-worker", worker_main, writer) == 0);
     return writer;
@@ -192,5 +191,5 @@ void sr_writer_task(struct sr_writer *writer, struct sr_core_task *task)
     if (task->kind == SR_CORE_FETCH) {
         sr_raftlog_set_urgent(writer->options.log, true); /* a follower is waiting */
     }
-    sr_mailbox_post_always(&writer->tasks, &task->msg);
+    sr_mailbox_post(&writer->tasks, &task->msg);
 }

@@ -20,9 +20,6 @@
 #include <fcntl.h>
 
 #define TICK_MS 100
-/* Messages for the service: consensus results, at most one per open call. */
-#define MAILBOX_COUNT_MAX 65536
-#define CONTROL_COUNT_MAX 65536
 /* At shutdown, clients get this long to read their queued output. */
 #define STOP_GRACE_NS       (1000ULL * 1000000ULL)
 #define DROPPED_CA_GRACE_NS (3000ULL * 1000000ULL)
@@ -281,7 +278,7 @@ static void on_control(uv_async_t *async)
 
 void rpc_loop_post(struct rpc_loop *loop, struct rpc_control *message)
 {
-    sr_mailbox_post_always(&loop->control, &message->msg);
+    sr_mailbox_post(&loop->control, &message->msg);
 }
 
 void rpc_loop_connection_closed(struct rpc_loop *loop)
@@ -470,8 +467,8 @@ int rpc_loop_init(struct rpc_loop *loop, struct sr_rpc *rpc, struct sr_err *err)
     loop->check.data = loop;
     loop->tick.data = loop;
     loop->deadline_timer.data = loop;
-    sr_mailbox_init(&loop->mailbox, MAILBOX_COUNT_MAX, sr_wake_send, &loop->mailbox_wake);
-    sr_mailbox_init(&loop->control, CONTROL_COUNT_MAX, wake_loop, &loop->control_async);
+    sr_mailbox_init(&loop->mailbox, sr_wake_send, &loop->mailbox_wake);
+    sr_mailbox_init(&loop->control, wake_loop, &loop->control_async);
     return SR_OK;
 }
 

@@ -63,7 +63,7 @@ void sr_store_notify(struct sr_store *store)
     for (struct sr_store_notifier *notifier = atomic_load(&store->notifiers); notifier != NULL;
          notifier = notifier->next) {
         if (atomic_load(&notifier->is_armed) && atomic_exchange(&notifier->is_armed, false)) {
-            sr_mailbox_post_always(notifier->mailbox, &notifier->msg);
+            sr_mailbox_post(notifier->mailbox, &notifier->msg);
         }
     }
 }

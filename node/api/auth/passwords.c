@@ -141,7 +141,7 @@ static void run_task(const struct sr_passwords *passwords, const struct task *ta
         hash_password(task->password, task->password_size, task->call.salt, hash);
         sr_buf_append(&result->body, hash, strlen(hash) + 1);
     }
-    sr_mailbox_post_always(mailbox, &result->msg);
+    sr_mailbox_post(mailbox, &result->msg);
 }
 
 static struct task *next_task(struct sr_passwords *passwords)

@@ -29,7 +29,7 @@ void api_schedule_poll(struct sr_api *api)
 {
     if (!api->wakeup_posted) {
         api->wakeup_posted = true;
-        sr_mailbox_post_always(api->mailbox, &api->wakeup);
+        sr_mailbox_post(api->mailbox, &api->wakeup);
     }
 }
 

@@ -63,7 +63,7 @@ bool sr_consensus_propose(struct sr_consensus *consensus, struct sr_proposal *pr
         request != NULL && request->op != 0 ? request->attempt : history_attempt(history, 0);
     history_proposed(history, attempt, proposal->origin, proposal->sequence);
     history->attempts[attempt].user_attempt = request != NULL ? request->user_attempt : 0;
-    sr_mailbox_post_always(&member->api.proposals, &proposal->msg);
+    sr_mailbox_post(&member->api.proposals, &proposal->msg);
     return true;
 }
 
@@ -88,7 +88,7 @@ bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
         sr_origins_complete_read(&member->api.origins, read, SR_API_NONE);
         return true;
     }
-    sr_mailbox_post_always(&member->api.reads, &read->msg);
+    sr_mailbox_post(&member->api.reads, &read->msg);
     return true;
 }
 
@@ -295,7 +295,7 @@ static void start_loop(struct member *member, size_t i)
                                  .run_at_ns = WORLD_NEVER,
                                  .tick_at_ns =
                                      member->world->now_ns + world_random(member->world, TICK_NS)};
-    sr_mailbox_init(&loop->mailbox, SIZE_MAX, on_mailbox, loop);
+    sr_mailbox_init(&loop->mailbox, on_mailbox, loop);
     member_hooks_enter(loop);
     loop->api =
         sr_api_new(&api->context, sr_origins_add(&api->origins, &loop->mailbox), &loop->mailbox);
@@ -320,8 +320,8 @@ void member_api_start(struct member *member)
                     .watch_metrics = &api->watch_metrics,
                     .watch_progress_interval_ms = world->config.client.watch_progress_interval_ms},
         .loop_count = world_chance(world, 4) ? MEMBER_LOOPS_MAX : 1};
-    sr_mailbox_init(&api->proposals, SIZE_MAX, ignore_messages, NULL);
-    sr_mailbox_init(&api->reads, SIZE_MAX, ignore_messages, NULL);
+    sr_mailbox_init(&api->proposals, ignore_messages, NULL);
+    sr_mailbox_init(&api->reads, ignore_messages, NULL);
     for (size_t i = 0; i < api->loop_count; i++) {
         start_loop(member, i);
     }

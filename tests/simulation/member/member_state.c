@@ -111,7 +111,7 @@ static void deliver(void *arg, struct sr_outcome *outcome)
         response->term = outcome->term;
         response->body = outcome->body;
         outcome->body = (struct sr_buf){0};
-        sr_mailbox_post_always(mailbox, &response->msg);
+        sr_mailbox_post(mailbox, &response->msg);
     } else if (outcome->origin == USERS_ORIGIN && member_has_clients(member)) {
         users_outcome(member, outcome);
     }

@@ -4,7 +4,6 @@
  */
 #include "tests/unit/cmocka.h"
 
-#include <sched.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -31,11 +30,10 @@ static void messages_arrive_in_order_with_one_wakeup(void **state)
     unsigned wakes = 0;
     struct sr_mailbox box;
     struct item items[3] = {{.number = 0}, {.number = 1}, {.number = 2}};
-    sr_mailbox_init(&box, 2, count_wakes, &wakes);
-    assert_true(sr_mailbox_post(&box, &items[0].msg));
-    assert_true(sr_mailbox_post(&box, &items[1].msg));
-    assert_false(sr_mailbox_post(&box, &items[2].msg)); /* the mailbox is full */
-    sr_mailbox_post_always(&box, &items[2].msg);
+    sr_mailbox_init(&box, count_wakes, &wakes);
+    sr_mailbox_post(&box, &items[0].msg);
+    sr_mailbox_post(&box, &items[1].msg);
+    sr_mailbox_post(&box, &items[2].msg);
     assert_int_equal(wakes, 1);
     assert_int_equal(sr_mailbox_count(&box), 3);
     unsigned number = 0;
@@ -54,7 +52,7 @@ static void deferred_posts_wake_at_flush_and_do_not_delay_others(void **state)
     unsigned wakes = 0;
     struct sr_mailbox box;
     struct sr_msg msg[2];
-    sr_mailbox_init(&box, 2, count_wakes, &wakes);
+    sr_mailbox_init(&box, count_wakes, &wakes);
     sr_mailbox_defer_wakeups(true);
     sr_mailbox_post_deferred(&box, &msg[0]);
     sr_mailbox_post_deferred(&box, &msg[1]);
@@ -64,7 +62,7 @@ static void deferred_posts_wake_at_flush_and_do_not_delay_others(void **state)
     assert_ptr_equal(sr_mailbox_take(&box)->next, &msg[1]);
 
     sr_mailbox_post_deferred(&box, &msg[0]);
-    sr_mailbox_post_always(&box, &msg[1]);
+    sr_mailbox_post(&box, &msg[1]);
     assert_int_equal(wakes, 2);
     assert_non_null(sr_mailbox_take(&box));
     sr_mailbox_defer_wakeups(false);
@@ -82,7 +80,7 @@ static void a_wake_threshold_delays_the_wakeup(void **state)
     unsigned wakes = 0;
     struct sr_mailbox box;
     struct sr_msg msg[2];
-    sr_mailbox_init(&box, 2, count_wakes, &wakes);
+    sr_mailbox_init(&box, count_wakes, &wakes);
     sr_mailbox_defer_wakeups(true);
     sr_mailbox_set_wake_threshold(&box, 2);
     for (unsigned i = 0; i < 2; i++) {
@@ -106,7 +104,7 @@ static void a_posted_list_is_appended_in_order(void **state)
     unsigned wakes = 0;
     struct sr_mailbox box;
     struct item items[4] = {{.number = 0}, {.number = 1}, {.number = 2}, {.number = 3}};
-    sr_mailbox_init(&box, 10, count_wakes, &wakes);
+    sr_mailbox_init(&box, count_wakes, &wakes);
     sr_mailbox_post(&box, &items[0].msg);
     items[1].msg.next = &items[2].msg;
     items[2].msg.next = &items[3].msg;
@@ -133,9 +131,7 @@ static void *produce(void *arg)
         struct item *item = sr_alloc(sizeof(*item));
         item->producer = producer->id;
         item->number = i;
-        while (!sr_mailbox_post(producer->box, &item->msg)) {
-            sched_yield();
-        }
+        sr_mailbox_post(producer->box, &item->msg);
     }
     return NULL;
 }
@@ -147,7 +143,7 @@ static void many_threads_lose_nothing_and_keep_their_order(void **state)
     pthread_t threads[PRODUCERS];
     struct producer producers[PRODUCERS];
     unsigned next[PRODUCERS] = {0};
-    sr_mailbox_init(&box, 1000, NULL, NULL);
+    sr_mailbox_init(&box, NULL, NULL);
     for (unsigned i = 0; i < PRODUCERS; i++) {
         producers[i] = (struct producer){&box, i};
         assert_int_equal(pthread_create(&threads[i], NULL, produce, &producers[i]), 0);
@@ -174,7 +170,7 @@ static void a_wakeup_interrupts_a_wait_without_a_message(void **state)
 {
     (void)state;
     struct sr_mailbox box;
-    sr_mailbox_init(&box, 1, NULL, NULL);
+    sr_mailbox_init(&box, NULL, NULL);
     sr_mailbox_wake(&box);
     sr_mailbox_wait(&box, -1); /* would hang without the wakeup */
     uint64_t began_ms = test_clock_ms();

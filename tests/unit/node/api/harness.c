@@ -245,7 +245,7 @@ static int open_world(void **state, uint64_t disk_reserve_bytes, bool prefetches
                                                  .last_index = 9,
                                                  .commit_index = 9,
                                                  .applied_index = 9}};
-    sr_mailbox_init(&world->mailbox, 16, on_wake, world);
+    sr_mailbox_init(&world->mailbox, on_wake, world);
     world->origin = sr_origins_add(&world->origins, &world->mailbox);
     world->env = (struct sr_api_env){.cluster_id = CLUSTER_ID,
                                      .member_id = MEMBER_ID,
@@ -543,7 +543,7 @@ static void deliver(void *arg, struct sr_outcome *outcome)
     msg->term = outcome->term;
     msg->body = outcome->body;
     outcome->body = (struct sr_buf){0};
-    sr_mailbox_post_always(&world->mailbox, &msg->msg);
+    sr_mailbox_post(&world->mailbox, &msg->msg);
 }
 
 void commit(struct world *world)

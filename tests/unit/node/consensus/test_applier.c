@@ -219,7 +219,7 @@ static int set_up(void **state)
     fixture->store.space = 10;
     sr_gauge_set(&fixture->store.metrics.limit_bytes, 1000);
     atomic_store(&client_load, 0);
-    sr_mailbox_init(&fixture->results, 100000, NULL, NULL);
+    sr_mailbox_init(&fixture->results, NULL, NULL);
     fixture->store.origin = sr_origins_add(&fixture->origins, &fixture->results);
     struct sr_applier_options options = {.store = &fixture->store,
                                          .origins = &fixture->origins,

@@ -146,7 +146,7 @@ static void start(size_t at, size_t count)
     struct node *node = &nodes[at];
     struct sr_err err;
     open_storage(node);
-    sr_mailbox_init(&node->results, SIZE_MAX, NULL, NULL);
+    sr_mailbox_init(&node->results, NULL, NULL);
     node->origins = (struct sr_origins){0};
     node->origin = sr_origins_add(&node->origins, &node->results);
     must(start_consensus(node, count, addresses[at], &err), &err);
@@ -399,7 +399,7 @@ static void test_failed_start_leaves_nothing_behind(void **state)
     struct node *node = &nodes[0];
     struct sr_err err;
     open_storage(node);
-    sr_mailbox_init(&node->results, SIZE_MAX, NULL, NULL);
+    sr_mailbox_init(&node->results, NULL, NULL);
     assert_int_not_equal(start_consensus(node, NODES, "203.0.113.7:1", &err), SR_OK);
     close_storage(node);
 }

@@ -67,8 +67,8 @@ static int set_up(void **state)
     fx_set_up(state);
     assert_int_equal(fx_open(&disk, SEGMENT_BYTES, &test.log, &found, &err), SR_OK);
     assert_int_equal(sr_raftlog_set_vote(test.log, 1, 0, &err), SR_OK);
-    sr_mailbox_init(&test.ops_done, SIZE_MAX, NULL, NULL);
-    sr_mailbox_init(&test.tasks_done, SIZE_MAX, NULL, NULL);
+    sr_mailbox_init(&test.ops_done, NULL, NULL);
+    sr_mailbox_init(&test.tasks_done, NULL, NULL);
     test.writer = sr_writer_start(&(struct sr_writer_options){.log = test.log,
                                                               .ops_done = &test.ops_done,
                                                               .tasks_done = &test.tasks_done,

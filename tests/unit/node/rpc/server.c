@@ -282,7 +282,7 @@ void test_server_start(struct test_server *server, unsigned loop_count, size_t c
 void test_server_release(struct test_server *server)
 {
     for (unsigned i = 0; i < server->loop_count; i++) {
-        assert_true(sr_mailbox_post(sr_rpc_mailbox(server->rpc, i), &server->loops[i].release));
+        sr_mailbox_post(sr_rpc_mailbox(server->rpc, i), &server->loops[i].release);
     }
 }
 

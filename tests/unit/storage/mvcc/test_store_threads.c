@@ -178,7 +178,7 @@ static void *follow_loop(void *arg)
     int64_t revision = 2;
 
     (void)arg;
-    sr_mailbox_init(&mailbox, 1, NULL, NULL);
+    sr_mailbox_init(&mailbox, NULL, NULL);
     sr_store_add_notifier(fixture.store, &notifier);
     while (revision <= REVISIONS && atomic_load(&problems) == 0) {
         struct sr_view *view;

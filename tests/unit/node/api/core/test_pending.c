@@ -28,7 +28,7 @@ static unsigned accepted_results(struct world *world, enum api_source source, bo
         struct sr_result *result = sr_zalloc(sizeof(*result));
         result->sequence = pending->sequence;
         result->is_local = is_local;
-        sr_mailbox_post_always(&world->mailbox, &result->msg);
+        sr_mailbox_post(&world->mailbox, &result->msg);
     }
     iterate_until_idle(world);
     call_cancel(world, test);
