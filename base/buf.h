@@ -31,6 +31,16 @@ static inline struct sr_bytes sr_bytes_of(const char *text)
     return (struct sr_bytes){(const uint8_t *)text, strlen(text)};
 }
 
+/* Casts away const, for an API that lacks it but does not write, such as protobuf-c's. */
+static inline void *sr_unconst(const void *pointer)
+{
+    union {
+        const void *in;
+        void *out;
+    } cast = {.in = pointer};
+    return cast.out;
+}
+
 /* A buffer that grows by doubling, using sr_alloc. The zero value is an empty buffer. */
 struct sr_buf {
     uint8_t *data;

@@ -14,6 +14,11 @@
 /* Returns monotonic nanoseconds, for durations and timeouts. After sr_clock_watch, it excludes time
  * during which the process was paused. */
 uint64_t sr_clock_monotonic_ns(void);
+/* The same in milliseconds. */
+static inline uint64_t sr_clock_monotonic_ms(void)
+{
+    return sr_clock_monotonic_ns() / 1000000;
+}
 /* Returns milliseconds since boot, including pauses and suspension. Use it for the age of something
  * that other nodes can change meanwhile. */
 uint64_t sr_clock_boot_ms(void);

@@ -7,6 +7,7 @@
 #include <isa-l/crc.h>
 #include <limits.h>
 
+#include "base/buf.h"
 #include "base/check.h"
 
 uint32_t sr_crc32(const void *data, size_t size)
@@ -17,9 +18,5 @@ uint32_t sr_crc32(const void *data, size_t size)
 uint32_t sr_crc32c(uint32_t crc, const void *data, size_t size)
 {
     sr_check(size <= INT_MAX);
-    union {
-        const void *in;
-        unsigned char *out; /* ISA-L has no const here, but does not write */
-    } bytes = {.in = data};
-    return ~crc32_iscsi(bytes.out, (int)size, ~crc);
+    return ~crc32_iscsi(sr_unconst(data), (int)size, ~crc);
 }

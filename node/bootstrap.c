@@ -57,11 +57,6 @@ struct bootstrap {
     char status[TEXT_BYTES];    /* why the node waits */
 };
 
-static uint64_t now_ms(void)
-{
-    return sr_clock_monotonic_ns() / 1000000;
-}
-
 static bool is_complete(const struct sr_bootstrap_state *state)
 {
     return state->initial.count > 0;
@@ -130,13 +125,14 @@ static void close_ports(struct bootstrap *bootstrap)
 static bool set_status(struct bootstrap *bootstrap, const char *text)
 {
     char message[TEXT_BYTES + 8];
-    if (strcmp(bootstrap->status, text) == 0 && now_ms() - bootstrap->reported_ms < REMIND_MS) {
+    if (strcmp(bootstrap->status, text) == 0 &&
+        sr_clock_monotonic_ms() - bootstrap->reported_ms < REMIND_MS) {
         return false;
     }
     pthread_mutex_lock(&bootstrap->mutex);
     (void)snprintf(bootstrap->status, sizeof(bootstrap->status), "%s", text);
     pthread_mutex_unlock(&bootstrap->mutex);
-    bootstrap->reported_ms = now_ms();
+    bootstrap->reported_ms = sr_clock_monotonic_ms();
     (void)snprintf(message, sizeof(message), "STATUS=%s", text);
     sr_systemd_notify(message);
     /* The operator may start the next member only after this start or unseal has returned. */
@@ -218,7 +214,7 @@ static void look_up_owner(struct bootstrap *bootstrap)
         bootstrap->owner[0] = 0;
     }
     sr_owner_lookup_close(&lookup);
-    bootstrap->lookup_ms = now_ms() + RECHECK_MS;
+    bootstrap->lookup_ms = sr_clock_monotonic_ms() + RECHECK_MS;
 }
 
 /* Requests a reserved slot from @member. Fails only if the disk does. */
@@ -226,15 +222,16 @@ static int join(struct bootstrap *bootstrap, size_t position, const struct sr_bu
                 struct sr_err *err)
 {
     struct sr_err cause = {0};
-    if (now_ms() < bootstrap->join_ms[position]) {
+    if (sr_clock_monotonic_ms() < bootstrap->join_ms[position]) {
         return SR_OK;
     }
     int status = sr_join_reserved(bootstrap->config, *member, &cause);
     bootstrap->has_joined = status == SR_OK;
     if (status == SR_AGAIN) {
-        bootstrap->excluded_ms = now_ms() + GRACE_MS; /* the member may still be starting */
+        bootstrap->excluded_ms =
+            sr_clock_monotonic_ms() + GRACE_MS; /* the member may still be starting */
     } else if (status == SR_REJECTED) {
-        bootstrap->join_ms[position] = now_ms() + REJOIN_MS;
+        bootstrap->join_ms[position] = sr_clock_monotonic_ms() + REJOIN_MS;
     } else if (status != SR_OK) {
         *err = cause;
         return status;
@@ -307,7 +304,7 @@ static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err
     char missing[TEXT_BYTES] = "";
     /* The cluster may include this node, and its other members may still be starting. */
     if (rules->state.cluster_id == 0) {
-        bootstrap->excluded_ms = now_ms() + GRACE_MS;
+        bootstrap->excluded_ms = sr_clock_monotonic_ms() + GRACE_MS;
     }
     int status = persist(bootstrap, err);
     for (size_t i = 0; i < rules->member_count && status == SR_OK; i++) {
@@ -324,7 +321,7 @@ static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err
         *bootstrap->stop) {
         return status;
     }
-    if (rules->state.cluster_id != 0 && now_ms() >= bootstrap->excluded_ms) {
+    if (rules->state.cluster_id != 0 && sr_clock_monotonic_ms() >= bootstrap->excluded_ms) {
         report_existing_cluster(bootstrap);
     } else if (bootstrap->owner[0] != '\0' && rules->state.cluster_id == 0) {
         report_owner(bootstrap);
@@ -336,12 +333,12 @@ static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err
 
 static int run_rounds(struct bootstrap *bootstrap, struct sr_err *err)
 {
-    uint64_t start_ms = now_ms();
+    uint64_t start_ms = sr_clock_monotonic_ms();
     for (;;) {
-        if (now_ms() >= bootstrap->lookup_ms) {
+        if (sr_clock_monotonic_ms() >= bootstrap->lookup_ms) {
             look_up_owner(bootstrap);
         }
-        uint64_t waited_ms = now_ms() - start_ms;
+        uint64_t waited_ms = sr_clock_monotonic_ms() - start_ms;
         bool may_create = waited_ms >= bootstrap->config->cluster.bootstrap_delay_ms &&
                           bootstrap->owner[0] == '\0';
         bootstrap->shared.incarnation = may_create ? bootstrap->durable.incarnation : 0;

@@ -79,7 +79,7 @@ static bool check_config(struct sr_restart_check *check, struct sr_err *finding)
 static bool check_master_key(struct sr_restart_check *check, struct sr_err *finding)
 {
     struct sr_config *config = NULL;
-    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
+    uint64_t now_ms = sr_clock_monotonic_ms();
     if (sr_config_load(check->options.config_path, &config, &(struct sr_err){0}) != SR_OK) {
         *finding = check->key_finding; /* check_config reports the file */
         return true;

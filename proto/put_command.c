@@ -54,12 +54,7 @@ static inline struct sr_bytes take(struct sr_reader *reader, unsigned number)
 static inline ProtobufCBinaryData take_bytes(struct sr_reader *reader, unsigned number)
 {
     struct sr_bytes bytes = take(reader, number);
-    union {
-        const uint8_t *in;
-        uint8_t *out; /* protobuf-c has no const here */
-    } data = {.in = bytes.size == 0 ? NULL : bytes.data};
-
-    return (ProtobufCBinaryData){bytes.size, data.out};
+    return (ProtobufCBinaryData){bytes.size, sr_unconst(bytes.size == 0 ? NULL : bytes.data)};
 }
 
 static inline char *take_name(struct sr_reader *reader, unsigned number,

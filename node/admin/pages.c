@@ -174,7 +174,7 @@ bool sr_admin_page(const struct sr_admin_options *node, const struct sr_admin_hi
     }
     page->type = route->type;
     if (route->make == NULL) {
-        sr_admin_history_page(history, sr_clock_monotonic_ns() / 1000000, &page->body);
+        sr_admin_history_page(history, sr_clock_monotonic_ms(), &page->body);
     } else {
         route->make(node, page);
     }

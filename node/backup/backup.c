@@ -159,16 +159,6 @@ static void fill_times(struct sr_backup *backup, Strongroom__Manifest *manifest)
     manifest->newest_change_ms = backup->newest_change_ms;
 }
 
-/* protobuf-c has no const fields, but packing does not modify them. */
-static char *unconst(const char *text)
-{
-    union {
-        const char *in;
-        char *out;
-    } cast = {.in = text};
-    return cast.out;
-}
-
 static bool is_configured(const struct sr_config_backup *config, const char *target)
 {
     for (size_t i = 0; i < config->targets_count; i++) {
@@ -249,11 +239,11 @@ static int upload_manifest(struct sr_backup *backup, const struct sr_archive_dig
 
     sr_manifest_builder_init(&builder, backup->sequence, &backup->info, digests, keyring);
     Strongroom__Manifest *manifest = &builder.manifest;
-    manifest->cluster_name = unconst(context->cluster_name);
+    manifest->cluster_name = sr_unconst(context->cluster_name);
     manifest->member_id = context->member_id;
     manifest->subject_keys = backup->keys->stored.text;
     manifest->target = backup->config->name;
-    manifest->region = unconst(sr_target_region(backup->target));
+    manifest->region = sr_unconst(sr_target_region(backup->target));
     fill_times(backup, manifest);
     struct sr_audit_span moved = sr_store_audit_moved(context->store);
     manifest->audit_expired = backup->audit_expired = moved.base.number;

@@ -182,7 +182,7 @@ void sr_backup_secret_tick(struct sr_backup_secret_task *state,
                            const Strongroom__Membership *membership)
 {
     const struct sr_controller_env *env = &options->env;
-    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000 + 1; /* above 0 */
+    uint64_t now_ms = sr_clock_monotonic_ms() + 1; /* above 0 */
     if (membership->epoch == 0 || now_ms < state->retry_after_ms) {
         return;
     }

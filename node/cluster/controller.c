@@ -335,7 +335,7 @@ bool sr_controller_tick(struct sr_controller *controller)
     const struct sr_controller_env *env = env_of(controller);
     Strongroom__Membership *membership = NULL;
     struct sr_err err = {0};
-    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000 + 1; /* above 0 */
+    uint64_t now_ms = sr_clock_monotonic_ms() + 1; /* above 0 */
     bool is_leader = env->is_leader(env->arg);
     if (sr_store_membership(controller->options.store, &membership, &err) != SR_OK) {
         sr_log(SR_LOG_ERROR, "controller", "failed to read the cluster membership", "reason=\"%s\"",

@@ -50,11 +50,6 @@ struct request {
     uint64_t deadline_ms;
 };
 
-static uint64_t now_ms(void)
-{
-    return sr_clock_monotonic_ns() / 1000000;
-}
-
 static struct claimer *acquire_claimer(struct sr_join_server *server)
 {
     struct claimer *idle = NULL;
@@ -135,7 +130,7 @@ static enum sr_api_error claim(const struct request *request, uint64_t epoch,
         sr_proposal_free(proposal);
         return SR_API_TOO_MANY_REQUESTS;
     }
-    while (now_ms() < request->deadline_ms && !sr_bulk_is_stopped(request->bulk)) {
+    while (sr_clock_monotonic_ms() < request->deadline_ms && !sr_bulk_is_stopped(request->bulk)) {
         sr_mailbox_wait(&claimer->mailbox, POLL_INTERVAL_MS);
         if (take_result(claimer, &error)) {
             return error;
@@ -306,7 +301,7 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
                               .bulk = bulk,
                               .message = message,
                               .client.has_name = sr_bulk_has_dns_name(bulk, message->name),
-                              .deadline_ms = now_ms() + TIMEOUT_MS};
+                              .deadline_ms = sr_clock_monotonic_ms() + TIMEOUT_MS};
     sr_token_claim(key, (const char *)message->token.data, message->token.len,
                    request.client.claim);
     serve(&request);

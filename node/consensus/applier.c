@@ -188,7 +188,7 @@ static void apply_list(struct sr_applier *applier, struct sr_msg *list)
 static void *storage_main(void *arg)
 {
     struct sr_applier *applier = arg;
-    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
+    uint64_t now_ms = sr_clock_monotonic_ms();
     uint64_t freeze_ms = now_ms + SR_FLUSH_INTERVAL_MS;
     for (;;) {
         /* Read the flag first, so that everything posted before the stop is applied. */
@@ -204,7 +204,7 @@ static void *storage_main(void *arg)
         } else {
             sr_mailbox_wait(&applier->entries, (unsigned)(freeze_ms - now_ms));
         }
-        now_ms = sr_clock_monotonic_ns() / 1000000;
+        now_ms = sr_clock_monotonic_ms();
         if (now_ms >= freeze_ms || is_flush_awaited(applier)) {
             freeze_ms = now_ms + SR_FLUSH_INTERVAL_MS;
             freeze(applier, true);

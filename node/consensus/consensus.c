@@ -319,7 +319,7 @@ static bool is_loop_stalled(const struct sr_consensus *consensus)
 {
     uint64_t timeout_ms = 2 * consensus->options.election_timeout_ms + consensus->options.tick_ms;
     return sr_raftlog_stall_ms(consensus->options.log) >= SR_DISK_STALL_TIMEOUT_MS &&
-           sr_clock_monotonic_ns() / 1000000u > atomic_load(&consensus->info_at_ms) + timeout_ms;
+           sr_clock_monotonic_ms() > atomic_load(&consensus->info_at_ms) + timeout_ms;
 }
 
 /* Whether a new write would only time out. A write is acknowledged only once it is in the local
@@ -370,7 +370,7 @@ bool sr_consensus_read(struct sr_consensus *consensus, struct sr_read *read)
 size_t sr_consensus_progress(const struct sr_consensus *consensus,
                              struct sr_member_progress out[SR_MEMBERS_MAX], uint64_t *ret_age_ms)
 {
-    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000u;
+    uint64_t now_ms = sr_clock_monotonic_ms();
     pthread_mutex_lock(consensus->info_mutex);
     size_t count = consensus->progress_count;
     uint64_t at_ms = consensus->progress_at_ms;

@@ -114,7 +114,7 @@ static void publish_info(struct sr_consensus *consensus)
     bool changed =
         info.is_leader != consensus->info.is_leader || info.leader != consensus->info.leader;
     consensus->info = info;
-    atomic_store(&consensus->info_at_ms, sr_clock_monotonic_ns() / 1000000u);
+    atomic_store(&consensus->info_at_ms, sr_clock_monotonic_ms());
     consensus->progress_count =
         sr_core_progress(consensus->core, consensus->progress, &consensus->progress_at_ms);
     if (changed) {

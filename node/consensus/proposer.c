@@ -61,23 +61,13 @@ void sr_proposer_stop(struct sr_proposer *proposer)
     pthread_mutex_unlock(&proposer->mutex);
 }
 
-/* Casts away const. protobuf-c does not use const, but does not write while packing. */
-static void *unconst(const void *memory)
-{
-    union {
-        const void *in;
-        void *out;
-    } cast = {.in = memory};
-    return cast.out;
-}
-
 /* Returns NULL if the command is too large. */
 static struct sr_proposal *make_proposal(const struct sr_proposer *proposer,
                                          Strongroom__Command *command, const char *actor)
 {
     command->origin = proposer->origin;
     command->sequence = proposer->sequence;
-    command->actor = unconst(actor);
+    command->actor = sr_unconst(actor);
     command->wall_ms = sr_clock_wall_ms();
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     proposal->origin = command->origin;
@@ -107,10 +97,10 @@ static bool take_result(struct sr_proposer *proposer, enum sr_api_error *ret_err
 
 static enum sr_api_error await_result(struct sr_proposer *proposer, unsigned timeout_ms)
 {
-    uint64_t deadline_ms = sr_clock_monotonic_ns() / 1000000 + timeout_ms;
+    uint64_t deadline_ms = sr_clock_monotonic_ms() + timeout_ms;
     enum sr_api_error error = SR_API_TIMED_OUT;
     while (!take_result(proposer, &error)) {
-        uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
+        uint64_t now_ms = sr_clock_monotonic_ms();
         if (atomic_load(&proposer->consensus) == NULL) {
             return SR_API_STOPPED;
         }
@@ -151,7 +141,7 @@ enum sr_api_error sr_proposer_change(struct sr_proposer *proposer,
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
-    command.cluster = unconst(change);
+    command.cluster = sr_unconst(change);
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
@@ -161,7 +151,7 @@ enum sr_api_error sr_proposer_backup(struct sr_proposer *proposer,
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_BACKUP;
-    command.backup = unconst(change);
+    command.backup = sr_unconst(change);
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
@@ -171,7 +161,7 @@ enum sr_api_error sr_proposer_erasure(struct sr_proposer *proposer,
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
-    command.erasure = unconst(change);
+    command.erasure = sr_unconst(change);
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
@@ -181,7 +171,7 @@ enum sr_api_error sr_proposer_policy(struct sr_proposer *proposer,
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_POLICY;
-    command.policy = unconst(change);
+    command.policy = sr_unconst(change);
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
@@ -202,7 +192,7 @@ enum sr_api_error sr_proposer_audit_change(struct sr_proposer *proposer,
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
-    command.audit = unconst(change);
+    command.audit = sr_unconst(change);
     return propose_command(proposer, &command, actor, timeout_ms);
 }
 
@@ -211,9 +201,9 @@ enum sr_api_error sr_proposer_audit(struct sr_proposer *proposer, const char *op
 {
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditEvent event = STRONGROOM__V1__AUDIT_EVENT__INIT;
-    event.operation = unconst(operation);
-    event.outcome = unconst("ok");
-    event.detail = (ProtobufCBinaryData){sr_bytes_of(detail).size, unconst(detail)};
+    event.operation = sr_unconst(operation);
+    event.outcome = sr_unconst("ok");
+    event.detail = (ProtobufCBinaryData){sr_bytes_of(detail).size, sr_unconst(detail)};
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT;
     change.event = &event;
     return sr_proposer_audit_change(proposer, &change, actor, timeout_ms);

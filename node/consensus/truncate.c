@@ -77,7 +77,7 @@ static bool is_needed(const struct sr_consensus *consensus, uint64_t index)
 void sr_consensus_truncate_tick(struct sr_consensus *consensus)
 {
     struct sr_consensus_truncation *truncation = &consensus->truncation;
-    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000u;
+    uint64_t now_ms = sr_clock_monotonic_ms();
     uint64_t done = atomic_load(&truncation->done);
     sr_core_hold(consensus->core, atomic_load(&truncation->hold));
     if (truncation->index <= done) {

@@ -20,7 +20,6 @@
 #include "base/log.h"
 #include "base/worker.h"
 
-#define NS_PER_MS        UINT64_C(1000000)
 #define TICK_MS          UINT64_C(1000)
 #define SAVE_INTERVAL_MS UINT64_C(300000)
 #define FILE_BYTES       12
@@ -85,7 +84,7 @@ static void report(struct sr_clock_guard *guard, uint64_t wall_ms)
 
 static void tick(struct sr_clock_guard *guard)
 {
-    uint64_t now_ms = sr_clock_monotonic_ns() / NS_PER_MS;
+    uint64_t now_ms = sr_clock_monotonic_ms();
     uint64_t wall_ms = sr_clock_wall_ms();
     guard->reference_ms = sr_checked_clock_advance(guard->reference_ms, now_ms - guard->ticked_ms,
                                                    wall_ms, atomic_load(&guard->confirmed_ms));
@@ -117,7 +116,7 @@ struct sr_clock_guard *sr_clock_guard_start(const struct sr_datadir *dir,
     uint64_t wall_ms = sr_clock_wall_ms();
     guard->reference_ms = guard->saved_ms != 0 ? guard->saved_ms : wall_ms;
     sr_commit_clock_set_downtime(wall_ms > guard->reference_ms ? wall_ms - guard->reference_ms : 0);
-    guard->ticked_ms = sr_clock_monotonic_ns() / NS_PER_MS;
+    guard->ticked_ms = sr_clock_monotonic_ms();
     tick(guard);
     sr_worker_init(&guard->worker);
     sr_worker_start(&guard->worker, "sr-wall-clock", run, guard);

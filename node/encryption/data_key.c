@@ -87,13 +87,13 @@ static int acquire_restart_lock(struct sr_rotation *rotation, struct sr_err *err
     if (sr_rotation_request_restart(rotation, false, err) != SR_OK) {
         return SR_AGAIN;
     }
-    if (sr_rotation_now_ms() >= rotation->retry_after_ms) {
+    if (sr_clock_monotonic_ms() >= rotation->retry_after_ms) {
         if (sr_rotation_check_source(rotation, &rotation->rejection) == SR_OK &&
             sr_rotation_request_restart(rotation, true, &rotation->rejection) == SR_OK) {
             rotation->is_reencrypted = true;
             return SR_OK;
         }
-        rotation->retry_after_ms = sr_rotation_now_ms() + RETRY_MS;
+        rotation->retry_after_ms = sr_clock_monotonic_ms() + RETRY_MS;
     }
     return sr_err_set(err, SR_AGAIN, "%s", rotation->rejection.text);
 }
@@ -123,7 +123,7 @@ static bool is_any_member_lagging(const struct sr_rotation *rotation)
     size_t count = sr_consensus_progress(rotation->options.consensus, progress, &age_ms);
     for (size_t i = 0; i < count; i++) {
         if ((!progress[i].up || !progress[i].caught_up) && progress[i].role != SR_ROLE_NONE) {
-            return sr_rotation_now_ms() - rotation->started_ms < LAG_WAIT_MS_MAX;
+            return sr_clock_monotonic_ms() - rotation->started_ms < LAG_WAIT_MS_MAX;
         }
     }
     return count == 0;

@@ -51,8 +51,8 @@ static int copy_and_lock(struct sr_rotation *rotation, struct sr_err *err)
     if (rotation->is_reencrypted || (status != SR_OK && status != SR_AGAIN)) {
         return status;
     }
-    run->copied_ms = run->copied_ms == 0 ? sr_rotation_now_ms() : run->copied_ms;
-    if (sr_rotation_now_ms() - run->copied_ms < LOCK_WAIT_MS) {
+    run->copied_ms = run->copied_ms == 0 ? sr_clock_monotonic_ms() : run->copied_ms;
+    if (sr_clock_monotonic_ms() - run->copied_ms < LOCK_WAIT_MS) {
         return SR_AGAIN;
     }
     (void)sr_reencrypt_discard(&rotation->reencrypt, err); /* the next copy will report an error */

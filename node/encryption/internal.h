@@ -44,11 +44,6 @@ struct sr_rotation {
     } defragment;
 };
 
-static inline uint64_t sr_rotation_now_ms(void)
-{
-    return sr_clock_monotonic_ns() / 1000000u;
-}
-
 /* master_key.c. The three functions that rotate a kind of key require rotate_mutex. */
 int sr_master_key_rewrap(struct sr_rotation *rotation, const char *actor, struct sr_err *err);
 /* Rotates the master key if it is due. SR_NOT_FOUND: the source has no new one. */

@@ -102,7 +102,7 @@ static int handle_unchanged_key(struct sr_rotation *rotation, const char *actor,
         return sr_err_set(err, SR_NOT_FOUND,
                           "the master key is overdue, and its source provides no new one");
     }
-    if (sr_rotation_now_ms() < atomic_exchange(&rotation->rewrapped_until_ms, 0)) {
+    if (sr_clock_monotonic_ms() < atomic_exchange(&rotation->rewrapped_until_ms, 0)) {
         return SR_OK;
     }
     return sr_err_set(
@@ -184,7 +184,7 @@ int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err)
                  ? sr_rotation_rotate(rotation, SR_MASTER_KEY, rotation->config->name, err)
                  : status;
     if (status == SR_OK) {
-        rotation->rewrapped_until_ms = sr_rotation_now_ms() + DAY_MS;
+        rotation->rewrapped_until_ms = sr_clock_monotonic_ms() + DAY_MS;
     }
     return status;
 }

@@ -71,7 +71,7 @@ static int read_membership(struct sr_rotation *rotation, Strongroom__Membership 
     int status = sr_store_membership(rotation->options.store, ret, err);
     if (status == SR_OK && (*ret)->epoch != rotation->lock_epoch) {
         rotation->lock_epoch = (*ret)->epoch;
-        rotation->lock_since_ms = sr_rotation_now_ms();
+        rotation->lock_since_ms = sr_clock_monotonic_ms();
     }
     return status;
 }
@@ -94,7 +94,7 @@ static int check_restart(struct sr_rotation *rotation, bool *ret_needs_lock, str
     if (atomic_load(rotation->options.stopping)) {
         status = sr_rotation_outcome(SR_API_STOPPED, err);
     } else if (holder != NULL &&
-               sr_rotation_now_ms() - rotation->lock_since_ms < LOCK_HOLD_MS_MAX) {
+               sr_clock_monotonic_ms() - rotation->lock_since_ms < LOCK_HOLD_MS_MAX) {
         status = sr_err_set(err, SR_AGAIN, "%s holds the restart lock", holder->name);
     } else {
         status = sr_rotation_check_membership(rotation, err) == SR_OK
@@ -142,7 +142,7 @@ void sr_rotation_release_lock(struct sr_rotation *rotation)
     if (read_membership(rotation, &membership, &err) != SR_OK) {
         return;
     }
-    uint64_t now_ms = sr_rotation_now_ms();
+    uint64_t now_ms = sr_clock_monotonic_ms();
     rotation->has_restart_lock = membership->restarting == rotation->options.dir->member_id;
     if (rotation->has_restart_lock && !atomic_load(rotation->options.stopping) &&
         is_caught_up(rotation) && rotation->serving_since_ms != 0 &&

@@ -49,7 +49,7 @@ static void await_membership(struct sr_rotation *rotation)
 {
     while (!atomic_load(&rotation->worker.is_stopping) &&
            sr_store_membership_epoch(rotation->options.store) == 0 &&
-           sr_rotation_now_ms() - rotation->started_ms < 3 * SECOND_MS) {
+           sr_clock_monotonic_ms() - rotation->started_ms < 3 * SECOND_MS) {
         (void)sr_worker_sleep(&rotation->worker, ROUND_MS);
     }
 }
@@ -116,7 +116,7 @@ static void run_task(struct sr_rotation *rotation, enum sr_key_kind kind, struct
         task->pause_ms = task->interval_ms; /* also after a requested rotation */
     }
     pthread_mutex_unlock(&rotation->mutex);
-    if (sr_rotation_now_ms() - task->done_ms < task->pause_ms) {
+    if (sr_clock_monotonic_ms() - task->done_ms < task->pause_ms) {
         return;
     }
     int status = task->run(rotation, &err);
@@ -125,7 +125,7 @@ static void run_task(struct sr_rotation *rotation, enum sr_key_kind kind, struct
     task->pause_ms = status == SR_AGAIN         ? task->interval_ms
                      : longer_ms < PAUSE_MS_MAX ? longer_ms
                                                 : PAUSE_MS_MAX;
-    task->done_ms = sr_rotation_now_ms();
+    task->done_ms = sr_clock_monotonic_ms();
 }
 
 /* Returns the time of the next check. It is later if the request could not be ended. */
@@ -139,7 +139,7 @@ static uint64_t serve_rewrap_request(struct sr_rotation *rotation)
         sr_log(SR_LOG_WARN, "encryption", "requested rewrap failed", "reason=\"%s\"", err.text);
     }
     bool is_pending = status != SR_OK && status != SR_NOT_FOUND && status != SR_REJECTED;
-    return is_pending ? sr_rotation_now_ms() + MINUTE_MS : 0;
+    return is_pending ? sr_clock_monotonic_ms() + MINUTE_MS : 0;
 }
 
 static void save_uses(struct sr_rotation *rotation)
@@ -164,7 +164,7 @@ static void *rotation_main(void *arg)
     (void)sr_reencrypt_discard(&rotation->reencrypt, &err); /* the next step will report an error */
     while (!rotation->is_reencrypted && sr_worker_sleep(&rotation->worker, ROUND_MS)) {
         sr_rotation_release_lock(rotation);
-        if (sr_rotation_now_ms() >= request_due_ms) {
+        if (sr_clock_monotonic_ms() >= request_due_ms) {
             request_due_ms = serve_rewrap_request(rotation);
         }
         bool is_defragmenting = sr_defragment_step(rotation);
@@ -174,8 +174,8 @@ static void *rotation_main(void *arg)
                 run_task(rotation, kind, &tasks[kind]);
             }
         }
-        if (sr_rotation_now_ms() - saved_ms > MINUTE_MS) {
-            saved_ms = sr_rotation_now_ms();
+        if (sr_clock_monotonic_ms() - saved_ms > MINUTE_MS) {
+            saved_ms = sr_clock_monotonic_ms();
             save_uses(rotation);
         }
     }
@@ -194,7 +194,7 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
     struct sr_rotation *rotation = sr_zalloc(sizeof(*rotation));
     sr_worker_init(&rotation->worker);
     rotation->options = *options;
-    rotation->started_ms = sr_rotation_now_ms();
+    rotation->started_ms = sr_clock_monotonic_ms();
     rotation->truncate_index = sr_raftlog_last_retired_key_index(options->log);
     rotation->reencrypt = (struct sr_reencrypt){.dir = options->dir,
                                                 .store = options->store,
@@ -213,7 +213,7 @@ struct sr_rotation *sr_rotation_start(const struct sr_rotation_options *options,
 
 void sr_rotation_set_serving(struct sr_rotation *rotation)
 {
-    rotation->serving_since_ms = sr_rotation_now_ms();
+    rotation->serving_since_ms = sr_clock_monotonic_ms();
 }
 
 void sr_rotation_stop(struct sr_rotation *rotation)

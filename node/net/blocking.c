@@ -42,7 +42,7 @@ struct sr_blocking {
 
 static uint64_t deadline_after(unsigned timeout_ms)
 {
-    return sr_clock_monotonic_ns() / 1000000 + timeout_ms;
+    return sr_clock_monotonic_ms() + timeout_ms;
 }
 
 /* Returns SR_OK, or the reason why the connection must be closed now. */
@@ -68,7 +68,7 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
         if (status != SR_OK) {
             return status;
         }
-        uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
+        uint64_t now_ms = sr_clock_monotonic_ms();
         if (now_ms >= deadline_ms) {
             return sr_err_set(err, SR_TIMEOUT, "timed out waiting for the peer");
         }
@@ -144,7 +144,7 @@ static int connect_any(struct sr_blocking *blocking, const struct addrinfo *foun
     }
     for (const struct addrinfo *at = found;
          at != NULL && (status == SR_NETWORK || status == SR_TIMEOUT); at = at->ai_next) {
-        uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
+        uint64_t now_ms = sr_clock_monotonic_ms();
         uint64_t share_ms = now_ms < deadline_ms ? (deadline_ms - now_ms) / left-- : 0;
         if (blocking->fd >= 0) {
             close(blocking->fd);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/buf.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/rpc/internal.h"
@@ -70,10 +71,6 @@ void rpc_metrics_record(struct sr_rpc_metrics *metrics, const struct sr_call *ca
 void rpc_metrics_close(struct sr_rpc_metrics *metrics)
 {
     for (size_t i = 1; i < SR_RPC_METHODS_MAX; i++) {
-        union {
-            const char *in;
-            char *out;
-        } path = {.in = atomic_exchange(&metrics->methods[i].path, NULL)};
-        sr_free(path.out);
+        sr_free(sr_unconst(atomic_exchange(&metrics->methods[i].path, NULL)));
     }
 }

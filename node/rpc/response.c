@@ -16,26 +16,16 @@
 static const char *const code_texts[SR_RPC_CODES] = {
     "0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11", "12", "13", "14", "15", "16"};
 
-/* nghttp2 takes non-const pointers, but does not modify names or values. */
-static uint8_t *unconst(const void *data)
-{
-    union {
-        const void *in;
-        uint8_t *out;
-    } pointer = {.in = data};
-    return pointer.out;
-}
-
 /* @value must be static. */
 static nghttp2_nv constant_header(const char *name, const char *value)
 {
-    return (nghttp2_nv){unconst(name), unconst(value), strlen(name), strlen(value),
+    return (nghttp2_nv){sr_unconst(name), sr_unconst(value), strlen(name), strlen(value),
                         NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE};
 }
 
 nghttp2_nv rpc_copied_header(const char *name, struct sr_bytes value)
 {
-    return (nghttp2_nv){unconst(name), unconst(value.data), strlen(name), value.size,
+    return (nghttp2_nv){sr_unconst(name), sr_unconst(value.data), strlen(name), value.size,
                         NGHTTP2_NV_FLAG_NO_COPY_NAME};
 }
 

@@ -319,21 +319,16 @@ static int run_attempt(struct sr_snapshot_receiver *receiver, uint64_t member, s
 
 /* ---- The thread ---- */
 
-static uint64_t now_ms(void)
-{
-    return sr_clock_monotonic_ns() / 1000000;
-}
-
 /* Blocks until a snapshot is needed, and returns the member to fetch it from. Returns 0 if the
  * receiver stops, or if no request arrives in time. */
 static uint64_t await_request(struct sr_snapshot_receiver *receiver)
 {
     unsigned keep_ms = receiver->options.keep_ms != 0 ? receiver->options.keep_ms : KEEP_MS;
-    uint64_t until_ns = (now_ms() + keep_ms) * 1000000;
+    uint64_t until_ns = (sr_clock_monotonic_ms() + keep_ms) * 1000000;
     uint64_t member = 0;
     do {
         pthread_mutex_lock(&receiver->mutex);
-        member = now_ms() < receiver->requested_until_ms ? receiver->member : 0;
+        member = sr_clock_monotonic_ms() < receiver->requested_until_ms ? receiver->member : 0;
         pthread_mutex_unlock(&receiver->mutex);
     } while (member == 0 && sr_clock_monotonic_ns() < until_ns &&
              sr_worker_sleep_until(&receiver->worker, until_ns));
@@ -420,7 +415,7 @@ void sr_snapshot_receiver_request(struct sr_snapshot_receiver *receiver, uint64_
 {
     pthread_mutex_lock(&receiver->mutex);
     receiver->member = member;
-    receiver->requested_until_ms = now_ms() + REQUEST_TTL_MS;
+    receiver->requested_until_ms = sr_clock_monotonic_ms() + REQUEST_TTL_MS;
     pthread_mutex_unlock(&receiver->mutex);
     sr_worker_wake(&receiver->worker);
 }

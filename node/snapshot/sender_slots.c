@@ -16,11 +16,6 @@
 #define SWEEP_MS   1000
 #define RECLAIM_MS 5000
 
-static uint64_t now_ms(void)
-{
-    return sr_clock_monotonic_ns() / 1000000;
-}
-
 /* The slot with the snapshot that @position belongs to. */
 static struct sr_sender_slot *find_snapshot(struct sr_sender_slots *slots, uint64_t member,
                                             const struct sr_snapshot_position *position)
@@ -69,9 +64,9 @@ static void drop_idle_of(struct sr_sender_slots *slots, uint64_t member)
 static struct sr_sender_slot *reclaim(struct sr_sender_slots *slots, uint64_t member,
                                       const struct sr_snapshot_position *position)
 {
-    uint64_t until_ms = now_ms() + RECLAIM_MS;
+    uint64_t until_ms = sr_clock_monotonic_ms() + RECLAIM_MS;
     struct sr_sender_slot *slot = find_snapshot(slots, member, position);
-    while (slot != NULL && slot->is_used && now_ms() < until_ms) {
+    while (slot != NULL && slot->is_used && sr_clock_monotonic_ms() < until_ms) {
         slot->is_claimed = true;
         (void)sr_clock_wait(&slots->changed, &slots->mutex, until_ms * UINT64_C(1000000));
         slot = find_snapshot(slots, member, position);
@@ -106,7 +101,7 @@ void sr_sender_slot_release(struct sr_sender_slots *slots, struct sr_sender_slot
     sr_check(slot->is_used);
     slot->is_used = false;
     slot->is_claimed = false;
-    slot->expires_ms = now_ms() + slots->keep_ms;
+    slot->expires_ms = sr_clock_monotonic_ms() + slots->keep_ms;
     if (!keep) {
         expired = slot->reader;
         *slot = (struct sr_sender_slot){0};
@@ -146,7 +141,7 @@ static void sweep(struct sr_sender_slots *slots)
 {
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
         struct sr_sender_slot *slot = &slots->slots[i];
-        if (slot->reader != NULL && !slot->is_used && now_ms() >= slot->expires_ms) {
+        if (slot->reader != NULL && !slot->is_used && sr_clock_monotonic_ms() >= slot->expires_ms) {
             sr_log(SR_LOG_INFO, "snapshot", "closing outgoing snapshot after idle timeout",
                    "member=%016" PRIx64 " index=%" PRIu64, slot->member, slot->info.index);
             sr_snapshot_reader_close(slot->reader);

@@ -245,11 +245,7 @@ static int validate_test_result(const Strongroom__RestoreTestResult *result, str
 /* protobuf-c has no const fields, but packing does not modify them. */
 static ProtobufCBinaryData unconst_bytes(const uint8_t *bytes, size_t size)
 {
-    union {
-        const uint8_t *in;
-        uint8_t *out;
-    } data = {.in = bytes};
-    return (ProtobufCBinaryData){size, data.out};
+    return (ProtobufCBinaryData){size, sr_unconst(bytes)};
 }
 
 /* ---- Writing ---- */

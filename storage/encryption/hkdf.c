@@ -21,17 +21,6 @@ static void fetch_hkdf(void)
     sr_check(hkdf != NULL);
 }
 
-/* OSSL_PARAM has no const members; the KDF only reads them. */
-static void *as_param(struct sr_bytes bytes)
-{
-    union {
-        const uint8_t *in;
-        void *out;
-    } data = {.in = bytes.data};
-
-    return data.out;
-}
-
 int sr_hkdf(struct sr_bytes key, struct sr_bytes salt, struct sr_bytes info,
             uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
 {
@@ -44,12 +33,12 @@ int sr_hkdf(struct sr_bytes key, struct sr_bytes salt, struct sr_bytes info,
 
     params[count++] = OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, digest, 0);
     params[count++] =
-        OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_KEY, as_param(key), key.size);
+        OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_KEY, sr_unconst(key.data), key.size);
     params[count++] =
-        OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_INFO, as_param(info), info.size);
+        OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_INFO, sr_unconst(info.data), info.size);
     if (salt.size > 0) {
-        params[count++] =
-            OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_SALT, as_param(salt), salt.size);
+        params[count++] = OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_SALT,
+                                                            sr_unconst(salt.data), salt.size);
     }
     params[count] = OSSL_PARAM_construct_end();
     done = context != NULL && EVP_KDF_derive(context, ret_key, SR_KEY_BYTES, params) == 1;

@@ -36,11 +36,7 @@ static void append_frame(struct sr_buf *out, size_t size)
 /* protobuf-c only reads what it packs. */
 static ProtobufCBinaryData as_data(struct sr_bytes bytes)
 {
-    union {
-        const uint8_t *in;
-        uint8_t *out;
-    } data = {.in = bytes.data};
-    return (ProtobufCBinaryData){bytes.size, data.out};
+    return (ProtobufCBinaryData){bytes.size, sr_unconst(bytes.data)};
 }
 
 int sr_signed_pack(const char *label, const uint8_t seed[SR_SIGNING_BYTES], struct sr_bytes payload,

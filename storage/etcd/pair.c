@@ -8,12 +8,7 @@
 
 static ProtobufCBinaryData binary(struct sr_bytes bytes)
 {
-    /* protobuf-c takes no const pointers, but writes nothing to what it packs. */
-    union {
-        const uint8_t *in;
-        uint8_t *out;
-    } pointer = {.in = bytes.data};
-    return (ProtobufCBinaryData){bytes.size, pointer.out};
+    return (ProtobufCBinaryData){bytes.size, sr_unconst(bytes.data)};
 }
 
 size_t etcd_pair_pack(const struct sr_snapshot_version *item, uint8_t name[ETCD_TOMBSTONE_BYTES],

@@ -41,7 +41,7 @@ static atomic_bool interrupted;
 static void on_progress(void *arg, const char *phase, uint64_t done, uint64_t size)
 {
     struct restore_test *restore_test = arg;
-    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
+    uint64_t now_ms = sr_clock_monotonic_ms();
     char amount[64] = "";
     if (size > 0) {
         snprintf(amount, sizeof(amount), ": %.1f of %.1f MiB", (double)done / (1 << 20),

@@ -459,11 +459,6 @@ static bool redirect_to_voters(struct sr_remote *remote)
     return count > 0;
 }
 
-static uint64_t now_ms(void)
-{
-    return sr_clock_monotonic_ns() / 1000000;
-}
-
 ProtobufCMessage *sr_remote_call(struct sr_remote *remote, const char *method,
                                  enum sr_remote_use use, const ProtobufCMessage *request,
                                  const ProtobufCMessageDescriptor *response_descriptor,
@@ -472,14 +467,15 @@ ProtobufCMessage *sr_remote_call(struct sr_remote *remote, const char *method,
     struct call call = {.remote = remote, .use = use, .descriptor = response_descriptor};
     snprintf(call.path, sizeof(call.path), "%s%s", *method == '/' ? "" : SERVICE, method);
     pack_request(&call.packed, request);
-    uint64_t deadline_ms = now_ms() + remote->timeout_ms;
+    uint64_t deadline_ms = sr_clock_monotonic_ms() + remote->timeout_ms;
     ProtobufCMessage *message = try_endpoints(&call, err);
     if (call.needs_voter && redirect_to_voters(remote)) {
         message = try_endpoints(&call, err);
     }
     /* The last attempt also gets the full timeout, because a shorter one risks an unknown
      * outcome. */
-    while (message == NULL && call.is_transient && now_ms() + PAUSE_MS < deadline_ms) {
+    while (message == NULL && call.is_transient &&
+           sr_clock_monotonic_ms() + PAUSE_MS < deadline_ms) {
         (void)sr_clock_sleep(PAUSE_MS, NULL);
         message = try_endpoints(&call, err);
     }

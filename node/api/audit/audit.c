@@ -85,9 +85,9 @@ const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
 
 void api_audit_fill_client(const struct sr_call *call, Strongroom__Command *command)
 {
-    command->client = (ProtobufCBinaryData){call->client.size, api_unconst(call->client.data)};
+    command->client = (ProtobufCBinaryData){call->client.size, sr_unconst(call->client.data)};
     command->attribution =
-        (ProtobufCBinaryData){call->attribution.size, api_unconst(call->attribution.data)};
+        (ProtobufCBinaryData){call->attribution.size, sr_unconst(call->attribution.data)};
 }
 
 enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
@@ -101,15 +101,15 @@ enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *ca
     sr_audit_detail(description, "node", "%llx", (unsigned long long)api->env->member_id);
     sr_buf_append_u8(&description->operation, 0);
     event.operation = (char *)description->operation.data;
-    event.user = api_unconst(user);
-    event.outcome = api_unconst(outcome);
+    event.user = sr_unconst(user);
+    event.outcome = sr_unconst(outcome);
     event.detail = (ProtobufCBinaryData){description->detail.size, description->detail.data};
     event.keys = (ProtobufCBinaryData){description->keys.size, description->keys.data};
     change.change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT;
     change.event = &event;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
     command.audit = &change;
-    command.actor = api_unconst(call->actor);
+    command.actor = sr_unconst(call->actor);
     api_audit_fill_client(call, &command);
     return api_propose_internal(api, &command, pending);
 }

@@ -38,7 +38,7 @@ static size_t list_checks(const struct sr_api_env *env, struct target_checks *ou
         const struct sr_segment_metrics *metrics = view.targets[i].segments;
         Strongroom__V1__AuditTargetCheck *check = out->pointers[i] = &out->all[i];
         strongroom__v1__audit_target_check__init(check);
-        check->target = api_unconst(view.targets[i].name);
+        check->target = sr_unconst(view.targets[i].name);
         check->checked_ms = (uint64_t)sr_gauge_read(&metrics->checked_ms);
         check->missing = (uint64_t)sr_gauge_read(&metrics->missing);
         check->failed = sr_gauge_read(&metrics->failed) != 0;

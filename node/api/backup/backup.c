@@ -54,9 +54,9 @@ static void fill_target(const struct sr_api *api, const Strongroom__BackupCatalo
 {
     uint64_t own = api->env->cluster_id;
     strongroom__v1__backup_target__init(target);
-    target->name = api_unconst(from->name);
-    target->url = api_unconst(from->url);
-    target->region = api_unconst(from->region);
+    target->name = sr_unconst(from->name);
+    target->url = sr_unconst(from->url);
+    target->region = sr_unconst(from->region);
     target->lag_ms = sr_gauge_read(&from->incremental->lag_ms);
     target->lag_revisions = sr_gauge_read(&from->incremental->lag_revisions);
     target->prefix_id = sr_backup_prefix_id(catalog, from->name, own);
@@ -130,7 +130,7 @@ static void handle_backup_create(struct sr_api *api, struct sr_call *call,
     }
     char *names[SR_BACKUP_TARGETS_MAX];
     for (unsigned i = 0; i < view.count; i++) {
-        names[i] = api_unconst(view.targets[i].name);
+        names[i] = sr_unconst(view.targets[i].name);
     }
     response.targets = names;
     response.n_targets = view.count;

@@ -309,7 +309,7 @@ void api_update_member(struct sr_api *api, struct sr_call *call,
 {
     Strongroom__MemberAddress to = STRONGROOM__MEMBER_ADDRESS__INIT;
     to.id = id;
-    to.peer_address = api_unconst(address);
+    to.peer_address = sr_unconst(address);
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE;
     change.update = &to;

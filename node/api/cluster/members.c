@@ -38,7 +38,7 @@ static void handle_member_add(struct sr_api *api, struct sr_call *call, Protobuf
     }
     Strongroom__MemberInfo member = STRONGROOM__MEMBER_INFO__INIT;
     member.id = api_generate_id();
-    member.peer_address = api_unconst(address);
+    member.peer_address = sr_unconst(address);
     member.voter = !request->islearner;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD;

@@ -27,16 +27,6 @@ struct api_stream;
 /* Larger responses are not copied, and their memory is accounted for (sr_call_reserve). */
 #define API_COPIED_BYTES_MAX ((size_t)64 * 1024)
 
-/* Casts away const for protobuf-c, which does not modify the messages that it packs. */
-static inline void *api_unconst(const void *pointer)
-{
-    union {
-        const void *in;
-        void *out;
-    } cast = {.in = pointer};
-    return cast.out;
-}
-
 /* ---- Services ---- */
 
 /* A method without flags is served only by healthy voters, and standbys that have caught up. Once

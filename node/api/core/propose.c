@@ -98,7 +98,7 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
     Strongroom__Caller caller;
     command->origin = api->origin;
     command->sequence = pending->sequence;
-    command->actor = api_unconst(call->actor);
+    command->actor = sr_unconst(call->actor);
     command->wall_ms = sr_clock_wall_ms();
     api_request_set_id(call, command, request_id);
     if (!api->hooks->prepare(api, pending, command, &caller)) {

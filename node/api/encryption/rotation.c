@@ -15,16 +15,16 @@
 static void describe(const struct sr_key_info *from, Strongroom__V1__Key *key)
 {
     strongroom__v1__key__init(key);
-    key->kind = api_unconst(sr_key_kind_name(from->kind));
+    key->kind = sr_unconst(sr_key_kind_name(from->kind));
     key->id = from->id;
-    key->fingerprint = api_unconst(from->fingerprint);
-    key->source = api_unconst(from->source);
-    key->state = api_unconst(from->state == NULL ? "active" : from->state);
+    key->fingerprint = sr_unconst(from->fingerprint);
+    key->source = sr_unconst(from->source);
+    key->state = sr_unconst(from->state == NULL ? "active" : from->state);
     key->created_ms = from->created_ms;
     key->uses = from->uses;
     key->due_ms = from->due_ms;
     key->percent = from->percent;
-    key->blocked_reason = api_unconst(from->blocker == NULL ? "" : from->blocker);
+    key->blocked_reason = sr_unconst(from->blocker == NULL ? "" : from->blocker);
 }
 
 static bool is_below(const char *path, const char *directory)
@@ -62,7 +62,7 @@ static void handle_key_list(struct sr_api *api, struct sr_call *call, ProtobufCM
         pointers[i] = &keys[i];
     }
     Strongroom__V1__KeyListResponse response = STRONGROOM__V1__KEY_LIST_RESPONSE__INIT;
-    response.node = api_unconst(list->node);
+    response.node = sr_unconst(list->node);
     response.keys = pointers;
     response.n_keys = list->count;
     api_reply(api, call, 0, &response.base);

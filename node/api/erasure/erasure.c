@@ -83,7 +83,7 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     (void)api_identify(api, call, &caller);
     char user[sizeof(SR_REQUESTER_USER_PREFIX) + SR_USER_NAME_BYTES_MAX];
     (void)snprintf(user, sizeof(user), SR_REQUESTER_USER_PREFIX "%s", caller.user);
-    erase.requester = call->actor[0] != 0 ? api_unconst(call->actor) : user;
+    erase.requester = call->actor[0] != 0 ? sr_unconst(call->actor) : user;
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
         erase.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
         erase.checked_ms = sr_checked_clock(sr_clock_wall_ms()).latest_ms;

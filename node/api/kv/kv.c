@@ -63,7 +63,7 @@ static void propose_txn(struct sr_api *api, struct sr_call *call,
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_TXN;
-    command.txn = api_unconst(request);
+    command.txn = sr_unconst(request);
     api_propose(api, call, &command);
 }
 

@@ -136,7 +136,7 @@ static void handle_lease_leases(struct sr_api *api, struct sr_call *call, Protob
     struct sr_store *store = api->env->store;
     int64_t revision = sr_store_revision(store);
     size_t count = 0;
-    int64_t *ids = sr_leases_list(store, sr_clock_monotonic_ns() / 1000000, &count);
+    int64_t *ids = sr_leases_list(store, sr_clock_monotonic_ms(), &count);
     Etcdserverpb__LeaseLeasesResponse response = ETCDSERVERPB__LEASE_LEASES_RESPONSE__INIT;
     Etcdserverpb__LeaseStatus *leases = sr_calloc(count + 1, sizeof(*leases));
     response.leases = sr_calloc(count + 1, sizeof(*response.leases));

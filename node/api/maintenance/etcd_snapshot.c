@@ -86,7 +86,7 @@ static size_t pack_blob(struct export *export, struct sr_buf *out)
         return 0;
     }
     Etcdserverpb__SnapshotResponse response = ETCDSERVERPB__SNAPSHOT_RESPONSE__INIT;
-    response.version = api_unconst(SR_ETCD_VERSION);
+    response.version = sr_unconst(SR_ETCD_VERSION);
     response.remaining_bytes = export->remaining - size;
     response.blob = (ProtobufCBinaryData){size, export->ready.data};
     size_t packed = etcdserverpb__snapshot_response__get_packed_size(&response);

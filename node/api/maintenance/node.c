@@ -27,7 +27,7 @@ static void handle_tls_status(struct sr_api *api, struct sr_call *call, Protobuf
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
         struct sr_tls_port *port = sr_certificates_port(api->env->certificates, i);
         strongroom__v1__tls_port__init(&ports[i]);
-        ports[i].name = api_unconst(sr_port_name(i));
+        ports[i].name = sr_unconst(sr_port_name(i));
         ports[i].listen = listen[i];
         pointers[i] = &ports[i];
         if (port != NULL) {
@@ -36,7 +36,7 @@ static void handle_tls_status(struct sr_api *api, struct sr_call *call, Protobuf
     }
     response.ports = pointers;
     response.n_ports = SR_PORT_COUNT;
-    response.administrators = api_unconst(api_administrators(api, &response.n_administrators));
+    response.administrators = sr_unconst(api_administrators(api, &response.n_administrators));
     api_reply(api, call, 0, &response.base);
     sr_arena_close(&arena);
 }

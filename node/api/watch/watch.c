@@ -432,7 +432,7 @@ static bool reject_watcher(struct api_watches *watches, struct watch_stream *str
     response.watch_id = NO_WATCH_ID;
     response.created = true;
     response.canceled = true;
-    response.cancel_reason = api_unconst(reason);
+    response.cancel_reason = sr_unconst(reason);
     return watch_send(watches, stream, published, &response);
 }
 

@@ -80,7 +80,7 @@ void watcher_abort(struct api_watches *watches, struct watcher *watcher, int64_t
     response.watch_id = watcher->id;
     response.canceled = true;
     response.compact_revision = compact_revision;
-    response.cancel_reason = api_unconst(reason);
+    response.cancel_reason = sr_unconst(reason);
     if (!watch_send(watches, stream, 0, &response)) {
         watcher_set_unsynced(watches, watcher); /* the cancellation is sent later */
         return;

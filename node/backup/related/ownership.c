@@ -88,7 +88,7 @@ static int state_load(const struct sr_ownership *task, bool may_write, struct me
                                                     promotion->approved_by[0] != 0,
                                        .timeout_ms = (uint32_t)context->config->claim_timeout_ms,
                                        .wall_ms = sr_clock_wall_ms(),
-                                       .monotonic_ms = sr_clock_monotonic_ns() / 1000000};
+                                       .monotonic_ms = sr_clock_monotonic_ms()};
     return status;
 }
 
@@ -182,7 +182,7 @@ bool sr_ownership_step(struct sr_ownership *task)
     const struct sr_backup_context *context = task->context;
     struct member_state state;
     struct sr_err err = {0};
-    uint64_t now_ms = sr_clock_monotonic_ns() / 1000000;
+    uint64_t now_ms = sr_clock_monotonic_ms();
     if (now_ms < task->due_ms || sr_store_catalog_epoch(context->store) == 0 ||
         !sr_backup_is_current(context->store, context->cluster_id)) {
         return false;

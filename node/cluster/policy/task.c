@@ -77,7 +77,7 @@ static void count_time(struct sr_policy_task *task, const struct sr_controller_l
         task->counting_term = 0;
         return;
     }
-    uint64_t round_ms = sr_clock_monotonic_ns() / 1000000 - task->last_round_ms;
+    uint64_t round_ms = sr_clock_monotonic_ms() - task->last_round_ms;
     bool is_first = task->counting_term != info->term;
     task->counted_ms =
         is_first ? 0 : task->counted_ms + (round_ms < ROUND_MS_MAX ? round_ms : ROUND_MS_MAX);
@@ -89,7 +89,7 @@ static void count_time(struct sr_policy_task *task, const struct sr_controller_l
             propose(node->proposer, node->config->name, change) == SR_API_NONE ? info->term : 0;
         task->counted_ms = 0;
     }
-    task->last_round_ms = sr_clock_monotonic_ns() / 1000000;
+    task->last_round_ms = sr_clock_monotonic_ms();
 }
 
 void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller_loop_options *node)

@@ -18,7 +18,7 @@
 
 static struct member *member_of(const struct sr_consensus *consensus)
 {
-    return api_unconst(consensus);
+    return sr_unconst(consensus);
 }
 
 static bool is_write(const struct api_pending *pending)
