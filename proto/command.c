@@ -156,7 +156,8 @@ enum sr_api_error sr_command_pack(const Strongroom__Command *command, struct sr_
 {
     size_t size = strongroom__command__get_packed_size(command);
     size_t before = out->size;
-    bool may_have_grown = command->key_epoch != 0 || command->plain_sizes.len > 0;
+    bool may_have_grown =
+        command->key_epoch != 0 || command->plain_sizes.len > 0 || command->revocation_id != 0;
     if (size > (may_have_grown ? SR_ENCRYPTED_COMMAND_BYTES_MAX : SR_REQUEST_BYTES_CEILING)) {
         return SR_API_REQUEST_TOO_LARGE;
     }

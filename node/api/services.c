@@ -53,13 +53,13 @@ static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom_
     }
     api_fill_caller(api, call, caller);
     command->user = caller;
-    command->revocation_id = call->revocation_id;
     pending->is_anonymous = !api_auth_is_enabled(api);
     return true;
 }
 
 static bool encode(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command)
 {
+    command->revocation_id = pending->call->revocation_id; /* not part of the request's size */
     api_compress_values(api, command);
     return api_encrypt_values(api, pending, command);
 }
