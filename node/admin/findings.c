@@ -184,6 +184,9 @@ static void check_member(const struct sr_admin_options *node, const struct sr_ad
            "was rolled back, and does not vote");
     add_if(findings, is_up && !progress->rolled_back && !progress->caught_up, &member_lagging, name,
            progress->snapshot_total > 0 ? "is receiving a snapshot" : "has not caught up");
+    add_if(findings,
+           is_up && !progress->rolled_back && member->voter && progress->role != SR_ROLE_VOTER,
+           &member_lagging, name, "is not a voter yet");
     add_if(findings, is_up && member->id == view->membership->restarting, &member_restarting, name,
            "holds the restart lock for a planned stop");
     if (member->standby && progress->lag_ms > STANDBY_LAG_MS_MAX) {
