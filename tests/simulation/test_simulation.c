@@ -285,7 +285,7 @@ static void a_read_without_a_quorum_round_is_found(void **state)
 static void a_read_below_the_floor_is_found(void **state)
 {
     (void)state;
-    is_found(SR_GUARD_READ_FLOOR, 0, 44, 100, "P2");
+    is_found(SR_GUARD_READ_FLOOR, 0, 633, 640, "P2");
 }
 
 static void an_early_lease_expiry_is_found(void **state)
