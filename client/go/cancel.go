@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// This file cancels the request ID of a write whose context has ended, so that it cannot overwrite a later write
+// This file cancels the request ID of a write whose context is done, so that it cannot overwrite a later write
 // (decision 0143).
 
 package strongroom

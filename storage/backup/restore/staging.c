@@ -295,7 +295,7 @@ int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_sour
 
 /* ---- Finish ---- */
 
-/* Removes the access that has ended after the restored point. */
+/* Removes the access that was revoked after the restored point. */
 static int narrow_users(struct sr_staged *staged, struct sr_err *err)
 {
     if (staged->is_narrowed || staged->options.newest_users.size == 0) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Removes from an old state of users and roles the access that has ended since, so that a restore
+ * Removes from an old state of users and roles the access that was revoked since, so that a restore
  * to an earlier point revives no credential (decision 0129). Any thread.
  */
 #ifndef SR_STORAGE_STATE_AUTH_USERS_NARROW_H

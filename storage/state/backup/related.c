@@ -129,7 +129,7 @@ static enum sr_api_error apply_adopt(struct next *next, const Strongroom__Backup
     return adopt->n_cluster_id > 0 ? SR_API_NONE : SR_API_BACKUP_INVALID;
 }
 
-/* An adoption that has ended meanwhile is not revived. */
+/* An adoption that was rejected meanwhile is not revived. */
 static enum sr_api_error apply_retire(struct next *next, const Strongroom__BackupAdopt *retire)
 {
     enum sr_api_error error = SR_API_BACKUP_NOT_FOUND;

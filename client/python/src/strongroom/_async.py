@@ -59,7 +59,7 @@ class AsyncListing:
 
     @property
     def cursor(self) -> str | None:
-        """Where the next page starts, or None if there is none. Raises RuntimeError until the iteration has ended."""
+        """Where the next page starts, or None if there is none. Raises RuntimeError until the iteration is complete."""
         if self._cursor is None:
             raise RuntimeError("the cursor is known only after an iteration to the end of the page")
         return self._cursor or None
