@@ -16,6 +16,8 @@
 
 #include <stddef.h>
 
+#include "base/cleanup.h"
+
 void *sr_alloc(size_t size) __attribute__((malloc, returns_nonnull));
 void *sr_zalloc(size_t size) __attribute__((malloc, returns_nonnull)); /* zero filled */
 void *sr_calloc(size_t count, size_t size) __attribute__((malloc, returns_nonnull));
@@ -28,6 +30,13 @@ void *sr_try_zalloc(size_t size) __attribute__((malloc)); /* zero filled */
 void *sr_try_realloc(void *memory, size_t size);
 
 void sr_free(void *memory);
+/* For SR_AUTO_PTR(sr_free), on a pointer of any type. */
+static inline void sr_free_auto(const void *variable)
+{
+    void *memory;
+    __builtin_memcpy(&memory, variable, sizeof(memory));
+    sr_free(memory);
+}
 
 /* For tests: makes this thread's @nth next sr_try_* call fail once (1: the next call; 0: none).
  * Returns whether an injected failure has occurred since the previous call. */

@@ -12,6 +12,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/cleanup.h"
+
 /* A borrowed byte string. */
 struct sr_bytes {
     const uint8_t *data;

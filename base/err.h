@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 
+#include "base/cleanup.h"
 #include "base/status.h"
 
 #define SR_ERR_TEXT_MAX 512
@@ -36,6 +37,16 @@ bool sr_err_is_shortage(int errno_value);
 /* Prepends "<prefix>: " to @err (may be NULL). Returns its status, or SR_INTERNAL. */
 int sr_err_prefix(struct sr_err *err, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* Evaluates @call, and returns its status from the enclosing function unless it is SR_OK. Whatever
+ * the function must release at that point needs automatic cleanup (base/cleanup.h). */
+#define SR_TRY(call)                                                                               \
+    ({                                                                                             \
+        int sr_tried = (call);                                                                     \
+        if (sr_tried != SR_OK) {                                                                   \
+            return sr_tried;                                                                       \
+        }                                                                                          \
+    })
 
 /* Shows the analyzer, which sees one file at a time, that these functions never return SR_OK. */
 #ifdef __clang_analyzer__

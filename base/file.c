@@ -17,6 +17,16 @@
 #include "base/alloc.h"
 #include "base/check.h"
 
+void sr_fd_close(int *fd)
+{
+    int saved = errno;
+    if (*fd >= 0) {
+        close(*fd);
+    }
+    *fd = -1;
+    errno = saved;
+}
+
 int64_t sr_file_pread(int fd, void *data, size_t size, uint64_t offset)
 {
     size_t done = 0;

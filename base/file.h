@@ -12,6 +12,9 @@
 
 #include "base/err.h"
 
+/* Closes *@fd unless it is negative, and sets it to -1. Preserves errno. For SR_AUTO. */
+void sr_fd_close(int *fd);
+
 /* Reads @size bytes at @offset of @fd, or fewer at end of file. Returns the count, or -errno. */
 int64_t sr_file_pread(int fd, void *data, size_t size, uint64_t offset);
 /* Write all of @data at @offset. Returns 0 or -errno. */
