@@ -14,7 +14,7 @@ add_subdirectory(api)
 add_subdirectory(admin)
 add_subdirectory(seal)
 
-add_executable(strongroomd bootstrap.c clock_check.c main_loop.c crash.c failover.c main.c memory.c node.c preflight.c reload.c
+add_executable(strongroomd bootstrap.c clock_check.c main_loop.c crash.c main.c memory.c node.c preflight.c promotion.c reload.c
     removal_check.c restart_check.c services.c shutdown.c storage.c systemd.c tls.c)
 target_link_libraries(strongroomd PRIVATE
     sr_seal sr_backups sr_rotation sr_admin sr_controller sr_cluster sr_snapshots sr_api sr_rpc sr_consensus sr_config sr_net)

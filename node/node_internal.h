@@ -107,7 +107,7 @@ void sr_node_main_loop(struct sr_node *node);
  * being revoked. Blocks, so not on an event loop. */
 void sr_node_audit(struct sr_node *node, const char *operation, const char *text);
 
-/* ---- failover.c ---- */
+/* ---- promotion.c ---- */
 
 /* Runs sr_failover_start. */
 int sr_node_resolve_lineage(struct sr_node *node, struct sr_err *err);

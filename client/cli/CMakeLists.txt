@@ -5,11 +5,11 @@ add_executable(strongroom
     audit/report.c audit/report_access.c audit/report_audit.c
     audit/report_encryption.c audit/report_print.c audit/report_resilience.c audit/report_section.c
     auth/auth.c auth/role.c auth/user.c
-    backup/backup.c backup/print.c backup/rehearsal.c backup/restore.c backup/restore_print.c backup/restore_test.c backup/source.c
+    backup/backup.c backup/print.c backup/rehearsal.c backup/restore_print.c backup/restore_test.c backup/source.c
     backup/verify.c
-    cluster/drain.c cluster/import_etcd.c cluster/init.c cluster/init_files.c cluster/live_etcd.c cluster/member.c
+    cluster/drain.c cluster/init.c cluster/init_files.c cluster/member.c
     cluster/machine.c cluster/member_files.c cluster/promote.c cluster/promote_dry_run.c cluster/survey.c cluster/switchover.c
-    cluster/record_policy.c cluster/recover.c cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
+    cluster/record_policy.c cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
     encryption/issued.c encryption/renew.c
@@ -18,9 +18,10 @@ add_executable(strongroom
     kv/blob.c kv/export.c kv/export_subject.c kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/txn.c
     lease/lease.c
     lock/child.c lock/lock.c lock/supervisor.c
-    maintenance/check.c maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
-    maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c maintenance/rebuild.c
-    maintenance/export_lost.c maintenance/rotate_key.c maintenance/unfence.c maintenance/unseal.c
+    maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
+    maintenance/dev_node.c maintenance/dev_proxy.c maintenance/dev_users.c
+    offline/check.c offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
+    offline/recover.c offline/restore.c offline/rotate_key.c offline/unfence.c offline/unseal.c
     policy/pending.c policy/policy.c
     proxy/listener.c proxy/proxy.c proxy/server.c
     rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c

@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "storage/audit/checkpoint.h"
 #include "storage/backup/owner.h"
-#include "storage/backup/restore/subject_keys.h"
+#include "storage/backup/subject_keys.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/state/audit/audit.h"
 

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storage/backup/restore/subject_keys.h"
+#include "storage/backup/subject_keys.h"
 
 #define LISTED_MAX ((size_t)8 * 1024 * 1024)
 

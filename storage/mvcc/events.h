@@ -9,7 +9,7 @@
 #ifndef SR_STORAGE_MVCC_EVENTS_H
 #define SR_STORAGE_MVCC_EVENTS_H
 
-#include "storage/mvcc/event.h"
+#include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/mvcc.h"
 
 /* Selects events by key, before their values are decrypted. */

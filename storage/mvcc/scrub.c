@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/siphash.h"
 #include "storage/mvcc/audit/audit_table.h"
-#include "storage/mvcc/event.h"
+#include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/lmdb/pages_live.h"
 #include "storage/mvcc/store_internal.h"

@@ -14,7 +14,7 @@
 
 #include "base/alloc.h"
 #include "storage/mvcc/audit/audit_table.h"
-#include "storage/mvcc/event.h"
+#include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/leases.h"

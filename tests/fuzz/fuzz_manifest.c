@@ -15,7 +15,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "storage/backup/manifest.h"
-#include "storage/backup/restore/subject_keys.h"
+#include "storage/backup/subject_keys.h"
 #include "storage/encryption/curves.h"
 #include "storage/encryption/signed.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Maintains the subject keys at a target (storage/backup/restore/subject_keys.h). They are uploaded
+ * Maintains the subject keys at a target (storage/backup/subject_keys.h). They are uploaded
  * before any backup that needs them, and replaced after an erasure.
  *
  *   list ──► upload if the newest intact object is stale ──► delete older ones ──► report
@@ -16,7 +16,7 @@
 
 #include "node/backup/context.h"
 #include "node/backup/erasure/location.h"
-#include "storage/backup/restore/subject_keys.h"
+#include "storage/backup/subject_keys.h"
 
 struct sr_key_uploader {
     const struct sr_backup_context *context;

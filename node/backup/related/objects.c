@@ -12,7 +12,7 @@
 #include "node/backup/audit_mover.h"
 #include "node/backup/related/related.h"
 #include "node/backup/retention.h"
-#include "storage/backup/restore/subject_keys.h"
+#include "storage/backup/subject_keys.h"
 
 #define DAY_MS    UINT64_C(86400000)
 #define BATCH_MAX 256

@@ -18,7 +18,7 @@
 #include "base/log.h"
 #include "node/backup/erasure/subject_keys.h"
 #include "storage/backup/owner.h"
-#include "storage/backup/restore/subject_keys.h"
+#include "storage/backup/subject_keys.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/cluster/cluster.h"
 

@@ -13,7 +13,7 @@
 #include "base/secret.h"
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/encryption/aead.h"
-#include "storage/mvcc/event.h"
+#include "storage/mvcc/lmdb/event_reader.h"
 
 /* How many events to read per view. */
 #define BATCH_EVENTS 20000

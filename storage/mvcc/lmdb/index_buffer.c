@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "proto/budgets.h"
-#include "storage/mvcc/event.h"
+#include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/store_internal.h"
 

@@ -5,7 +5,7 @@
  */
 #include <stdio.h>
 
-#include "storage/backup/restore/subject_keys.h"
+#include "storage/backup/subject_keys.h"
 #include "tests/simulation/world.h"
 
 static ProtobufCBinaryData subject_of(unsigned number, char text[MODEL_KEY_BYTES])

@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 #include "proto/lineage.h"
-#include "storage/backup/restore/subject_keys.h"
+#include "storage/backup/subject_keys.h"
 #include "tests/simulation/member/wrap.h"
 #include "tests/simulation/world.h"
 #include "tests/unit/storage/target/memory_target.h"

@@ -8,8 +8,8 @@
 
 #include <fcntl.h>
 
-#include "storage/mvcc/event.h"
 #include "storage/mvcc/lease/leases.h"
+#include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/scrub.h"
 

@@ -13,8 +13,8 @@
  * The wrapped key comes last, so that an interrupted upload cannot be decrypted. These functions
  * block.
  */
-#ifndef SR_STORAGE_BACKUP_RESTORE_SUBJECT_KEYS_H
-#define SR_STORAGE_BACKUP_RESTORE_SUBJECT_KEYS_H
+#ifndef SR_STORAGE_BACKUP_SUBJECT_KEYS_H
+#define SR_STORAGE_BACKUP_SUBJECT_KEYS_H
 
 #include "proto/backup.pb-c.h"
 #include "storage/backup/restore/plan.h"

@@ -6,7 +6,7 @@
  * The reader therefore checks each leaf that it visits, and that no entry was skipped between the
  * requested position and that leaf.
  */
-#include "storage/mvcc/event.h"
+#include "storage/mvcc/lmdb/event_reader.h"
 
 #include "storage/mvcc/lmdb/pages.h"
 

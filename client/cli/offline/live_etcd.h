@@ -2,8 +2,8 @@
  *
  * Fetches the snapshot of a running etcd. It is unencrypted, so it is kept in an in-memory file.
  */
-#ifndef SR_CLIENT_CLI_CLUSTER_LIVE_ETCD_H
-#define SR_CLIENT_CLI_CLUSTER_LIVE_ETCD_H
+#ifndef SR_CLIENT_CLI_OFFLINE_LIVE_ETCD_H
+#define SR_CLIENT_CLI_OFFLINE_LIVE_ETCD_H
 
 #include "client/cli/rpc/remote.h"
 

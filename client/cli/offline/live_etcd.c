@@ -4,7 +4,7 @@
  * local state even if it lags, so the first read makes it catch up. The second detects whether
  * clients are still writing.
  */
-#include "client/cli/cluster/live_etcd.h"
+#include "client/cli/offline/live_etcd.h"
 
 #include <errno.h>
 #include <stdio.h>

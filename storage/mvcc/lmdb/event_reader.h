@@ -2,8 +2,8 @@
  *
  * Reads the log table of LMDB in order of revision: each event with its name, header and value.
  */
-#ifndef SR_STORAGE_MVCC_EVENT_H
-#define SR_STORAGE_MVCC_EVENT_H
+#ifndef SR_STORAGE_MVCC_LMDB_EVENT_READER_H
+#define SR_STORAGE_MVCC_LMDB_EVENT_READER_H
 
 #include "storage/mvcc/lmdb/record.h"
 

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "base/tree.h"
-#include "client/cli/cluster/live_etcd.h"
 #include "client/cli/core/command.h"
+#include "client/cli/offline/live_etcd.h"
 #include "client/cli/util/progress.h"
 #include "node/datadir/create.h"
 #include "node/datadir/from_etcd.h"

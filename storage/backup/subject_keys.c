@@ -3,7 +3,7 @@
  * Names, encrypts, and decrypts the subject keys object. It has its own random key, which is
  * wrapped like that of an archive, and bound to its name.
  */
-#include "storage/backup/restore/subject_keys.h"
+#include "storage/backup/subject_keys.h"
 
 #include <inttypes.h>
 #include <stdio.h>
