@@ -33,6 +33,7 @@
 #include "node/snapshot/snapshots.h"
 #include "node/storage.h"
 #include "proto/lineage.h"
+#include "storage/state/state.h"
 
 /* Called on any thread when a component fails. The first failure stops the node. */
 static void on_failure(void *arg, const struct sr_err *err)

@@ -17,6 +17,7 @@
 #include "node/removal_check.h"
 #include "proto/budgets.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/state.h"
 
 /* A node below the cluster's feature level would fail at the next command. */
 static int check_feature_level(const struct sr_config *config, struct sr_store *store,

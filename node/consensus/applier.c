@@ -21,6 +21,7 @@
 #include "node/consensus/compaction_pacer.h"
 #include "proto/limits.h"
 #include "storage/state/entry.h"
+#include "storage/state/state.h"
 
 /* Interval at which the idle flush thread checks free disk space, and retries on a full disk. */
 #define FLUSH_IDLE_MS 1000

@@ -17,6 +17,7 @@
 #include "storage/encryption/aead.h"
 #include "storage/raftlog/raftlog.h"
 #include "storage/state/erasure/erasure_state.h"
+#include "storage/state/state.h"
 
 static uint64_t generate_id(void)
 {

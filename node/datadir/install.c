@@ -21,6 +21,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "node/consensus/core/log_start.h"
+#include "storage/state/state.h"
 
 struct paths {
     char database[PATH_MAX]; /* of the current state */

@@ -21,6 +21,7 @@
 #include "proto/command.h"
 #include "proto/limits.h"
 #include "storage/state/entry.h"
+#include "storage/state/state.h"
 
 /* How many entries to search for a command with a date. */
 #define DATED_ENTRIES_MAX 1000

@@ -21,6 +21,7 @@
 #include "node/datadir/install.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/entry.h"
+#include "storage/state/state.h"
 
 #define PATH_BYTES (PATH_MAX + 32)
 #define MS_NS      UINT64_C(1000000)

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "node/encryption/internal.h"
+#include "storage/state/state.h"
 
 #define ROUND_MS  250
 #define SECOND_MS UINT64_C(1000)

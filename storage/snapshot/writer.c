@@ -20,6 +20,7 @@
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
+#include "storage/state/state.h"
 
 /* The size of a transaction, and thus the most work that a crash can lose. */
 #define STAGED_BYTES_MAX   ((size_t)4 * 1024 * 1024)

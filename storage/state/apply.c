@@ -4,9 +4,9 @@
  * become visible at once, and only then are results delivered to clients.
  *
  *    unpack ──► authorized? ──► duplicate? ──yes──► return the original result
- *                                   └──no──► alarm? ──no──► validate ──► execute ──► store result,
- *                                                                                    if it has an
- * ID
+ *                                   └──no──► alarm? ──no──► validate ──► execute ──► store result
+ *
+ * A result is stored only if the command has a request ID.
  *
  * Every node must reach the same state, so nothing here depends on a clock, random numbers, or the
  * node's identity. Request IDs expire by command timestamps; the clock only measures durations.
@@ -28,6 +28,7 @@
 #include "storage/state/apply_internal.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/lease/lease_access.h"
+#include "storage/state/state.h"
 #include "storage/state/usage.h"
 
 struct sr_apply_context *sr_apply_context_of(struct sr_store *store)

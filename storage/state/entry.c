@@ -6,6 +6,7 @@
 
 #include "proto/batch.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/state.h"
 
 /* Whether @entry is a batch. A batch of a newer format counts too: the store rejects it, and the
  * node stops. */

@@ -5,8 +5,8 @@
 #ifndef SR_STORAGE_STATE_ENTRY_H
 #define SR_STORAGE_STATE_ENTRY_H
 
-#include "storage/mvcc/store.h"
 #include "storage/raftlog/raftlog.h"
+#include "storage/state/state.h"
 
 /* Applies @entry at @index. storage/mvcc/store.h has a function for each entry type, and describes
  * the thread, @sink, and the errors.

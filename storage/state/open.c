@@ -12,6 +12,7 @@
 #include "storage/mvcc/lmdb/index_check.h"
 #include "storage/mvcc/shares/shares.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/state.h"
 #include "storage/state/system_records.h"
 
 static void set_options(struct sr_store *store, const struct sr_store_options *options)

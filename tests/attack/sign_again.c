@@ -14,6 +14,7 @@
 #include "proto/level.h"
 #include "storage/backup/manifest.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/state.h"
 
 static void must(int status, const struct sr_err *err)
 {

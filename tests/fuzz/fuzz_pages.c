@@ -15,6 +15,7 @@
 #include "storage/mvcc/lmdb/pages.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/snapshot.h"
+#include "storage/state/state.h"
 
 #define PAGE         4096u
 #define CHANGE_BYTES 5

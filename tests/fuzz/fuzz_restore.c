@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "scratch.h"
 #include "storage/backup/restore/staging_impl.h"
+#include "storage/state/state.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

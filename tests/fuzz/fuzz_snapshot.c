@@ -20,6 +20,7 @@
 #include "scratch.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/format.h"
+#include "storage/state/state.h"
 
 #define CHUNKS_MAX 64
 #define SENDER     UINT64_C(0xb2)

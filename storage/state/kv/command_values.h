@@ -2,8 +2,7 @@
  *
  * Visits and compresses the values in a command (decision 0103).
  *
- *    client loop: compress ─► encrypt (subject_command.h) ──log──► apply stores the bytes as they
- * are
+ *    client loop: compress ─► encrypt (subject_command.h) ──log──► apply: store unchanged
  *
  * Command.plain_sizes alone determines which values are compressed. A client cannot set it, so its
  * bytes are never mistaken for a frame.

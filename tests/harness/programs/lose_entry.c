@@ -11,7 +11,7 @@
 
 #include "node/config/config.h"
 #include "node/datadir/datadir.h"
-#include "storage/mvcc/store.h"
+#include "storage/state/state.h"
 
 static void must(int status, const struct sr_err *err)
 {

@@ -10,6 +10,7 @@
 #include "storage/backup/restore/stage.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/history/time_search.h"
+#include "storage/state/state.h"
 #include "tests/simulation/member/files.h"
 #include "tests/simulation/world.h"
 

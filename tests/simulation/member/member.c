@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "storage/state/state.h"
 #include "tests/simulation/member/files.h"
 #include "tests/simulation/member/keys.h"
 #include "tests/simulation/world.h"

@@ -10,6 +10,7 @@
 #include "proto/batch.h"
 #include "proto/command.pb-c.h"
 #include "proto/limits.h"
+#include "storage/state/state.h"
 #include "tests/simulation/world.h"
 
 struct member_entry {

@@ -9,6 +9,7 @@
 #include "storage/backup/archive_format.h"
 #include "storage/backup/restore/staging.h"
 #include "storage/snapshot/incremental.h"
+#include "storage/state/state.h"
 #include "tests/unit/storage/random_commands.h"
 
 #define ARCHIVE_NEW_CLUSTER (FIXTURE_CLUSTER + 1)

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "proto/batch.h"
 #include "proto/command.pb-c.h"
+#include "storage/state/state.h"
 
 #define COMMANDS_TERM   5
 #define COMMANDS_ORIGIN 77

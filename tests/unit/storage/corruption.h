@@ -14,6 +14,7 @@
 
 #include "base/alloc.h"
 #include "storage/mvcc/lmdb/record.h"
+#include "storage/state/state.h"
 
 #define KEYS       12
 #define REVISIONS  40

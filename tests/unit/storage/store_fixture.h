@@ -15,6 +15,7 @@
 
 #include "base/secret.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/state.h"
 #include "tests/unit/environment.h"
 
 #define FIXTURE_CLUSTER UINT64_C(0xc1)

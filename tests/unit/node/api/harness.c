@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "proto/batch.h"
 #include "proto/level.h"
+#include "storage/state/state.h"
 #include "tests/unit/environment.h"
 
 struct test_consensus consensus;

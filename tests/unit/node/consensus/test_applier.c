@@ -11,6 +11,7 @@
 #include "node/consensus/compaction_pacer.h"
 #include "proto/limits.h"
 #include "storage/state/entry.h"
+#include "storage/state/state.h"
 #include "tests/unit/clock.h"
 
 #define TERM 3

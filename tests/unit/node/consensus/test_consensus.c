@@ -16,6 +16,7 @@
 #include "node/consensus/consensus.h"
 #include "proto/command.pb-c.h"
 #include "proto/limits.h"
+#include "storage/state/state.h"
 #include "test_pki.h"
 #include "tests/unit/clock.h"
 #include "tests/unit/cmocka.h"

@@ -13,6 +13,7 @@
 #include "node/consensus/core/internal.h"
 #include "node/failover/startup.h"
 #include "storage/snapshot/snapshot.h"
+#include "storage/state/state.h"
 #include "tests/unit/environment.h"
 #include "tests/unit/storage/commands.h"
 

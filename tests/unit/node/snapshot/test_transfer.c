@@ -18,6 +18,7 @@
 #include "node/snapshot/receiver.h"
 #include "node/snapshot/sender.h"
 #include "storage/snapshot/snapshot.h"
+#include "storage/state/state.h"
 #include "test_pki.h"
 #include "tests/unit/clock.h"
 #include "tests/unit/environment.h"

@@ -8,6 +8,7 @@
 #include "storage/backup/archive.h"
 #include "storage/backup/archive_digest.h"
 #include "storage/backup/manifest.h"
+#include "storage/state/state.h"
 
 struct backup {
     struct sr_backup_secret *secret;

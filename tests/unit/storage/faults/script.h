@@ -8,6 +8,7 @@
 
 #include "storage/mvcc/scrub.h"
 #include "storage/snapshot/snapshot.h"
+#include "storage/state/state.h"
 #include "tests/unit/storage/audit_commands.h"
 #include "tests/unit/storage/faults/inject.h"
 #include "tests/unit/storage/random_commands.h"

@@ -4,6 +4,7 @@
  * a flush. Any other failure stops the store (P7). Neither changes the state that a replay of the
  * Raft log reaches (P1, P5).
  */
+#include "storage/state/state.h"
 #include "tests/unit/storage/faults/script.h"
 
 #define FLUSH_EVERY 4 /* entries */

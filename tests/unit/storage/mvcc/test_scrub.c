@@ -12,6 +12,7 @@
 #include "storage/mvcc/lmdb/event_reader.h"
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/scrub.h"
+#include "storage/state/state.h"
 
 #define PAGE 4096
 #define KEYS 150

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "base/alloc.h"
+#include "storage/state/state.h"
 
 static struct fixture fixture;
 

@@ -3,6 +3,7 @@
  * Corrupts each value in the database file in turn. A read must return the correct data or fail the
  * store, and compaction must not silently remove a corrupt record.
  */
+#include "storage/state/state.h"
 #include "tests/unit/storage/corruption.h"
 
 /* Writes the file with byte @offset changed in every copy of @target. NULL writes it unchanged. */

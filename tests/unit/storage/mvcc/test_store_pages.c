@@ -4,6 +4,7 @@
  * pages, and the free list), and truncates it anywhere. Opening must fail, or every read must be
  * correct.
  */
+#include "storage/state/state.h"
 #include "tests/unit/storage/corruption.h"
 
 #define PAGE        4096

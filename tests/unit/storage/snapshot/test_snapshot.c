@@ -6,6 +6,7 @@
 #include "storage/snapshot/new_cluster.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/snapshot/writer_impl.h"
+#include "storage/state/state.h"
 #include "tests/unit/storage/cluster_commands.h"
 #include "tests/unit/storage/random_commands.h"
 

@@ -4,6 +4,7 @@
  * entries.
  */
 #include "storage/state/entry.h"
+#include "storage/state/state.h"
 #include "tests/unit/storage/commands.h"
 
 static void revisions_begin_at_1_and_count_changes(void **state)

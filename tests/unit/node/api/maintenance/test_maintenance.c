@@ -10,6 +10,7 @@
 
 #include "node/cluster/defragment_queue.h"
 #include "proto/health.pb-c.h"
+#include "storage/state/state.h"
 
 #define MEMBER_LIST  "/etcdserverpb.Cluster/MemberList"
 #define STATUS       "/etcdserverpb.Maintenance/Status"

@@ -6,6 +6,7 @@
  */
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/state/state.h"
 #include "tests/unit/storage/archive_fixture.h"
 #include "tests/unit/storage/cluster_commands.h"
 

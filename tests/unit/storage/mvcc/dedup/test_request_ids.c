@@ -9,6 +9,7 @@
 
 #include "proto/limits.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/state/state.h"
 
 /* Where the stored result is when the retry arrives. */
 enum { FRESH, FROZEN, FLUSHED, REOPENED, STAGES };

@@ -12,6 +12,7 @@
 #include "proto/limits.h"
 #include "storage/snapshot/new_cluster.h"
 #include "storage/snapshot/snapshot.h"
+#include "storage/state/state.h"
 
 /* ---- Initialization ---- */
 

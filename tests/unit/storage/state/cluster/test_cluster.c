@@ -7,6 +7,7 @@
 
 #include "proto/limits.h"
 #include "storage/state/cluster/cluster_command.h"
+#include "storage/state/state.h"
 
 enum { NO_SPACE = 1, CORRUPT = 2 };
 

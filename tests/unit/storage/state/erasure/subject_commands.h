@@ -9,6 +9,7 @@
 #include "base/tree.h"
 #include "proto/command.h"
 #include "storage/state/erasure/subject_command.h"
+#include "storage/state/state.h"
 #include "tests/unit/storage/commands.h"
 
 static inline Strongroom__Command *erasure(Strongroom__ErasureChange__ChangeCase kind)

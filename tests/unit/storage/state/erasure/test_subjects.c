@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "storage/snapshot/snapshot.h"
+#include "storage/state/state.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
 static void test_only_writes_whose_keys_have_changed_are_rejected(void **state)
