@@ -74,10 +74,8 @@ int sr_file_sync_dir(const char *path, struct sr_err *err)
 
 int sr_file_sync_parent(const char *path, struct sr_err *err)
 {
-    char *copy = sr_strdup(path);
-    int status = sr_file_sync_dir(dirname(copy), err);
-    sr_free(copy);
-    return status;
+    SR_AUTO_PTR(sr_free) char *copy = sr_strdup(path);
+    return sr_file_sync_dir(dirname(copy), err);
 }
 
 int sr_file_write(const char *path, const void *data, size_t size, struct sr_err *err)
@@ -99,18 +97,17 @@ int sr_file_write(const char *path, const void *data, size_t size, struct sr_err
 int sr_file_replace(const char *path, const void *data, size_t size, struct sr_err *err)
 {
     size_t length = strlen(path) + sizeof(".new");
-    char *temp_path = sr_alloc(length);
+    SR_AUTO_PTR(sr_free) char *temp_path = sr_alloc(length);
     snprintf(temp_path, length, "%s.new", path);
     int status = sr_file_write(temp_path, data, size, err);
     if (status == SR_OK && rename(temp_path, path) != 0) {
         status = sr_err_errno(err, SR_IO, errno, "rename %s", temp_path);
     }
     if (status == SR_OK) {
-        status = sr_file_sync_parent(path, err);
+        SR_TRY(sr_file_sync_parent(path, err));
     } else {
         (void)unlink(temp_path);
     }
-    sr_free(temp_path);
     return status;
 }
 

@@ -73,10 +73,7 @@ static int read_output(int fd, uint64_t deadline_ns, const atomic_bool *canceled
     size_t size = 0;
     for (;;) {
         struct pollfd wait = {.fd = fd, .events = POLLIN};
-        int status = check_deadline(deadline_ns, canceled, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(check_deadline(deadline_ns, canceled, err));
         if (poll(&wait, 1, POLL_INTERVAL_MS) <= 0) {
             continue;
         }

@@ -103,10 +103,7 @@ static int copy_files(DIR *dir, const char *from, const char *to, uint64_t *chan
             strcmp(entry->d_name, "lock.mdb") == 0) {
             continue;
         }
-        int status = copy_file(from, to, entry->d_name, changed_ms, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(copy_file(from, to, entry->d_name, changed_ms, err));
     }
 }
 
@@ -138,12 +135,9 @@ int sr_copy_datadir(const char *from, const char *to, uint64_t *ret_changed_ms, 
         return sr_err_errno(err, SR_IO, errno, "create %s", to);
     }
     uint64_t keyring_ms = 0; /* not counted: a node that runs does not write its keyring */
-    int status = copy_file(from, to, "keyring", &keyring_ms, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = copy_dir(from, to, "log", ret_changed_ms, err);
-    return status != SR_OK ? status : copy_dir(from, to, "state", ret_changed_ms, err);
+    SR_TRY(copy_file(from, to, "keyring", &keyring_ms, err));
+    SR_TRY(copy_dir(from, to, "log", ret_changed_ms, err));
+    return copy_dir(from, to, "state", ret_changed_ms, err);
 }
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *walk)

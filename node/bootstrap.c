@@ -82,16 +82,10 @@ static int open_ports(struct bootstrap *bootstrap, struct sr_err *err)
 {
     const struct sr_config *config = bootstrap->config;
     struct sr_tls_bundle *bundles[SR_PORT_COUNT];
-    int status = sr_port_tls_load(config, bundles, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_port_tls_load(config, bundles, err));
     bootstrap->certificates = sr_certificates_new(bundles);
     struct sr_tls_files tls = tls_of(bootstrap, SR_PORT_PEER);
-    status = sr_bootstrap_port_open(config, &tls, &bootstrap->shared, &bootstrap->port, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_bootstrap_port_open(config, &tls, &bootstrap->shared, &bootstrap->port, err));
     tls = tls_of(bootstrap, SR_PORT_ADMIN);
     struct sr_admin_options options = {.listen = config->admin.listen,
                                        .loopback_listen = config->admin.loopback_listen,
@@ -290,11 +284,9 @@ static int persist(struct bootstrap *bootstrap, struct sr_err *err)
         is_complete(state) == is_complete(&bootstrap->durable)) {
         return SR_OK;
     }
-    int status = sr_bootstrap_file_write(bootstrap->config->data_dir, state, err);
-    if (status == SR_OK) {
-        bootstrap->durable = *state;
-    }
-    return status;
+    SR_TRY(sr_bootstrap_file_write(bootstrap->config->data_dir, state, err));
+    bootstrap->durable = *state;
+    return SR_OK;
 }
 
 /* @may_create: cluster.bootstrap_delay has elapsed, and no backup target has an owner. */
@@ -306,20 +298,19 @@ static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err
     if (rules->state.cluster_id == 0) {
         bootstrap->excluded_ms = sr_clock_monotonic_ms() + GRACE_MS;
     }
-    int status = persist(bootstrap, err);
-    for (size_t i = 0; i < rules->member_count && status == SR_OK; i++) {
+    SR_TRY(persist(bootstrap, err));
+    for (size_t i = 0; i < rules->member_count; i++) {
         if (i != rules->self && !is_complete(&rules->state) && !bootstrap->has_joined) {
-            status = probe(bootstrap, i, missing, err);
-            status = status == SR_OK ? persist(bootstrap, err) : status;
+            SR_TRY(probe(bootstrap, i, missing, err));
+            SR_TRY(persist(bootstrap, err));
         }
     }
-    if (status == SR_OK && may_create && !*bootstrap->stop) {
+    if (may_create && !*bootstrap->stop) {
         sr_bootstrap_end_round(rules);
-        status = persist(bootstrap, err);
+        SR_TRY(persist(bootstrap, err));
     }
-    if (status != SR_OK || is_complete(&rules->state) || bootstrap->has_joined ||
-        *bootstrap->stop) {
-        return status;
+    if (is_complete(&rules->state) || bootstrap->has_joined || *bootstrap->stop) {
+        return SR_OK;
     }
     if (rules->state.cluster_id != 0 && sr_clock_monotonic_ms() >= bootstrap->excluded_ms) {
         report_existing_cluster(bootstrap);
@@ -342,14 +333,14 @@ static int run_rounds(struct bootstrap *bootstrap, struct sr_err *err)
         bool may_create = waited_ms >= bootstrap->config->cluster.bootstrap_delay_ms &&
                           bootstrap->owner[0] == '\0';
         bootstrap->shared.incarnation = may_create ? bootstrap->durable.incarnation : 0;
-        int status = run_round(bootstrap, may_create, err);
-        if (status != SR_OK || is_complete(&bootstrap->durable) || bootstrap->has_joined) {
-            return status;
+        SR_TRY(run_round(bootstrap, may_create, err));
+        if (is_complete(&bootstrap->durable) || bootstrap->has_joined) {
+            return SR_OK;
         }
         uint64_t pause_ms = PAUSE_MS_MIN + waited_ms / 16;
         if (!sr_clock_sleep(pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX, bootstrap->stop)) {
-            status = persist(bootstrap, err);
-            return status == SR_OK ? SR_CLOSED : status;
+            SR_TRY(persist(bootstrap, err));
+            return SR_CLOSED;
         }
     }
 }
@@ -372,11 +363,12 @@ static int run(struct bootstrap *bootstrap, struct sr_err *err)
     int status = open_ports(bootstrap, err);
     status = status == SR_OK ? run_rounds(bootstrap, err) : status;
     close_ports(bootstrap);
-    if (status == SR_OK && !bootstrap->has_joined) {
+    SR_TRY(status);
+    if (!bootstrap->has_joined) {
         sr_log(SR_LOG_INFO, "bootstrap", "bootstrapped a new cluster", "cluster=%016" PRIx64,
                rules->state.cluster_id);
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_bootstrap(struct sr_config *config, const atomic_bool *stop, struct sr_err *err)

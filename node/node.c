@@ -89,10 +89,9 @@ static int open_storage(struct sr_node *node, struct sr_err *err)
     node->store = storage.store;
     node->log = storage.log;
     node->log_state = storage.log_state;
-    if (status == SR_OK) {
-        sr_node_load_policy(node);
-    }
-    return status == SR_OK ? sr_node_resolve_lineage(node, err) : status;
+    SR_TRY(status);
+    sr_node_load_policy(node);
+    return sr_node_resolve_lineage(node, err);
 }
 
 static int open_client_loops(struct sr_node *node, struct sr_err *err)
@@ -263,16 +262,10 @@ static int start_admin(struct sr_node *node, struct sr_err *err)
 
 static int start_components(struct sr_node *node, struct sr_err *err)
 {
-    int status = sr_datadir_open(node->config, &node->dir, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = open_storage(node, err);
-    status = status == SR_OK ? sr_node_open_tls(node, err) : status;
-    status = status == SR_OK ? open_client_loops(node, err) : status;
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_datadir_open(node->config, &node->dir, err));
+    SR_TRY(open_storage(node, err));
+    SR_TRY(sr_node_open_tls(node, err));
+    SR_TRY(open_client_loops(node, err));
     node->clock_guard = sr_clock_guard_start(&node->dir, node->config);
     /* Everything that receives results from consensus must be registered before it starts. */
     uint64_t loop_origins[LOOPS_MAX] = {0};
@@ -283,21 +276,16 @@ static int start_components(struct sr_node *node, struct sr_err *err)
     node->proposer = sr_proposer_new(&node->origins);
     start_snapshots(node);
     node->backups = sr_backups_new(node->config, &node->dir, node->store, &node->origins);
-    status = start_consensus(node, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(start_consensus(node, err));
     start_controller(node);
     start_scrubber(node);
     start_restart_check(node);
     start_rotation(node);
     sr_node_start_backups(node);
     sr_node_start_services(node, loop_origins);
-    status = start_admin(node, err);
-    if (status == SR_OK) {
-        sr_node_watch_tls(node);
-    }
-    return status;
+    SR_TRY(start_admin(node, err));
+    sr_node_watch_tls(node);
+    return SR_OK;
 }
 
 int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct sr_err *err)

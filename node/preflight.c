@@ -131,22 +131,22 @@ static int check_writable(struct sr_err *first, const char *dir)
 static int check_bootstrap(struct sr_config *config, struct sr_err *err)
 {
     struct sr_bootstrap_state state = {0};
-    int status = sr_rejoin_load(config, err);
-    if (status == SR_OK && config->cluster.join != NULL && !config->cluster.joined) {
+    SR_TRY(sr_rejoin_load(config, err));
+    if (config->cluster.join != NULL && !config->cluster.joined) {
         /* A missing token file must not read as a new directory. */
         return sr_join_check_token(config->cluster.join, err) == SR_OK ? SR_NOT_FOUND : SR_INVALID;
     }
-    if (status != SR_OK || config->cluster.joined) {
-        return status == SR_OK ? SR_NOT_FOUND : status;
+    if (config->cluster.joined) {
+        return SR_NOT_FOUND;
     }
-    status = sr_bootstrap_file_read(config->data_dir, &state, err);
-    if (status == SR_OK && state.cluster_id != 0 &&
+    SR_TRY(sr_bootstrap_file_read(config->data_dir, &state, err));
+    if (state.cluster_id != 0 &&
         state.cluster_id != sr_bootstrap_cluster_id(config->cluster.id, &state.initial)) {
         return sr_err_set(err, SR_REJECTED,
                           "it is empty, but cluster %016" PRIx64 " exists: " SR_BOOTSTRAP_HINT,
                           state.cluster_id);
     }
-    return status == SR_OK ? SR_NOT_FOUND : status;
+    return SR_NOT_FOUND;
 }
 
 static int check_directory(struct sr_config *config, struct sr_datadir *ret_dir, struct sr_err *err)

@@ -106,16 +106,14 @@ Strongroom__V1__LineageFile *sr_node_lineage_file(void *arg)
 static int write_file(struct sr_node *node, const Strongroom__V1__LineageFile *file,
                       struct sr_err *err)
 {
-    int status = sr_lineage_file_write(node->dir.path, file, err);
-    if (status == SR_OK) {
-        Strongroom__V1__LineageFile *copy = sr_lineage_file_copy(file);
-        pthread_mutex_lock(&node->lineage_mutex);
-        sr_lineage_file_free(node->lineage_file);
-        node->lineage_file = copy;
-        pthread_mutex_unlock(&node->lineage_mutex);
-        node->is_detached = copy->detached;
-    }
-    return status;
+    SR_TRY(sr_lineage_file_write(node->dir.path, file, err));
+    Strongroom__V1__LineageFile *copy = sr_lineage_file_copy(file);
+    pthread_mutex_lock(&node->lineage_mutex);
+    sr_lineage_file_free(node->lineage_file);
+    node->lineage_file = copy;
+    pthread_mutex_unlock(&node->lineage_mutex);
+    node->is_detached = copy->detached;
+    return SR_OK;
 }
 
 /* ---- Steps ---- */
@@ -189,11 +187,12 @@ int sr_node_failover(void *arg, const struct sr_failover_call *call, const sr_fa
         report(node, "node.promotion_denied", "denied a promotion without a second certificate",
                call->actor);
     }
-    if (status == SR_OK && call->method == SR_FAILOVER_PROMOTE) {
+    SR_TRY(status);
+    if (call->method == SR_FAILOVER_PROMOTE) {
         atomic_store(&node->restarting, true);
         sem_post(&node->wake);
     }
-    return status;
+    return SR_OK;
 }
 
 /* ---- A successor ---- */

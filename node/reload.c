@@ -93,10 +93,7 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
                    struct sr_config_changes *changes, struct sr_err *err)
 {
     struct generation *generation = prepared->generation = sr_zalloc(sizeof(*generation));
-    int status = sr_config_load(config_path, &generation->file, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_config_load(config_path, &generation->file, err));
     sr_config_merge(node->config, generation->file, &generation->merged, changes);
     derive_backup(generation);
     if (sr_settings_have(&changes->need_restart, "data_dir")) {
@@ -111,9 +108,8 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
         return SR_INVALID;
     }
     const struct sr_config *config = &generation->merged.config;
-    status = sr_port_tls_load(config, prepared->bundles, err);
-    return status == SR_OK ? sr_backups_prepare(node->backups, config, &prepared->backups, err)
-                           : status;
+    SR_TRY(sr_port_tls_load(config, prepared->bundles, err));
+    return sr_backups_prepare(node->backups, config, &prepared->backups, err);
 }
 
 static const struct sr_config *install(struct sr_node *node, struct generation *generation)
@@ -148,10 +144,7 @@ static int commit(struct sr_node *node, struct prepared *prepared, struct sr_set
                   struct sr_err *err)
 {
     bool renewed[SR_PORT_COUNT] = {false};
-    int status = sr_certificates_replace(node->certificates, prepared->bundles, renewed, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_certificates_replace(node->certificates, prepared->bundles, renewed, err));
     bool switches_backups = sr_settings_have(applied, "backup") || node->are_backups_rejected;
     if (applied->count > 0 || switches_backups) {
         configure(node, prepared->generation);

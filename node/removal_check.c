@@ -57,10 +57,7 @@ int sr_removal_check(const struct sr_config *config, const struct sr_datadir *di
 {
     struct survey survey = {.config = config, .dir = dir};
     Strongroom__Membership *membership = NULL;
-    int status = sr_store_membership(store, &membership, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_store_membership(store, &membership, err));
     for (size_t i = 0; i < membership->n_members; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
         query(&survey, member->id, member->name, member->peer_address);

@@ -38,13 +38,11 @@ static int check_feature_level(const struct sr_config *config, struct sr_store *
 static int run_full_check(const struct sr_config *config, const struct sr_datadir *dir,
                           struct sr_store *store, struct sr_err *err)
 {
-    int status = sr_scrub_all(store, err);
-    if (status == SR_OK) {
-        struct sr_scrub_progress progress = {.completed_ms = sr_clock_wall_ms()};
-        sr_scrub_file_write(dir->state_path, &progress);
-        sr_needs_check_clear(config->data_dir);
-    }
-    return status;
+    SR_TRY(sr_scrub_all(store, err));
+    struct sr_scrub_progress progress = {.completed_ms = sr_clock_wall_ms()};
+    sr_scrub_file_write(dir->state_path, &progress);
+    sr_needs_check_clear(config->data_dir);
+    return SR_OK;
 }
 
 static struct sr_install_options options_of(const struct sr_config *config,
@@ -129,11 +127,8 @@ int sr_storage_open(const struct sr_config *config, struct sr_datadir *dir, stru
     struct sr_install_options installation = options;
     installation.store.check_bytes_max =
         0; /* check all of a new state before the old one is deleted */
-    int status = sr_install(dir, &installation, err);
-    status = status == SR_OK ? open_both(config, &options, ret, err) : status;
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_install(dir, &installation, err));
+    SR_TRY(open_both(config, &options, ret, err));
     sr_log(SR_LOG_INFO, "node", "storage open",
            "revision=%" PRId64 " durable_index=%" PRIu64 " log_first=%" PRIu64 " log_last=%" PRIu64
            " dropped_tail_bytes=%" PRIu64,

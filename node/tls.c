@@ -83,14 +83,14 @@ void sr_node_configure_tls(struct sr_node *node)
 
 int sr_node_open_tls(struct sr_node *node, struct sr_err *err)
 {
-    int status = kept[SR_PORT_CLIENT] != NULL ? SR_OK : sr_port_tls_load(node->config, kept, err);
-    if (status == SR_OK) {
-        node->certificates = sr_certificates_new(kept);
-        memset(kept, 0, sizeof(kept));
-        (void)load_revocations(node);
-        sr_node_configure_tls(node);
+    if (kept[SR_PORT_CLIENT] == NULL) {
+        SR_TRY(sr_port_tls_load(node->config, kept, err));
     }
-    return status;
+    node->certificates = sr_certificates_new(kept);
+    memset(kept, 0, sizeof(kept));
+    (void)load_revocations(node);
+    sr_node_configure_tls(node);
+    return SR_OK;
 }
 
 void sr_node_close_tls(struct sr_node *node)

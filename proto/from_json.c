@@ -241,11 +241,10 @@ static int pack_field(struct packer *packer, const ProtobufCFieldDescriptor *fie
     if (!json_is_array(json)) {
         return sr_err_set(packer->err, SR_INVALID, "an array is expected");
     }
-    int status = SR_OK;
-    for (size_t i = 0; status == SR_OK && i < json_array_size(json); i++) {
-        status = pack_value(packer, field, json_array_get(json, i));
+    for (size_t i = 0; i < json_array_size(json); i++) {
+        SR_TRY(pack_value(packer, field, json_array_get(json, i)));
     }
-    return status;
+    return SR_OK;
 }
 
 /* ---- Messages ---- */

@@ -162,10 +162,7 @@ static int walk_message(const ProtobufCMessageDescriptor *descriptor, const uint
             walk.depth--;
             continue;
         }
-        int status = walk_field(&walk, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(walk_field(&walk, err));
     }
     *ret_unknown = walk.unknown;
     return SR_OK;

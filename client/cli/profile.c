@@ -45,13 +45,11 @@ static int lock_directory(struct sr_err *err)
 
 static int save_file(const json_t *file, struct sr_err *err)
 {
-    struct sr_buf text = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     size_t size = json_dumpb(file, NULL, 0, JSON_INDENT(2));
     json_dumpb(file, (char *)sr_buf_extend(&text, size), size, JSON_INDENT(2));
     sr_buf_append_u8(&text, '\n');
-    int status = sr_file_replace(settings_path(), text.data, text.size, err);
-    sr_buf_close(&text);
-    return status;
+    return sr_file_replace(settings_path(), text.data, text.size, err);
 }
 
 /* @edit returns an exit code, and prints its own errors. */

@@ -122,14 +122,9 @@ int client_configure(struct strongroom *client, const struct strongroom_config *
     client->replacement.on_promoted = config->on_promoted;
     client->replacement.promoted_arg = config->on_promoted_arg;
     client->only_endpoints = config->only_endpoints;
-    int status =
-        parse_endpoints(client, setting(config, config->endpoints, "STRONGROOM_ENDPOINTS"), err);
-    if (status == SR_OK) {
-        status = copy_strings(client, config, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(
+        parse_endpoints(client, setting(config, config->endpoints, "STRONGROOM_ENDPOINTS"), err));
+    SR_TRY(copy_strings(client, config, err));
     client->login.is_wanted = client->login.is_awaited = client->login.user[0] != 0;
     return client->is_plain ? SR_OK : credentials_open(&client->credentials, err);
 }

@@ -229,10 +229,7 @@ int connection_read(struct endpoint *endpoint, struct sr_err *err)
     endpoint->connection.has_unread = false;
     for (unsigned reads = 1;; reads++) {
         size_t size = sizeof(data);
-        int status = transport_read(&endpoint->transport, data, &size, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(transport_read(&endpoint->transport, data, &size, err));
         endpoint->node.quiet_since_ms = endpoint->client->now_ms;
         ssize_t consumed = nghttp2_session_mem_recv(endpoint->connection.session, data, size);
         if (consumed < 0) {
@@ -265,25 +262,23 @@ static int buffer_frames(struct connection *connection, struct sr_err *err)
 int connection_write(struct endpoint *endpoint, struct sr_err *err)
 {
     struct connection *connection = &endpoint->connection;
-    int status = buffer_frames(connection, err);
-    for (unsigned writes = 0; status == SR_OK && connection->output.size > 0; writes++) {
+    SR_TRY(buffer_frames(connection, err));
+    for (unsigned writes = 0; connection->output.size > 0; writes++) {
         size_t size = connection->output.size;
         if (writes == WRITES_PER_ITERATION) {
             return SR_AGAIN;
         }
-        status = transport_write(&endpoint->transport, connection->output.data, &size, err);
-        if (status == SR_OK) {
-            sr_buf_consume(&connection->output, size);
-            status = buffer_frames(connection, err);
-        }
+        SR_TRY(transport_write(&endpoint->transport, connection->output.data, &size, err));
+        sr_buf_consume(&connection->output, size);
+        SR_TRY(buffer_frames(connection, err));
     }
-    if (status == SR_OK && !nghttp2_session_want_read(connection->session)) {
+    if (!nghttp2_session_want_read(connection->session)) {
         return sr_err_set(err, SR_IO,
                           endpoint->node.is_probed
                               ? "the node closed the HTTP/2 session"
                               : "the endpoint does not serve gRPC over HTTP/2");
     }
-    return status;
+    return SR_OK;
 }
 
 bool connection_accepts_calls(const struct endpoint *endpoint)

@@ -115,7 +115,8 @@ static int connect_next(struct endpoint *endpoint, struct sr_err *err)
         status = transport_connect(&endpoint->transport, endpoint->untried, err);
     }
     set_state(endpoint, ENDPOINT_CONNECTING, CONNECT_MS);
-    return status == SR_OK ? poll_for(endpoint, endpoint->transport.fd, err) : status;
+    SR_TRY(status);
+    return poll_for(endpoint, endpoint->transport.fd, err);
 }
 
 static int continue_lookup(struct endpoint *endpoint, struct sr_err *err)

@@ -68,10 +68,8 @@ static int read_token(const char *path, struct sr_buf *ret_token, struct sr_err 
 
 int sr_join_check_token(const struct sr_config_join *join, struct sr_err *err)
 {
-    struct sr_buf token = {0};
-    int status = join->token_file == NULL ? SR_OK : read_token(join->token_file, &token, err);
-    sr_buf_wipe(&token);
-    return status;
+    SR_AUTO(sr_buf_wipe) struct sr_buf token = {0};
+    return join->token_file == NULL ? SR_OK : read_token(join->token_file, &token, err);
 }
 
 /* ---- Join requests ---- */
@@ -93,13 +91,8 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_JOIN_REQUEST;
     envelope.join_request = &request;
-    int status = sr_bulk_send(bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
-    if (status == SR_OK) {
-        status = sr_bulk_receive(bulk, &frame, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_bulk_send(bulk, &envelope, (struct sr_bytes){NULL, 0}, err));
+    SR_TRY(sr_bulk_receive(bulk, &frame, err));
     if (frame.envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_JOIN_REPLY) {
         return sr_err_set(err, SR_INVALID, "expected a join reply, but received message type %d",
                           (int)frame.envelope->message_case);
@@ -115,7 +108,7 @@ static int exchange(struct sr_bulk *bulk, const struct sr_config *config,
     /* Copy the reply out of the frame's memory. */
     Strongroom__JoinReply *joined = strongroom__join_reply__unpack(NULL, size, packed);
     sr_free(packed);
-    status = sr_joined_check(joined, err);
+    int status = sr_joined_check(joined, err);
     if (status != SR_OK) {
         strongroom__join_reply__free_unpacked(joined, NULL);
         return status;

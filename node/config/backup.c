@@ -76,11 +76,10 @@ static int check_opens(const struct sr_config_source *source, const struct sr_co
 int sr_config_check_targets(const struct sr_config_source *source,
                             const struct sr_config_backup *backup, struct sr_err *err)
 {
-    int status = SR_OK;
-    for (unsigned i = 0; status == SR_OK && backup != NULL && i < backup->targets_count; i++) {
-        status = check_opens(source, backup, i, err);
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        SR_TRY(check_opens(source, backup, i, err));
     }
-    return status;
+    return SR_OK;
 }
 
 struct sr_target_config sr_config_target_of(const struct sr_config_backup *backup,

@@ -78,15 +78,15 @@ static void derive_ids(struct sr_config *config)
 
 static int check_backup_algorithms(const struct sr_config_backup *backup, struct sr_err *err)
 {
-    int status = sr_algorithms_check(SR_ALGORITHMS_BACKUP, err);
-    for (unsigned i = 0; status == SR_OK && i < backup->targets_count; i++) {
+    SR_TRY(sr_algorithms_check(SR_ALGORITHMS_BACKUP, err));
+    for (unsigned i = 0; i < backup->targets_count; i++) {
         const char *keys_url = backup->targets[i].subject_keys_url;
         if (strncmp(backup->targets[i].url, "s3:", 3) == 0 ||
             (keys_url != NULL && strncmp(keys_url, "s3:", 3) == 0)) {
-            status = sr_algorithms_check(SR_ALGORITHMS_S3, err);
+            SR_TRY(sr_algorithms_check(SR_ALGORITHMS_S3, err));
         }
     }
-    return status;
+    return SR_OK;
 }
 
 /* Rejects a field that @schema does not have, if it has another name or belongs in the other file.
@@ -185,9 +185,9 @@ static int fill(const struct sr_config_source *source, const char *policy_path,
     if (config->admin.listen == NULL) {
         config->admin.listen = sr_strdup("127.0.0.1:2381");
     }
-    int status = sr_algorithms_check(SR_ALGORITHMS_NODE, err);
+    SR_TRY(sr_algorithms_check(SR_ALGORITHMS_NODE, err));
     policy_path = policy_path != NULL ? policy_path : config->cluster.initial_policy;
-    return status == SR_OK && policy_path != NULL ? load_policy(policy_path, config, err) : status;
+    return policy_path != NULL ? load_policy(policy_path, config, err) : SR_OK;
 }
 
 static int load_source(const struct sr_config_source *source, const char *policy_path,
@@ -240,10 +240,11 @@ int sr_config_load_with_policy(const char *path, const char *policy_path, struct
         status = load_source(&source, policy_path, ret, err);
     }
     sr_config_source_close(&source);
-    if (status == SR_OK && (*ret)->encryption.openssl_only) {
+    SR_TRY(status);
+    if ((*ret)->encryption.openssl_only) {
         sr_name_cipher_use_only_openssl(); /* here, so that offline commands obey it too */
     }
-    return status;
+    return SR_OK;
 }
 
 static void free_member(struct sr_config_member *member)

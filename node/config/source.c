@@ -205,8 +205,9 @@ static int walk_events(struct walk *walk, yaml_parser_t *parser, struct sr_err *
         yaml_event_type_t type = event.type;
         int status = on_event(walk, &event, err);
         yaml_event_delete(&event);
-        if (status != SR_OK || type == YAML_STREAM_END_EVENT) {
-            return status;
+        SR_TRY(status);
+        if (type == YAML_STREAM_END_EVENT) {
+            return SR_OK;
         }
     }
 }
@@ -227,15 +228,14 @@ static int parse(struct sr_config_source *source, const struct sr_buf *text, str
 
 int sr_config_source_open(struct sr_config_source *source, const char *file, struct sr_err *err)
 {
-    struct sr_buf text = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     *source = (struct sr_config_source){.file = file};
-    int status = read_file(source, &text, err);
-    if (status == SR_OK && text.size > 0) {
-        status = parse(source, &text, err);
+    SR_TRY(read_file(source, &text, err));
+    if (text.size > 0) {
+        SR_TRY(parse(source, &text, err));
     }
-    sr_buf_close(&text);
-    if (status == SR_OK && source->field_count == 0) {
+    if (source->field_count == 0) {
         return reject_at(source, err, 1, "the file has no fields");
     }
-    return status;
+    return SR_OK;
 }

@@ -236,7 +236,8 @@ static int flush_paced(struct sr_applier *applier, struct sr_err *err)
         sr_compaction_pacer_record(&applier->pacer, start_ns, sr_clock_monotonic_ns(),
                                    sr_store_compaction_pending(store));
     }
-    return status == SR_OK ? sr_store_flush_part(store, true, 0, err) : status;
+    SR_TRY(status);
+    return sr_store_flush_part(store, true, 0, err);
 }
 
 /* Flushes once. Returns false if the flush should be retried later. */

@@ -139,12 +139,10 @@ static int open_peers(struct sr_consensus *consensus, const struct sr_consensus_
                    .on_bulk = options->on_bulk == NULL ? NULL : on_bulk},
         .arg = consensus,
     };
-    int status = sr_peers_open(&peers, &consensus->peers, err);
-    if (status == SR_OK) {
-        sr_consensus_membership_sync(consensus); /* the stored membership may be newer */
-        sr_consensus_membership_complete(consensus);
-    }
-    return status;
+    SR_TRY(sr_peers_open(&peers, &consensus->peers, err));
+    sr_consensus_membership_sync(consensus); /* the stored membership may be newer */
+    sr_consensus_membership_complete(consensus);
+    return SR_OK;
 }
 
 static void init_sync(struct sr_consensus *consensus)

@@ -40,21 +40,17 @@ static int propose_new_secret(struct sr_rotation *rotation,
                               struct sr_err *err)
 {
     uint8_t packed[SR_BACKUP_SECRET_BYTES];
-    struct sr_backup_secret *secret = NULL;
+    SR_AUTO_WIPE(packed);
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
     Strongroom__BackupRotateSecret rotate = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
     rotate.secret = (ProtobufCBinaryData){sizeof(packed), packed};
     rotate.replaces_key = catalog->public_key;
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET;
     change.rotate_secret = &rotate;
-    int status = sr_backup_secret_generate(&secret, err);
-    if (status == SR_OK) {
-        sr_backup_secret_pack(secret, packed);
-        status = propose(rotation, &change, actor, err);
-    }
-    sr_secret_wipe(packed, sizeof(packed));
-    sr_backup_secret_free(secret);
-    return status;
+    SR_TRY(sr_backup_secret_generate(&secret, err));
+    sr_backup_secret_pack(secret, packed);
+    return propose(rotation, &change, actor, err);
 }
 
 int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
@@ -69,11 +65,9 @@ int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, str
                                   "there is no backup secret: the cluster makes no backups");
     }
     strongroom__backup_catalog__free_unpacked(catalog, NULL);
-    if (status == SR_OK) {
-        sr_log(SR_LOG_WARN, "encryption", "backup secret rotated",
-               "actor=\"%s\" hint=\"record the fingerprint that strongroom key list shows\"",
-               actor);
-        (void)sr_backup_secret_backfill_time(rotation, err); /* on failure, the leader does it */
-    }
-    return status;
+    SR_TRY(status);
+    sr_log(SR_LOG_WARN, "encryption", "backup secret rotated",
+           "actor=\"%s\" hint=\"record the fingerprint that strongroom key list shows\"", actor);
+    (void)sr_backup_secret_backfill_time(rotation, err); /* on failure, the leader does it */
+    return SR_OK;
 }

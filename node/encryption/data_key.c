@@ -28,14 +28,12 @@ static int change_keyring(struct sr_rotation *rotation, enum sr_keyring_change c
 
 int sr_data_key_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
-    int status = sr_rotation_check_membership(rotation, err);
+    SR_TRY(sr_rotation_check_membership(rotation, err));
     /* The next frame starts a new segment, and should not have to wait for one. */
-    status = status == SR_OK ? sr_raftlog_prepare(rotation->options.log, err) : status;
-    status = status == SR_OK ? change_keyring(rotation, SR_KEYRING_ROTATE, actor, err) : status;
-    if (status == SR_OK) {
-        sr_uses_set(rotation, 0);
-    }
-    return status;
+    SR_TRY(sr_raftlog_prepare(rotation->options.log, err));
+    SR_TRY(change_keyring(rotation, SR_KEYRING_ROTATE, actor, err));
+    sr_uses_set(rotation, 0);
+    return SR_OK;
 }
 
 static bool is_current(const struct sr_rotation *rotation, const struct sr_store *store)
@@ -106,10 +104,9 @@ int sr_data_key_replace_state(struct sr_rotation *rotation, struct sr_err *err)
         (rotation->has_restart_lock && rotation->reencrypt.copy == NULL)) {
         return SR_OK;
     }
-    int status = update_copy(rotation, err);
-    return status == SR_OK && is_current(rotation, rotation->reencrypt.copy)
-               ? acquire_restart_lock(rotation, err)
-               : status;
+    SR_TRY(update_copy(rotation, err));
+    return is_current(rotation, rotation->reencrypt.copy) ? acquire_restart_lock(rotation, err)
+                                                          : SR_OK;
 }
 
 /* ---- The log ---- */

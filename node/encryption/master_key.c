@@ -22,10 +22,8 @@ int sr_rotation_get_master_keys(struct sr_rotation *rotation, struct sr_master_k
                                 struct sr_err *err)
 {
     size_t position = 0;
-    int status = fetch_master_keys(rotation, ret, err);
-    return status == SR_OK
-               ? sr_keyring_find_master_key(rotation->options.dir->keyring, *ret, &position, err)
-               : status;
+    SR_TRY(fetch_master_keys(rotation, ret, err));
+    return sr_keyring_find_master_key(rotation->options.dir->keyring, *ret, &position, err);
 }
 
 int sr_rotation_check_source(struct sr_rotation *rotation, struct sr_err *err)
@@ -78,11 +76,8 @@ int sr_rotation_write(struct sr_rotation *rotation, const struct sr_master_keys 
                    change == SR_KEYRING_REWRAP ? "master" : "data", rotation->config->name,
                    previous->check);
     (void)snprintf(path, sizeof(path), "%s/keyring", dir->path);
-    int status = audit(rotation, names[change].operation, detail, actor, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_keyring_change(dir->keyring, path, master_keys, change, err);
+    SR_TRY(audit(rotation, names[change].operation, detail, actor, err));
+    int status = sr_keyring_change(dir->keyring, path, master_keys, change, err);
     if (status == SR_OK) {
         sr_log(SR_LOG_INFO, "encryption", names[change].done, "actor=\"%s\" previous=%s", actor,
                previous->check);
@@ -179,12 +174,8 @@ int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err)
     if (!sr_rotation_is_due(rotation, SR_MASTER_KEY)) {
         return SR_OK;
     }
-    int status = sr_rotation_check_source(rotation, err);
-    status = status == SR_OK
-                 ? sr_rotation_rotate(rotation, SR_MASTER_KEY, rotation->config->name, err)
-                 : status;
-    if (status == SR_OK) {
-        rotation->rewrapped_until_ms = sr_clock_monotonic_ms() + DAY_MS;
-    }
-    return status;
+    SR_TRY(sr_rotation_check_source(rotation, err));
+    SR_TRY(sr_rotation_rotate(rotation, SR_MASTER_KEY, rotation->config->name, err));
+    rotation->rewrapped_until_ms = sr_clock_monotonic_ms() + DAY_MS;
+    return SR_OK;
 }

@@ -182,12 +182,10 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
     uint64_t spare = (free_bytes - needed) / 2;
     options.disk_reserve_bytes = kept + (spare < reserve ? spare : reserve);
     sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->store) + 1);
-    int status = make_workdir(reencrypt, err);
-    if (status == SR_OK) {
-        status = copy_snapshot(reencrypt, &options, bytes,
-                               config->encryption.reencrypt_bytes_per_second, err);
-    }
-    return status == SR_OK ? sr_store_open(&options, &reencrypt->copy, err) : status;
+    SR_TRY(make_workdir(reencrypt, err));
+    SR_TRY(copy_snapshot(reencrypt, &options, bytes, config->encryption.reencrypt_bytes_per_second,
+                         err));
+    return sr_store_open(&options, &reencrypt->copy, err);
 }
 
 /* ---- The log ---- */
@@ -228,11 +226,8 @@ int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err)
         uint64_t applied = sr_store_applied_index(reencrypt->store);
         uint64_t last = sr_store_applied_index(reencrypt->copy) + BATCH_ENTRIES;
         bool durably = now_ns - reencrypt->flushed_ns > SR_FLUSH_INTERVAL_MS * MS_NS;
-        int status = sr_entries_replay(reencrypt->copy, reencrypt->log,
-                                       last < applied ? last : applied, durably, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_entries_replay(reencrypt->copy, reencrypt->log, last < applied ? last : applied,
+                                 durably, err));
         reencrypt->flushed_ns = durably ? sr_clock_monotonic_ns() : reencrypt->flushed_ns;
         sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->copy) + 1);
         if (!sr_store_has_space(reencrypt->copy)) {
@@ -261,24 +256,19 @@ static void close_copy(struct sr_reencrypt *reencrypt)
 int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
     char path[PATH_BYTES];
-    int status = SR_OK;
     close_copy(reencrypt);
     atomic_store(&reencrypt->percent, 0);
     if (access(path_of(reencrypt, "", path), F_OK) == 0) {
         /* Hold the log, because the directory may contain data that a log truncation is meant to
          * destroy. And an exchange must be durable before the old state is deleted. */
         sr_consensus_hold(reencrypt->consensus, 1);
-        status = sr_file_sync_dir(reencrypt->dir->path, err);
-        if (status == SR_OK) {
-            char state[PATH_BYTES];
-            sr_shred_subject_keys(path_of(reencrypt, "/state", state));
-        }
-        status = status == SR_OK ? sr_tree_remove_slowly(path, reencrypt->stop, err) : status;
+        SR_TRY(sr_file_sync_dir(reencrypt->dir->path, err));
+        char state[PATH_BYTES];
+        sr_shred_subject_keys(path_of(reencrypt, "/state", state));
+        SR_TRY(sr_tree_remove_slowly(path, reencrypt->stop, err));
     }
-    if (status == SR_OK) {
-        sr_consensus_hold(reencrypt->consensus, 0);
-    }
-    return status;
+    sr_consensus_hold(reencrypt->consensus, 0);
+    return SR_OK;
 }
 
 static int compare(struct sr_reencrypt *reencrypt, struct sr_err *err)
@@ -304,9 +294,9 @@ int sr_reencrypt_install(struct sr_reencrypt *reencrypt, struct sr_err *err)
     status = status == SR_OK ? compare(reencrypt, err) : status;
     close_copy(reencrypt);
     /* A partially received snapshot may need the old key. */
-    status = status == SR_OK ? sr_incoming_discard(reencrypt->dir, err) : status;
-    status = status == SR_OK ? sr_file_sync_dir(path, err) : status;
-    status = status == SR_OK ? exchange(path, reencrypt->dir->state_path, err) : status;
-    status = status == SR_OK ? sr_file_sync_parent(path, err) : status;
-    return status == SR_OK ? sr_file_sync_dir(reencrypt->dir->path, err) : status;
+    SR_TRY(status == SR_OK ? sr_incoming_discard(reencrypt->dir, err) : status);
+    SR_TRY(sr_file_sync_dir(path, err));
+    SR_TRY(exchange(path, reencrypt->dir->state_path, err));
+    SR_TRY(sr_file_sync_parent(path, err));
+    return sr_file_sync_dir(reencrypt->dir->path, err);
 }

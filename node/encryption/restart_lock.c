@@ -68,12 +68,12 @@ static int check_safe_to_restart(struct sr_rotation *rotation,
 static int read_membership(struct sr_rotation *rotation, Strongroom__Membership **ret,
                            struct sr_err *err)
 {
-    int status = sr_store_membership(rotation->options.store, ret, err);
-    if (status == SR_OK && (*ret)->epoch != rotation->lock_epoch) {
+    SR_TRY(sr_store_membership(rotation->options.store, ret, err));
+    if ((*ret)->epoch != rotation->lock_epoch) {
         rotation->lock_epoch = (*ret)->epoch;
         rotation->lock_since_ms = sr_clock_monotonic_ms();
     }
-    return status;
+    return SR_OK;
 }
 
 /* SR_OK: this node may stop, according to the membership at rotation->lock_epoch. A standby needs
@@ -81,16 +81,14 @@ static int read_membership(struct sr_rotation *rotation, Strongroom__Membership 
 static int check_restart(struct sr_rotation *rotation, bool *ret_needs_lock, struct sr_err *err)
 {
     Strongroom__Membership *membership = NULL;
-    int status = read_membership(rotation, &membership, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(read_membership(rotation, &membership, err));
     struct sr_consensus_info info;
     sr_consensus_info(rotation->options.consensus, &info);
     uint64_t self = rotation->options.dir->member_id;
     *ret_needs_lock = !sr_cluster_is_standby(membership, self) || info.role == SR_ROLE_VOTER;
     const Strongroom__MemberInfo *holder =
         *ret_needs_lock ? sr_restart_lock_holder(membership, self) : NULL;
+    int status = SR_OK;
     if (atomic_load(rotation->options.stopping)) {
         status = sr_rotation_outcome(SR_API_STOPPED, err);
     } else if (holder != NULL &&
@@ -108,14 +106,11 @@ static int check_restart(struct sr_rotation *rotation, bool *ret_needs_lock, str
 int sr_rotation_request_restart(struct sr_rotation *rotation, bool acquire, struct sr_err *err)
 {
     bool needs_lock = true;
-    int status = check_restart(rotation, &needs_lock, err);
-    if (status != SR_OK || !acquire || !needs_lock) {
-        return status;
+    SR_TRY(check_restart(rotation, &needs_lock, err));
+    if (!acquire || !needs_lock) {
+        return SR_OK;
     }
-    status = propose(rotation, rotation->lock_epoch, rotation->options.dir->member_id, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(propose(rotation, rotation->lock_epoch, rotation->options.dir->member_id, err));
     /* A member that received SIGTERM before it saw our lock does not wait for us. Check again when
      * the leader has had time to report it. */
     (void)sr_clock_sleep(rotation->config->raft.election_timeout_ms, &rotation->worker.is_stopping);

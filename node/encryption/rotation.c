@@ -67,10 +67,9 @@ int sr_rotation_rotate(struct sr_rotation *rotation, enum sr_key_kind kind, cons
                  : kind == SR_DATA_KEY   ? sr_data_key_rotate(rotation, actor, err)
                                          : sr_backup_secret_rotate(rotation, actor, err);
     pthread_mutex_unlock(&rotation->rotate_mutex);
-    if (status == SR_OK) {
-        set_blocker(rotation, kind, status, err);
-    }
-    return status;
+    SR_TRY(status);
+    set_blocker(rotation, kind, status, err);
+    return SR_OK;
 }
 
 /* ---- The thread ---- */
@@ -97,8 +96,8 @@ static int maintain_backup_secret(struct sr_rotation *rotation, struct sr_err *e
     if (!info.is_leader || sr_rotation_check_membership(rotation, err) != SR_OK) {
         return SR_OK;
     }
-    int status = sr_backup_secret_backfill_time(rotation, err);
-    return status == SR_OK ? rotate_if_due(rotation, SR_BACKUP_SECRET_KEY, err) : status;
+    SR_TRY(sr_backup_secret_backfill_time(rotation, err));
+    return rotate_if_due(rotation, SR_BACKUP_SECRET_KEY, err);
 }
 
 /* A periodic task for one kind of key. */

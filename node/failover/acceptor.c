@@ -244,8 +244,10 @@ static int check_detach(const struct check *check)
     /* An accepted decision must be finished, even if its operator was revoked since. */
     bool is_new = request->decision != NULL &&
                   !sr_decision_equals(request->decision, sr_latest_accepted(&check->acceptors));
-    int status = is_new ? check_signature(check, SR_STATEMENT_PROPOSAL) : SR_OK;
-    return status == SR_OK ? check_majority(check, check->acceptors.count, "take part") : status;
+    if (is_new) {
+        SR_TRY(check_signature(check, SR_STATEMENT_PROPOSAL));
+    }
+    return check_majority(check, check->acceptors.count, "take part");
 }
 
 static bool is_omitted(const struct check *check, const sr_failover_status *status)
@@ -298,12 +300,10 @@ static int check_decide(const struct check *check)
 static int check_decided(const struct check *check)
 {
     const sr_failover_request *request = check->request;
-    int status = check_majority(
+    SR_TRY(check_majority(
         check, sr_statuses_accepting(&check->acceptors, request->round, request->decision).count,
-        "have accepted the decision");
-    return status == SR_OK && request->decision != NULL
-               ? check_signature(check, SR_STATEMENT_DECISION)
-               : status;
+        "have accepted the decision"));
+    return request->decision != NULL ? check_signature(check, SR_STATEMENT_DECISION) : SR_OK;
 }
 
 /* ---- The next file ---- */
@@ -355,24 +355,19 @@ int sr_failover_accept(const Strongroom__V1__LineageFile *file, const sr_failove
 {
     struct check check = {
         .call = call, .request = call->request, .own = own, .verifier = verifier, .err = err};
-    int status = sr_lineage_successor(file->successor, own->header->cluster_id) != NULL
-                     ? reject(&check, "this node is restarting in the new cluster")
-                     : check_request(&check);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_lineage_successor(file->successor, own->header->cluster_id) != NULL
+               ? reject(&check, "this node is restarting in the new cluster")
+               : check_request(&check));
     read_statuses(&check);
-    status = call->request->decision != NULL ? check_region(&check) : SR_OK;
-    status = status == SR_OK ? check_approval(&check) : status;
-    if (status == SR_OK) {
-        status = call->method == SR_FAILOVER_DETACH   ? check_detach(&check)
-                 : call->method == SR_FAILOVER_DECIDE ? check_decide(&check)
-                                                      : check_decided(&check);
+    if (call->request->decision != NULL) {
+        SR_TRY(check_region(&check));
     }
-    status = status == SR_OK ? check_recent(&check) : status;
-    if (status == SR_OK) {
-        *ret = call->method == SR_FAILOVER_PROMOTE ? with_successor(&check, *file)
-                                                   : with_round(&check, *file);
-    }
-    return status;
+    SR_TRY(check_approval(&check));
+    SR_TRY(call->method == SR_FAILOVER_DETACH   ? check_detach(&check)
+           : call->method == SR_FAILOVER_DECIDE ? check_decide(&check)
+                                                : check_decided(&check));
+    SR_TRY(check_recent(&check));
+    *ret = call->method == SR_FAILOVER_PROMOTE ? with_successor(&check, *file)
+                                               : with_round(&check, *file);
+    return SR_OK;
 }

@@ -51,14 +51,10 @@ int sr_source_begin(const struct sr_failover_storage *storage, Strongroom__Linea
                     ProtobufCBinaryData client, struct sr_err *err)
 {
     const Strongroom__Promotion *promotion = sr_lineage_last(lineage);
-    struct sr_buf batch = {0};
-    int status = sr_log_raise_term(storage->log, storage->log_state, promotion->term, err);
-    if (status == SR_OK) {
-        pack_batch(lineage, client, &batch);
-        status = append(storage, promotion->term, SR_ENTRY_COMMAND, &batch, err);
-    }
-    sr_buf_close(&batch);
-    return status;
+    SR_AUTO(sr_buf_close) struct sr_buf batch = {0};
+    SR_TRY(sr_log_raise_term(storage->log, storage->log_state, promotion->term, err));
+    pack_batch(lineage, client, &batch);
+    return append(storage, promotion->term, SR_ENTRY_COMMAND, &batch, err);
 }
 
 /* ---- The rest ---- */
@@ -113,11 +109,9 @@ static int find_promotion(const struct sr_failover_storage *storage, Strongroom_
 static int append_configuration(const struct sr_failover_storage *storage,
                                 const Strongroom__Promotion *promotion, struct sr_err *err)
 {
-    struct sr_buf configuration = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf configuration = {0};
     sr_log_configuration(promotion->voters, promotion->n_voters, &configuration);
-    int status = append(storage, promotion->term, SR_ENTRY_CONFIGURATION, &configuration, err);
-    sr_buf_close(&configuration);
-    return status;
+    return append(storage, promotion->term, SR_ENTRY_CONFIGURATION, &configuration, err);
 }
 
 /* Completes the last promotion of @lineage as apply will, and returns a copy. The other members
@@ -130,11 +124,8 @@ static int complete(const struct sr_failover_storage *storage, const Strongroom_
     Strongroom__Membership *membership = NULL;
     uint64_t others[SR_MEMBERS_MAX];
     struct sr_store_point point;
-    int status = sr_entries_replay(storage->store, storage->log, promotion->last_index, true, err);
-    status = status == SR_OK ? sr_store_membership(storage->store, &membership, err) : status;
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_entries_replay(storage->store, storage->log, promotion->last_index, true, err));
+    SR_TRY(sr_store_membership(storage->store, &membership, err));
     sr_store_point(storage->store, &point);
     sr_buf_close(&point.configuration);
     sr_promotion_complete(promotion, membership, point.revision, point.commit_ms, others);

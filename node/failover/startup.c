@@ -25,18 +25,16 @@ static int enter_cluster(struct sr_datadir *dir, Strongroom__Lineage *lineage, c
            promotion->revision);
     file.lineage = lineage;
     /* A staged snapshot is the predecessor's, and may have entries that the new cluster lacks. */
-    int status = sr_incoming_discard(dir, err);
-    return status == SR_OK ? sr_datadir_set_lineage(dir, &file, err) : status;
+    SR_TRY(sr_incoming_discard(dir, err));
+    return sr_datadir_set_lineage(dir, &file, err);
 }
 
 /* The state is authenticated, so it overrides a file that is older or was removed. */
 static int restore_file(struct sr_datadir *dir, struct sr_store *store, struct sr_err *err)
 {
     Strongroom__Membership *membership = NULL;
-    int status = sr_store_membership(store, &membership, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_store_membership(store, &membership, err));
+    int status = SR_OK;
     if (sr_lineage_term(membership->lineage) > sr_lineage_term(dir->lineage->lineage)) {
         status = enter_cluster(dir, membership->lineage, "restoring the lineage file", err);
     }
@@ -85,11 +83,9 @@ static int check_follower(const struct sr_datadir *dir, const struct sr_failover
                                    .last_index = storage->log_state->last_index,
                                    .applied_index = point.index,
                                    .applied_term = point.term};
-    int status =
-        sr_log_last_term(storage->log, storage->log_state, &point, &position.last_term, err);
-    if (status != SR_OK ||
-        sr_position_can_follow(&position, dir->member_id, dir->current_cluster_id, successor)) {
-        return status;
+    SR_TRY(sr_log_last_term(storage->log, storage->log_state, &point, &position.last_term, err));
+    if (sr_position_can_follow(&position, dir->member_id, dir->current_cluster_id, successor)) {
+        return SR_OK;
     }
     return sr_err_set(err, SR_SUPERSEDED,
                       "cluster %016" PRIx64 " was superseded by cluster %016" PRIx64
@@ -107,17 +103,15 @@ int sr_failover_check(const struct sr_datadir *dir, const struct sr_failover_sto
 int sr_failover_start(struct sr_datadir *dir, const struct sr_failover_storage *storage,
                       struct sr_err *err)
 {
-    int status = restore_file(dir, storage->store, err);
-    if (status == SR_OK && is_source(dir, storage)) {
-        status = become_source(dir, storage, err);
+    SR_TRY(restore_file(dir, storage->store, err));
+    if (is_source(dir, storage)) {
+        SR_TRY(become_source(dir, storage, err));
     }
-    status = status == SR_OK ? check_follower(dir, storage, err) : status;
-    if (status == SR_OK &&
-        sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id) != NULL) {
-        status = enter_cluster(dir, dir->lineage->successor, "following the promoted cluster", err);
+    SR_TRY(check_follower(dir, storage, err));
+    if (sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id) != NULL) {
+        SR_TRY(enter_cluster(dir, dir->lineage->successor, "following the promoted cluster", err));
     }
     /* Otherwise the node would reject the new cluster's term as implausible. */
-    return status == SR_OK ? sr_log_raise_term(storage->log, storage->log_state,
-                                               sr_lineage_term(dir->lineage->lineage), err)
-                           : status;
+    return sr_log_raise_term(storage->log, storage->log_state,
+                             sr_lineage_term(dir->lineage->lineage), err);
 }

@@ -41,10 +41,7 @@ int sr_address_split(const char *text, char ret_host[SR_HOST_TEXT_MAX], char ret
     if (host_size == 0 || host_size >= SR_HOST_TEXT_MAX) {
         return sr_err_set(err, SR_INVALID, "address \"%.300s\": expected host:port", text);
     }
-    int status = check_port(text, colon + 1, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_port(text, colon + 1, err));
     memcpy(ret_host, host, host_size);
     ret_host[host_size] = '\0';
     memcpy(ret_port, colon + 1, strlen(colon + 1) + 1);
@@ -56,10 +53,7 @@ static int resolve(const char *text, int flags, struct sockaddr_storage *ret_add
 {
     char host[SR_HOST_TEXT_MAX];
     char port[6];
-    int status = sr_address_split(text, host, port, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_address_split(text, host, port, err));
     struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     hints.ai_flags = AI_NUMERICSERV | flags;
     struct addrinfo *found = NULL;

@@ -64,10 +64,7 @@ static int wait_for(struct sr_blocking *blocking, short events, uint64_t deadlin
                     struct sr_err *err)
 {
     for (;;) {
-        int status = check_usable(blocking, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(check_usable(blocking, err));
         uint64_t now_ms = sr_clock_monotonic_ms();
         if (now_ms >= deadline_ms) {
             return sr_err_set(err, SR_TIMEOUT, "timed out waiting for the peer");
@@ -159,10 +156,7 @@ static int connect_by_name(struct sr_blocking *blocking, const char *address, ui
 {
     char host[SR_HOST_TEXT_MAX];
     char port[6];
-    int status = sr_address_split(address, host, port, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_address_split(address, host, port, err));
     struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     hints.ai_flags = AI_NUMERICSERV;
     struct addrinfo *found = NULL;
@@ -171,7 +165,7 @@ static int connect_by_name(struct sr_blocking *blocking, const char *address, ui
         return sr_err_set(err, SR_NETWORK, "failed to resolve \"%.255s\": %s", host,
                           gai_strerror(failure));
     }
-    status = connect_any(blocking, found, deadline_ms, err);
+    int status = connect_any(blocking, found, deadline_ms, err);
     freeaddrinfo(found);
     return status;
 }
@@ -207,16 +201,17 @@ static int do_handshake(struct sr_blocking *blocking, const struct sr_blocking_t
     blocking->ssl = sr_tls_session(tls);
     sr_check(blocking->ssl != NULL && SSL_set_fd(blocking->ssl, blocking->fd) == 1);
     SSL_set_connect_state(blocking->ssl);
-    int status = expect_server_name(blocking, target, err);
-    while (status == SR_OK) {
+    SR_TRY(expect_server_name(blocking, target, err));
+    for (;;) {
         errno = 0;
         ERR_clear_error();
         int done = SSL_do_handshake(blocking->ssl);
         if (done == 1) {
             return sr_tls_check_peer(blocking->ssl, tls, blocking->server_name, err);
         }
-        status = wait_or_fail(blocking, done, deadline_ms, err);
+        SR_TRY(wait_or_fail(blocking, done, deadline_ms, err));
     }
+    int status = SR_OK;
     return status;
 }
 
@@ -273,11 +268,8 @@ int sr_blocking_read(struct sr_blocking *blocking, void *out, size_t size, unsig
         ERR_clear_error();
         int done = SSL_read_ex(blocking->ssl, (char *)out + filled, size - filled, &got);
         filled += got;
-        int status = done == 1 ? check_usable(blocking, err)
-                               : wait_or_fail(blocking, done, deadline_ms, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(done == 1 ? check_usable(blocking, err)
+                         : wait_or_fail(blocking, done, deadline_ms, err));
     }
     return SR_OK;
 }
@@ -296,11 +288,8 @@ int sr_blocking_write(struct sr_blocking *blocking, const void *data, size_t siz
         ERR_clear_error();
         int done = SSL_write_ex(blocking->ssl, (const char *)data + sent, chunk, &taken);
         sent += taken;
-        int status = done == 1 ? check_usable(blocking, err)
-                               : wait_or_fail(blocking, done, deadline_ms, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(done == 1 ? check_usable(blocking, err)
+                         : wait_or_fail(blocking, done, deadline_ms, err));
     }
     return SR_OK;
 }
@@ -457,17 +446,17 @@ static void wait_for_sockets(const struct relay *relay)
 int sr_blocking_relay(struct sr_blocking *blocking, int fd, struct sr_err *err)
 {
     struct relay relay = {.blocking = blocking, .fd = fd};
-    int status = SR_OK;
-    while (status == SR_OK && !relay.has_ended) {
+    SR_AUTO_WIPE(relay);
+    while (!relay.has_ended) {
         relay.has_moved = false;
         relay.plain_events = relay.tls_events = 0;
-        status = check_usable(blocking, err);
-        status = status == SR_OK ? move_down(&relay, err) : status;
-        status = status == SR_OK ? move_up(&relay, err) : status;
-        if (status == SR_OK && !relay.has_moved && !relay.has_ended) {
+        SR_TRY(check_usable(blocking, err));
+        SR_TRY(move_down(&relay, err));
+        SR_TRY(move_up(&relay, err));
+        if (!relay.has_moved && !relay.has_ended) {
             wait_for_sockets(&relay);
         }
     }
-    sr_secret_wipe(&relay, sizeof(relay)); /* the buffers held records and passwords */
-    return status;
+    /* the buffers held records and passwords */
+    return SR_OK;
 }

@@ -139,11 +139,11 @@ static void warn_daily(struct sr_certificates *certificates)
 static int check_switch(struct sr_tls_port *port, const struct sr_tls_bundle *old,
                         const struct sr_tls_bundle *fresh, bool is_requested, struct sr_err *err)
 {
-    int status = sr_tls_bundle_check_switch(old, fresh, is_requested, err);
-    return status == SR_OK && sr_tls_port_revokes(port, fresh) && !sr_tls_port_revokes(port, old)
+    SR_TRY(sr_tls_bundle_check_switch(old, fresh, is_requested, err));
+    return sr_tls_port_revokes(port, fresh) && !sr_tls_port_revokes(port, old)
                ? sr_err_set(err, SR_REJECTED, "certificate %s: the cluster has revoked it",
                             sr_tls_bundle_files(fresh)->certificate)
-               : status;
+               : SR_OK;
 }
 
 /* Returns whether the content changed. */

@@ -118,10 +118,7 @@ int sr_listener_open(const struct sr_listener_options *options, struct sr_listen
                      struct sr_err *err)
 {
     int fd = -1;
-    int status = sr_listen(options->address, options->reuse_port, &fd, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_listen(options->address, options->reuse_port, &fd, err));
     struct sr_listener *listener = sr_zalloc(sizeof(*listener));
     listener->fd = fd;
     listener->handles = 2;

@@ -147,11 +147,11 @@ void sr_tls_read_identity(const X509 *certificate, char out[SR_ACTOR_BYTES_MAX +
 
 int stream_tls_verify(struct sr_stream *stream, struct sr_err *err)
 {
-    int status = sr_tls_check_peer(stream->ssl, stream->tls, stream->server_name, err);
-    if (status == SR_OK && !sr_stream_is_anonymous(stream)) {
+    SR_TRY(sr_tls_check_peer(stream->ssl, stream->tls, stream->server_name, err));
+    if (!sr_stream_is_anonymous(stream)) {
         sr_tls_read_identity(SSL_get0_peer_certificate(stream->ssl), stream->peer_name);
     }
-    return status;
+    return SR_OK;
 }
 
 const char *sr_stream_peer_name(const struct sr_stream *stream)

@@ -179,9 +179,8 @@ static int tls_new(const struct sr_tls_files *files, const char *alpn, bool is_s
                    bool resumption, struct sr_tls **ret, struct sr_err *err)
 {
     struct sr_tls_bundle *bundle = NULL;
-    int status = files->port != NULL ? SR_OK : sr_tls_bundle_load(files, &bundle, err);
-    if (status != SR_OK) {
-        return status;
+    if (files->port == NULL) {
+        SR_TRY(sr_tls_bundle_load(files, &bundle, err));
     }
     struct sr_tls *tls = sr_zalloc(sizeof(*tls));
     atomic_init(&tls->references, 1);
@@ -203,12 +202,10 @@ int sr_tls_server_new(const struct sr_tls_files *files, const char *alpn, bool r
 int sr_tls_admin_new(const struct sr_tls_files *files, bool accepts_anonymous, struct sr_tls **ret,
                      struct sr_err *err)
 {
-    int status = tls_new(files, "http/1.1,http/1.0", true, false, ret, err);
-    if (status == SR_OK) {
-        (*ret)->accepts_own = true;
-        (*ret)->accepts_anonymous = accepts_anonymous;
-    }
-    return status;
+    SR_TRY(tls_new(files, "http/1.1,http/1.0", true, false, ret, err));
+    (*ret)->accepts_own = true;
+    (*ret)->accepts_anonymous = accepts_anonymous;
+    return SR_OK;
 }
 
 int sr_tls_client_new(const struct sr_tls_files *files, const char *alpn, struct sr_tls **ret,

@@ -45,10 +45,7 @@ static int read_bundle(struct sr_tls_bundle *bundle, struct sr_err *err)
         return sr_err_set(err, SR_CRYPTO, "TLS context: %s", sr_tls_pop_error());
     }
     sr_tls_set_rules(bundle->ctx);
-    int status = sr_tls_load_files(bundle->ctx, &bundle->files, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_tls_load_files(bundle->ctx, &bundle->files, err));
     STACK_OF(X509) *rest = NULL;
     sr_check(SSL_CTX_get0_chain_certs(bundle->ctx, &rest) == 1);
     bundle->chain = sk_X509_new_null();

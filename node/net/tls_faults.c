@@ -206,11 +206,11 @@ static int check_overlap(const struct sr_tls_bundle *old, const struct sr_tls_bu
 int sr_tls_bundle_check_switch(const struct sr_tls_bundle *old, const struct sr_tls_bundle *fresh,
                                bool is_requested, struct sr_err *err)
 {
-    int status = sr_tls_bundle_check_crls(old, fresh, err);
-    if (status == SR_OK && (check_new_faults(old, fresh, err) != SR_OK ||
-                            check_overlap(old, fresh, is_requested, err) != SR_OK)) {
+    SR_TRY(sr_tls_bundle_check_crls(old, fresh, err));
+    if (check_new_faults(old, fresh, err) != SR_OK ||
+        check_overlap(old, fresh, is_requested, err) != SR_OK) {
         sr_err_prefix(err, "certificate %s", fresh->files.certificate);
         return SR_REJECTED;
     }
-    return status;
+    return SR_OK;
 }

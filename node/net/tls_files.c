@@ -42,10 +42,7 @@ static int check_readable(const char *what, const char *path, struct sr_err *err
 
 static int load_certificate(SSL_CTX *ctx, const char *path, struct sr_err *err)
 {
-    int status = check_readable("certificate", path, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_readable("certificate", path, err));
     if (SSL_CTX_use_certificate_chain_file(ctx, path) != 1) {
         return sr_err_set(err, SR_INVALID, "certificate %s: %s", path, sr_tls_pop_error());
     }
@@ -54,10 +51,7 @@ static int load_certificate(SSL_CTX *ctx, const char *path, struct sr_err *err)
 
 static int load_ca(SSL_CTX *ctx, const char *path, struct sr_err *err)
 {
-    int status = check_readable("CA certificate", path, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_readable("CA certificate", path, err));
     STACK_OF(X509_NAME) *names = SSL_load_client_CA_file(path);
     if (names == NULL || SSL_CTX_load_verify_file(ctx, path) != 1) {
         sk_X509_NAME_pop_free(names, X509_NAME_free);
@@ -179,15 +173,10 @@ static int load_key(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_er
 /* The certificate comes first, because the key is checked against it. */
 int sr_tls_load_files(SSL_CTX *ctx, const struct sr_tls_files *files, struct sr_err *err)
 {
-    int status = load_certificate(ctx, files->certificate, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(load_certificate(ctx, files->certificate, err));
     sr_tls_heap_wipe(true);
-    status = load_key(ctx, files, err);
+    int status = load_key(ctx, files, err);
     sr_tls_heap_wipe(false);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     return load_ca(ctx, files->ca, err);
 }

@@ -71,24 +71,18 @@ int sr_bulk_send(struct sr_bulk *bulk, const Strongroom__Envelope *envelope,
 int sr_bulk_receive(struct sr_bulk *bulk, struct sr_frame *ret_frame, struct sr_err *err)
 {
     sr_buf_clear(&bulk->in);
-    int status = sr_blocking_read(bulk->blocking, sr_buf_extend(&bulk->in, LENGTH_BYTES),
-                                  LENGTH_BYTES, IDLE_TIMEOUT_MS, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_blocking_read(bulk->blocking, sr_buf_extend(&bulk->in, LENGTH_BYTES), LENGTH_BYTES,
+                            IDLE_TIMEOUT_MS, err));
     size_t total = sr_get_u32(bulk->in.data);
     if (total == 0 || total > SR_PEER_FRAME_BYTES_MAX) {
         return sr_err_set(err, SR_LIMIT, "frame of %zu bytes exceeds the limit of %d", total,
                           SR_PEER_FRAME_BYTES_MAX);
     }
-    status = sr_blocking_read(bulk->blocking, sr_buf_extend(&bulk->in, total), total,
-                              timeout_for(total), err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_blocking_read(bulk->blocking, sr_buf_extend(&bulk->in, total), total,
+                            timeout_for(total), err));
     size_t used = 0;
     sr_arena_reset(&bulk->arena);
-    status = sr_frame_take(bulk->in.data, bulk->in.size, &bulk->arena, ret_frame, &used, err);
+    int status = sr_frame_take(bulk->in.data, bulk->in.size, &bulk->arena, ret_frame, &used, err);
     sr_check(status != SR_AGAIN && (status != SR_OK || used == bulk->in.size));
     return status;
 }
@@ -171,16 +165,10 @@ static int exchange_hello(struct sr_bulk *bulk, const struct sr_bulk_options *op
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_HELLO;
     envelope.hello = &hello;
     bulk->request_ms = sr_clock_wall_ms();
-    int status = sr_bulk_send(bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_bulk_send(bulk, &envelope, (struct sr_bytes){NULL, 0}, err));
     struct sr_frame response;
-    status = sr_bulk_receive(bulk, &response, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = check_response(options, &hello, response.envelope, err);
+    SR_TRY(sr_bulk_receive(bulk, &response, err));
+    int status = check_response(options, &hello, response.envelope, err);
     bulk->response_ms = sr_clock_wall_ms();
     bulk->hello = status == SR_OK ? response.envelope->hello : NULL;
     bulk->remote_ms = status == SR_OK ? bulk->hello->wall_ms : 0;
@@ -207,18 +195,13 @@ bool sr_bulk_clock_offset(const struct sr_bulk *bulk, int64_t *ret_ms)
 int sr_bulk_connect(const struct sr_bulk_options *options, struct sr_bulk **ret, struct sr_err *err)
 {
     struct sr_tls *tls = NULL;
-    int status = sr_tls_client_new(options->tls, SR_PEER_ALPN, &tls, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_tls_client_new(options->tls, SR_PEER_ALPN, &tls, err));
     struct sr_blocking *blocking = NULL;
     struct sr_blocking_target target = {options->address, options->target_name};
     unsigned timeout_ms = options->connect_ms != 0 ? options->connect_ms : CONNECT_TIMEOUT_MS;
-    status = sr_blocking_connect(&target, tls, options->stop, timeout_ms, &blocking, err);
+    int status = sr_blocking_connect(&target, tls, options->stop, timeout_ms, &blocking, err);
     sr_tls_free(tls);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     struct sr_bulk *bulk = sr_bulk_accept(blocking, options->stop);
     status = exchange_hello(bulk, options, err);
     if (status != SR_OK) {

@@ -82,10 +82,7 @@ int sr_frame_take(const uint8_t *data, size_t size, struct sr_arena *arena,
     }
     /* If the second length has not arrived yet, check only the first. */
     size_t envelope_size = sr_reader_left(&reader) >= LENGTH_BYTES ? sr_read_u32(&reader) : 0;
-    int status = check_lengths(total, envelope_size, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_lengths(total, envelope_size, err));
     if (size - LENGTH_BYTES < total) {
         return SR_AGAIN;
     }

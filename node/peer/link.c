@@ -53,10 +53,7 @@ static int complete_partial(struct link_input *input, struct sr_bytes *data, boo
     *ret_complete = false;
     for (;;) {
         if (input->partial.size >= LENGTH_BYTES) {
-            int status = check_announced(input, input->partial.data, err);
-            if (status != SR_OK) {
-                return status;
-            }
+            SR_TRY(check_announced(input, input->partial.data, err));
             wanted = LENGTH_BYTES + sr_get_u32(input->partial.data);
         }
         if (input->partial.size >= wanted && wanted > LENGTH_BYTES) {
@@ -82,19 +79,14 @@ static int take_frame(struct link_input *input, struct sr_bytes data, bool has_m
                       struct sr_err *err)
 {
     if (data.size >= LENGTH_BYTES) {
-        int status = check_announced(input, data.data, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(check_announced(input, data.data, err));
     }
     struct sr_frame frame;
     sr_arena_reset(&input->arena);
-    int status = sr_frame_take(data.data, data.size, &input->arena, &frame, ret_used, err);
-    if (status == SR_OK) {
-        input->has_more = has_more || *ret_used < data.size;
-        *ret_keep_reading = on_frame(arg, &frame);
-    }
-    return status;
+    SR_TRY(sr_frame_take(data.data, data.size, &input->arena, &frame, ret_used, err));
+    input->has_more = has_more || *ret_used < data.size;
+    *ret_keep_reading = on_frame(arg, &frame);
+    return SR_OK;
 }
 
 int link_input_feed(struct link_input *input, struct sr_bytes data, link_frame_cb *on_frame,
@@ -105,16 +97,15 @@ int link_input_feed(struct link_input *input, struct sr_bytes data, link_frame_c
     size_t used = 0;
     if (input->partial.size > 0) {
         bool is_complete = false;
-        int status = complete_partial(input, &data, &is_complete, err);
-        if (status != SR_OK || !is_complete) {
-            return status;
+        SR_TRY(complete_partial(input, &data, &is_complete, err));
+        if (!is_complete) {
+            return SR_OK;
         }
         struct sr_bytes frame = {input->partial.data, input->partial.size};
-        status = take_frame(input, frame, data.size > 0, on_frame, arg, &used, &keep_reading, err);
+        int status =
+            take_frame(input, frame, data.size > 0, on_frame, arg, &used, &keep_reading, err);
         sr_check(status != SR_AGAIN);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(status);
         sr_buf_clear(&input->partial);
     }
     while (keep_reading && data.size > 0) {
@@ -123,9 +114,7 @@ int link_input_feed(struct link_input *input, struct sr_bytes data, link_frame_c
             sr_buf_append(&input->partial, data.data, data.size);
             return SR_OK;
         }
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(status);
         data.data += used;
         data.size -= used;
     }

@@ -46,10 +46,7 @@ static int check_options(const struct sr_peers_options *options, struct sr_err *
     }
     bool has_self = false;
     for (size_t i = 0; i < options->member_count; i++) {
-        int status = check_member(options, i, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(check_member(options, i, err));
         has_self = has_self || options->members[i].id == options->self;
     }
     return has_self ? SR_OK : sr_err_set(err, SR_INVALID, "this node is not one of the members");
@@ -104,14 +101,8 @@ static void on_tick(uv_timer_t *timer)
 static int open_network(struct sr_peers *peers, const struct sr_peers_options *options,
                         struct sr_err *err)
 {
-    int status = sr_tls_server_new(options->tls, SR_PEER_ALPN, false, &peers->server_tls, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_tls_client_new(options->tls, SR_PEER_ALPN, &peers->client_tls, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_tls_server_new(options->tls, SR_PEER_ALPN, false, &peers->server_tls, err));
+    SR_TRY(sr_tls_client_new(options->tls, SR_PEER_ALPN, &peers->client_tls, err));
     struct sr_listener_options listen = {.loop = options->loop,
                                          .address = options->listen,
                                          .on_accept = incoming_accept,
@@ -121,12 +112,9 @@ static int open_network(struct sr_peers *peers, const struct sr_peers_options *o
 
 int sr_peers_open(const struct sr_peers_options *options, struct sr_peers **ret, struct sr_err *err)
 {
-    int status = check_options(options, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_options(options, err));
     struct sr_peers *peers = peers_new(options);
-    status = open_network(peers, options, err);
+    int status = open_network(peers, options, err);
     if (status != SR_OK) {
         peers_free(peers);
         return status;

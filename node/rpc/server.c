@@ -29,16 +29,10 @@ static struct sr_rpc *rpc_new(const struct sr_rpc_options *options)
 static int open_components(struct sr_rpc *rpc, const struct sr_rpc_options *options,
                            struct sr_err *err)
 {
-    int status = rpc_acceptor_open(&rpc->acceptor, rpc, options->listen, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(rpc_acceptor_open(&rpc->acceptor, rpc, options->listen, err));
     while (rpc->loop_count < options->loop_count) {
         struct rpc_loop *loop = &rpc->loops[rpc->loop_count];
-        status = rpc_loop_init(loop, rpc, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(rpc_loop_init(loop, rpc, err));
         loop->handshakes.slots = SR_PENDING_HANDSHAKES_MAX / options->loop_count;
         rpc->loop_count++;
     }

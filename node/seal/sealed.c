@@ -220,10 +220,7 @@ static int audit_attempt(const struct sr_err *failure, struct sr_err *err)
     char text[SR_ERR_TEXT_MAX + 64];
     char now[SR_AUDIT_SPOOL_TIME_BYTES];
     if (strncmp(sealed.note, SR_SEAL_AUDITED, strlen(SR_SEAL_AUDITED)) != 0) {
-        int status = sr_audit_spool_add(sealed.dir, true, "node.seal", sealed.note, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_audit_spool_add(sealed.dir, true, "node.seal", sealed.note, err));
         (void)snprintf(text, sizeof(text), SR_SEAL_AUDITED "%s", sealed.note);
         memcpy(sealed.note, text, sizeof(sealed.note) - 1);
     }

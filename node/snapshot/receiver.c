@@ -55,10 +55,7 @@ static int open_writer(struct attempt *attempt, struct sr_err *err)
 {
     const struct sr_snapshot_receiver_options *options = &attempt->receiver->options;
     char path[PATH_MAX];
-    int status = options->stage(options->arg, path, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(options->stage(options->arg, path, err));
     struct sr_snapshot_writer_options writer = {
         .dir = path,
         .keyring = options->keyring,
@@ -78,8 +75,8 @@ static int restart_staging(struct attempt *attempt, struct sr_err *err)
     sr_snapshot_writer_close(attempt->writer);
     attempt->writer = NULL;
     const struct sr_snapshot_receiver_options *options = &attempt->receiver->options;
-    int status = options->discard(options->arg, err);
-    return status == SR_OK ? open_writer(attempt, err) : status;
+    SR_TRY(options->discard(options->arg, err));
+    return open_writer(attempt, err);
 }
 
 static int stage(struct attempt *attempt, struct sr_err *err)
@@ -137,10 +134,7 @@ static int request_snapshot(struct attempt *attempt, const struct sr_snapshot_po
 static int expect(struct attempt *attempt, Strongroom__Envelope__MessageCase kind,
                   struct sr_frame *ret_frame, struct sr_err *err)
 {
-    int status = sr_bulk_receive(attempt->bulk, ret_frame, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_bulk_receive(attempt->bulk, ret_frame, err));
     const Strongroom__Envelope *envelope = ret_frame->envelope;
     if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REJECTED) {
         return sr_err_set(err, SR_REJECTED, "rejected by the sender: %.250s",
@@ -171,13 +165,8 @@ static int begin_snapshot(struct attempt *attempt, struct sr_err *err)
     struct sr_snapshot_position position;
     struct sr_frame frame;
     sr_snapshot_writer_position(attempt->writer, &position);
-    int status = request_snapshot(attempt, &position, err);
-    if (status == SR_OK) {
-        status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_BEGIN, &frame, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(request_snapshot(attempt, &position, err));
+    SR_TRY(expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_BEGIN, &frame, err));
     const Strongroom__SnapshotBegin *begin = frame.envelope->snapshot_begin;
     attempt->index = begin->index;
     attempt->total = begin->bytes;
@@ -195,10 +184,7 @@ static int begin_snapshot(struct attempt *attempt, struct sr_err *err)
 static int receive_chunk(struct attempt *attempt, bool *ret_last, struct sr_err *err)
 {
     struct sr_frame frame;
-    int status = expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_CHUNK, &frame, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(expect(attempt, STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_CHUNK, &frame, err));
     const Strongroom__SnapshotChunk *message = frame.envelope->snapshot_chunk;
     struct sr_snapshot_chunk chunk = {
         .number = message->number, .data = frame.payload, .last = message->last};
@@ -207,14 +193,12 @@ static int receive_chunk(struct attempt *attempt, bool *ret_last, struct sr_err 
         return sr_err_set(err, SR_INVALID, "chunk %" PRIu64 " is malformed", message->number);
     }
     memcpy(chunk.content, message->content.data, sizeof(chunk.content));
-    status = sr_snapshot_writer_put(attempt->writer, &chunk, err);
-    if (status == SR_OK) {
-        attempt->bytes += frame.payload.size;
-        sr_count(&attempt->receiver->metrics.received_bytes, frame.payload.size);
-        report_progress(attempt);
-        *ret_last = chunk.last;
-    }
-    return status;
+    SR_TRY(sr_snapshot_writer_put(attempt->writer, &chunk, err));
+    attempt->bytes += frame.payload.size;
+    sr_count(&attempt->receiver->metrics.received_bytes, frame.payload.size);
+    report_progress(attempt);
+    *ret_last = chunk.last;
+    return SR_OK;
 }
 
 /* Whether log replication has overtaken the snapshot. */
@@ -236,10 +220,7 @@ static int finish_snapshot(struct attempt *attempt, struct sr_err *err)
     sr_log(SR_LOG_INFO, "snapshot", "verifying snapshot", "bytes=%" PRIu64, attempt->bytes);
     sr_bulk_close(attempt->bulk); /* the sender need not wait for that */
     attempt->bulk = NULL;
-    int status = sr_snapshot_writer_finish(attempt->writer, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_snapshot_writer_finish(attempt->writer, err));
     if (is_obsolete(attempt)) {
         return abort_attempt(attempt, err);
     }
@@ -273,23 +254,18 @@ static int fetch_snapshot(struct attempt *attempt, struct sr_err *err)
     }
     bool last = false;
     bool all = false;
-    if (status == SR_OK) {
-        status = check_fully_staged(attempt, &all, err);
-    }
-    if (status == SR_OK && all) {
+    SR_TRY(status);
+    SR_TRY(check_fully_staged(attempt, &all, err));
+    if (all) {
         return finish_snapshot(attempt, err);
     }
-    if (status == SR_OK) {
-        status = connect_to(attempt, err);
+    SR_TRY(connect_to(attempt, err));
+    SR_TRY(begin_snapshot(attempt, err));
+    while (!last) {
+        SR_TRY(is_obsolete(attempt) ? abort_attempt(attempt, err)
+                                    : receive_chunk(attempt, &last, err));
     }
-    if (status == SR_OK) {
-        status = begin_snapshot(attempt, err);
-    }
-    while (status == SR_OK && !last) {
-        status =
-            is_obsolete(attempt) ? abort_attempt(attempt, err) : receive_chunk(attempt, &last, err);
-    }
-    return status == SR_OK ? finish_snapshot(attempt, err) : status;
+    return finish_snapshot(attempt, err);
 }
 
 /* Errors that would recur if the staged data were resumed. After SR_IO, the disk may lack pages

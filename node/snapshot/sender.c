@@ -71,10 +71,7 @@ static int receive_request(struct transfer *transfer, struct sr_snapshot_positio
                            uint64_t *ret_after, struct sr_err *err)
 {
     struct sr_frame frame;
-    int status = sr_bulk_receive(transfer->bulk, &frame, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_bulk_receive(transfer->bulk, &frame, err));
     const Strongroom__SnapshotRequest *request = frame.envelope->snapshot_request;
     if (frame.envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_SNAPSHOT_REQUEST ||
         (request->position.len != 0 && request->position.len != SR_SNAPSHOT_POSITION_BYTES)) {
@@ -108,12 +105,10 @@ static int open_snapshot(struct transfer *transfer, const struct sr_snapshot_pos
     }
     struct sr_snapshot_reader *reader = NULL;
     sr_sender_slot_set(slots, slot, NULL);
-    int status = sr_snapshot_reader_open(transfer->sender->options.store, &reader, err);
-    if (status == SR_OK) {
-        sr_sender_slot_set(slots, slot, reader);
-        *ret_resumed = false;
-    }
-    return status;
+    SR_TRY(sr_snapshot_reader_open(transfer->sender->options.store, &reader, err));
+    sr_sender_slot_set(slots, slot, reader);
+    *ret_resumed = false;
+    return SR_OK;
 }
 
 static void report(const struct transfer *transfer, uint64_t bytes, uint64_t total)
@@ -205,11 +200,9 @@ static int send_chunk(struct transfer *transfer, struct sr_snapshot_chunk *chunk
     }
     int status = sr_bulk_send(transfer->bulk, &envelope, chunk->data, err);
     transfer->is_disconnected = status != SR_OK && status != SR_CLOSED;
-    if (status == SR_OK) {
-        sr_count(&sender->metrics.sent_bytes, chunk->data.size);
-        status = account(transfer, chunk->data.size, err);
-    }
-    return status;
+    SR_TRY(status);
+    sr_count(&sender->metrics.sent_bytes, chunk->data.size);
+    return account(transfer, chunk->data.size, err);
 }
 
 static void log_progress(struct transfer *transfer)
@@ -234,10 +227,7 @@ static int send_all(struct transfer *transfer, struct sr_err *err)
         if (status != SR_OK) {
             return status == SR_CLOSED ? status : reject_transfer(transfer, status, err);
         }
-        status = send_chunk(transfer, &chunk, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(send_chunk(transfer, &chunk, err));
         log_progress(transfer);
         report(transfer, transfer->slot->bytes, transfer->slot->info.bytes);
     }
@@ -249,16 +239,13 @@ static int run_transfer(struct transfer *transfer, struct sr_err *err)
     struct sr_snapshot_position position;
     uint64_t after = 0;
     bool resumed = false;
-    int status = receive_request(transfer, &position, &after, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(receive_request(transfer, &position, &after, err));
     transfer->slot = sr_sender_slot_acquire(&transfer->sender->slots, transfer->member, &position);
     if (transfer->slot == NULL) {
         sr_err_set(err, SR_LIMIT, "too many concurrent snapshot transfers; try again later");
         return reject_transfer(transfer, SR_LIMIT, err);
     }
-    status = open_snapshot(transfer, &position, &resumed, err);
+    int status = open_snapshot(transfer, &position, &resumed, err);
     if (status == SR_OK && transfer->slot->info.index <= after) {
         status = sr_err_set(err, SR_NOT_FOUND,
                             "the flushed state is at index %" PRIu64 ", not yet beyond %" PRIu64,
@@ -269,7 +256,8 @@ static int run_transfer(struct transfer *transfer, struct sr_err *err)
     }
     status = send_begin(transfer, resumed, err);
     transfer->is_disconnected = status != SR_OK && status != SR_CLOSED;
-    return status == SR_OK ? send_all(transfer, err) : status;
+    SR_TRY(status);
+    return send_all(transfer, err);
 }
 
 void sr_snapshot_sender_serve(struct sr_snapshot_sender *sender, struct sr_bulk *bulk,

@@ -54,32 +54,29 @@ int sr_audit_prune_record_open(ProtobufCBinaryData document, struct sr_audit_pru
 {
     char link[SR_AUDIT_LINK_CHARS];
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
-    uint8_t *payload = NULL;
+    SR_AUTO_PTR(sr_free) uint8_t *payload = NULL;
     size_t size = 0;
-    int status = sr_signed_open(PRUNE_RECORD_LABEL, (struct sr_bytes){document.data, document.len},
-                                &payload, &size, ret->signer, err);
-    if (status == SR_OK && size != PRUNE_RECORD_BYTES) {
-        status = sr_err_set(err, SR_CORRUPT, "edited: invalid prune record size %zu", size);
-    } else if (status == SR_OK) {
-        ret->base.number = sr_get_u64(payload);
-        memcpy(ret->base.hash, payload + 8, SR_AUDIT_HASH_BYTES);
-        sr_fingerprint(ret->signer, fingerprint);
-        (void)snprintf(ret->detail, sizeof(ret->detail), "until=%s signed_by=%s",
-                       sr_audit_link_text(&ret->base, link), fingerprint);
+    SR_TRY(sr_signed_open(PRUNE_RECORD_LABEL, (struct sr_bytes){document.data, document.len},
+                          &payload, &size, ret->signer, err));
+    if (size != PRUNE_RECORD_BYTES) {
+        return sr_err_set(err, SR_CORRUPT, "edited: invalid prune record size %zu", size);
     }
-    sr_free(payload);
-    return status;
+    ret->base.number = sr_get_u64(payload);
+    memcpy(ret->base.hash, payload + 8, SR_AUDIT_HASH_BYTES);
+    sr_fingerprint(ret->signer, fingerprint);
+    (void)snprintf(ret->detail, sizeof(ret->detail), "until=%s signed_by=%s",
+                   sr_audit_link_text(&ret->base, link), fingerprint);
+    return SR_OK;
 }
 
 int sr_audit_checkpoint_sign(const Strongroom__V1__AuditCheckpoint *message,
                              const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *out,
                              struct sr_err *err)
 {
+    SR_AUTO_PTR(sr_free)
     uint8_t *payload = sr_alloc(protobuf_c_message_get_packed_size(&message->base));
     size_t size = protobuf_c_message_pack(&message->base, payload);
-    int status = sr_signed_pack(CHECKPOINT_LABEL, seed, (struct sr_bytes){payload, size}, out, err);
-    sr_free(payload);
-    return status;
+    return sr_signed_pack(CHECKPOINT_LABEL, seed, (struct sr_bytes){payload, size}, out, err);
 }
 
 static bool parse_links(struct sr_audit_checkpoint *checkpoint)

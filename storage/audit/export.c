@@ -63,12 +63,12 @@ static int find_start(struct sr_audit_export *export, struct sr_err *err)
     if (!sr_audit_checkpoint_omits_moved(checkpoint)) {
         return SR_OK;
     }
-    int status = read_chunk(export, &export->first, err);
-    if (status == SR_OK && sr_audit_block_open(export->first, &block) &&
+    SR_TRY(read_chunk(export, &export->first, err));
+    if (sr_audit_block_open(export->first, &block) &&
         block.first <= checkpoint->prune_record.base.number) {
         checkpoint->prune_record = checkpoint->expiry;
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_audit_export_open(FILE *file, const char *name, struct sr_audit_export *ret,

@@ -130,19 +130,17 @@ static int advance(const struct sr_audit_check *check, struct sr_audit_copy *cop
 static int step(const struct sr_audit_check *check, struct sr_audit_copy *copy, struct sr_err *err)
 {
     struct sr_audit_block block;
-    int status = check_anchors(check, copy, err); /* those at its base */
-    status = status == SR_OK ? copy->next(copy, &block, err) : status;
-    status = status == SR_OK ? advance(check, copy, &block, err) : status;
-    status = status == SR_OK ? check_other_copies(check, copy, block.first, err) : status;
-    status = status == SR_OK ? check_checkpoint(copy, err) : status;
-    status = status == SR_OK ? check_anchors(check, copy, err) : status;
-    status = status == SR_OK ? sr_audit_block_each(&block, find_prune_entry, copy, err) : status;
-    if (status == SR_OK && copy == check->copies[0] && check->each != NULL) {
-        status = check->each(check->arg, &block, err);
+    SR_TRY(check_anchors(check, copy, err)); /* those at its base */
+    SR_TRY(copy->next(copy, &block, err));
+    SR_TRY(advance(check, copy, &block, err));
+    SR_TRY(check_other_copies(check, copy, block.first, err));
+    SR_TRY(check_checkpoint(copy, err));
+    SR_TRY(check_anchors(check, copy, err));
+    SR_TRY(sr_audit_block_each(&block, find_prune_entry, copy, err));
+    if (copy == check->copies[0] && check->each != NULL) {
+        SR_TRY(check->each(check->arg, &block, err));
     }
-    return status == SR_OK && copy->at.number == copy->checkpoint.head.number
-               ? check_ends(check, copy, err)
-               : status;
+    return copy->at.number == copy->checkpoint.head.number ? check_ends(check, copy, err) : SR_OK;
 }
 
 static struct sr_audit_copy *slowest_copy(const struct sr_audit_check *check)

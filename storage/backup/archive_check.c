@@ -32,11 +32,7 @@ static int check_full_header(struct sr_archive_check *check, struct sr_bytes dat
     const struct sr_archive_header *expected = &check->info.header;
     struct sr_snapshot_header header;
     const struct sr_state *state = &header.state;
-    int status = sr_snapshot_header_unpack(data, &header, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_snapshot_header_unpack(data, &header, err));
     if (header.cluster_id != expected->cluster_id || state->applied_index != expected->index ||
         state->term != expected->term || state->revision != expected->revision) {
         return header_mismatch(err);
@@ -65,11 +61,7 @@ static int check_incremental_header(struct sr_archive_check *check, struct sr_by
     const struct sr_archive_header *expected = &check->info.header;
     struct sr_incremental_header header;
     const struct sr_incremental_info *info = &header.info;
-    int status = sr_incremental_header_unpack(data, &header, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_incremental_header_unpack(data, &header, err));
     if (header.cluster_id != expected->cluster_id || info->index != expected->index ||
         info->term != expected->term || info->since != expected->since ||
         info->until != expected->revision) {
@@ -125,19 +117,16 @@ static int check_versions(struct sr_archive_check *check, struct sr_reader *read
 {
     struct sr_snapshot_version version = {0};
     bool full = check->info.header.kind == SR_ARCHIVE_FULL;
-    int status = SR_OK;
 
     if (sr_reader_left(reader) == 0 || (full && check->position.requests < check->request_count) ||
         (!full && check->position.requests > 0)) {
         return sr_err_set(err, SR_CORRUPT, "unexpected chunk of versions");
     }
-    while (status == SR_OK && sr_reader_left(reader) > 0) {
-        status = sr_snapshot_version_read(reader, &version, err);
-        if (status == SR_OK) {
-            status = check_version(check, &version.version, err);
-        }
+    while (sr_reader_left(reader) > 0) {
+        SR_TRY(sr_snapshot_version_read(reader, &version, err));
+        SR_TRY(check_version(check, &version.version, err));
     }
-    return status;
+    return SR_OK;
 }
 
 static int check_request(struct sr_archive_check *check, const struct sr_dedup_entry *item,
@@ -168,16 +157,13 @@ static int check_requests(struct sr_archive_check *check, struct sr_reader *read
                           struct sr_err *err)
 {
     struct sr_dedup_entry *item = NULL;
-    int status = SR_OK;
 
     if (sr_reader_left(reader) == 0) {
         return sr_err_set(err, SR_CORRUPT, "empty chunk of deduplication entries");
     }
+    int status = SR_OK;
     while (status == SR_OK && sr_reader_left(reader) > 0) {
-        status = sr_snapshot_request_read(reader, &item, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_snapshot_request_read(reader, &item, err));
         status = check_request(check, item, err);
         sr_free(item);
     }
@@ -221,11 +207,7 @@ static int check_trailer(struct sr_archive_check *check, struct sr_bytes data, s
 {
     const struct sr_snapshot_position *position = &check->position;
     bool full = check->info.header.kind == SR_ARCHIVE_FULL;
-    int status = sr_snapshot_trailer_check(data, position, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_snapshot_trailer_check(data, position, err));
     if (full && position->requests != check->request_count) {
         return sr_err_set(err, SR_CORRUPT, "deduplication entries are missing");
     }
@@ -307,10 +289,9 @@ static int check_chunk(struct sr_archive_check *check, struct sr_bytes data, str
 int sr_archive_check_chunk(struct sr_archive_check *check, struct sr_bytes data, struct sr_err *err)
 {
     uint64_t number = check->info.chunks;
-    int status = check_chunk(check, data, err);
+    SR_TRY(check_chunk(check, data, err));
 
-    return status == SR_OK ? sr_snapshot_content_add(check->info.content, number, data, err)
-                           : status;
+    return sr_snapshot_content_add(check->info.content, number, data, err);
 }
 
 int sr_archive_check_hashed(struct sr_archive_check *check, const struct sr_snapshot_chunk *chunk,

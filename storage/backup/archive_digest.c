@@ -42,11 +42,11 @@ static int hash_bytes(void *arg, const void *data, size_t size, struct sr_err *e
 {
     struct sr_archive_digest *digest = arg;
     struct sr_reader reader = sr_reader_of(data, size);
-    int status = SR_OK;
 
     if (EVP_DigestUpdate(digest->all, data, size) != 1) {
         return failed(err);
     }
+    int status = SR_OK;
     while (status == SR_OK && sr_reader_left(&reader) > 0) {
         size_t space = SR_ARCHIVE_GROUP_BYTES - digest->group_bytes;
         size_t left = sr_reader_left(&reader);
@@ -60,10 +60,11 @@ static int hash_bytes(void *arg, const void *data, size_t size, struct sr_err *e
         }
     }
     digest->bytes += size;
-    if (status == SR_OK && digest->next != NULL) {
-        status = digest->next->put(digest->next->arg, data, size, err);
+    SR_TRY(status);
+    if (digest->next != NULL) {
+        SR_TRY(digest->next->put(digest->next->arg, data, size, err));
     }
-    return status;
+    return SR_OK;
 }
 
 struct sr_archive_digest *sr_archive_digest_new(const struct sr_archive_sink *next)
@@ -99,10 +100,8 @@ const struct sr_archive_sink *sr_archive_digest_sink(struct sr_archive_digest *d
 int sr_archive_digest_end(struct sr_archive_digest *digest, struct sr_archive_digests *ret,
                           struct sr_err *err)
 {
-    int status = digest->group_bytes > 0 ? end_group(digest, err) : SR_OK;
-
-    if (status != SR_OK) {
-        return status;
+    if (digest->group_bytes > 0) {
+        SR_TRY(end_group(digest, err));
     }
     if (EVP_DigestFinal_ex(digest->all, ret->sha256, NULL) != 1) {
         return failed(err);

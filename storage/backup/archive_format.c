@@ -135,9 +135,8 @@ static int key_hash(const struct sr_archive_cipher *cipher, const char *purpose,
 int sr_archive_key_hashes(const struct sr_archive_cipher *cipher, struct sr_archive_info *info,
                           struct sr_err *err)
 {
-    int status = key_hash(cipher, "content", info->content, info->keyed_content, err);
-    return status == SR_OK ? key_hash(cipher, "state", info->state_hash, info->keyed_state, err)
-                           : status;
+    SR_TRY(key_hash(cipher, "content", info->content, info->keyed_content, err));
+    return key_hash(cipher, "state", info->state_hash, info->keyed_state, err);
 }
 
 void sr_archive_cipher_close(struct sr_archive_cipher *cipher)

@@ -63,9 +63,9 @@ static int truncated(struct sr_err *err)
 static int get_all(struct sr_archive_reader *reader, uint8_t *out, size_t size, struct sr_err *err)
 {
     size_t got = 0;
-    int status = get(reader, out, size, &got, err);
+    SR_TRY(get(reader, out, size, &got, err));
 
-    return status == SR_OK && got < size ? truncated(err) : status;
+    return got < size ? truncated(err) : SR_OK;
 }
 
 /* ---- Open ---- */
@@ -73,16 +73,11 @@ static int get_all(struct sr_archive_reader *reader, uint8_t *out, size_t size, 
 static int read_header(struct sr_archive_reader *reader, struct sr_buf *packed, struct sr_err *err)
 {
     uint32_t wrapped_size = 0;
-    int status = get_all(reader, sr_buf_extend(packed, SR_ARCHIVE_HEADER_BYTES),
-                         SR_ARCHIVE_HEADER_BYTES, err);
+    SR_TRY(get_all(reader, sr_buf_extend(packed, SR_ARCHIVE_HEADER_BYTES), SR_ARCHIVE_HEADER_BYTES,
+                   err));
 
-    if (status == SR_OK) {
-        status = sr_archive_header_unpack(packed->data, &reader->header, &wrapped_size, err);
-    }
-    if (status == SR_OK) {
-        status = get_all(reader, sr_buf_extend(packed, wrapped_size), wrapped_size, err);
-    }
-    return status;
+    SR_TRY(sr_archive_header_unpack(packed->data, &reader->header, &wrapped_size, err));
+    return get_all(reader, sr_buf_extend(packed, wrapped_size), wrapped_size, err);
 }
 
 static int init_cipher(struct sr_archive_reader *reader, const struct sr_archive_keys *keys,
@@ -182,11 +177,7 @@ static int read_block(struct sr_archive_reader *reader, struct sr_err *err)
     uint8_t *bytes = reader->block + SR_ARCHIVE_PREFIX_BYTES;
     uint32_t word;
     size_t size;
-    int status = get_all(reader, reader->block, SR_ARCHIVE_PREFIX_BYTES, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(get_all(reader, reader->block, SR_ARCHIVE_PREFIX_BYTES, err));
     word = sr_get_u32(reader->block);
     size = word & ~SR_ARCHIVE_LAST;
     reader->last_block = (word & SR_ARCHIVE_LAST) != 0;
@@ -195,7 +186,7 @@ static int read_block(struct sr_archive_reader *reader, struct sr_err *err)
         return sr_err_set(err, SR_CORRUPT, "it has %zu bytes", size);
     }
     update_high_water(&reader->block_used, SR_ARCHIVE_PREFIX_BYTES + size + SR_AEAD_TAG_BYTES);
-    status = get_all(reader, bytes, size + SR_AEAD_TAG_BYTES, err);
+    int status = get_all(reader, bytes, size + SR_AEAD_TAG_BYTES, err);
     if (status == SR_OK) {
         status = sr_archive_block_decrypt(&reader->cipher, reader->block, err);
     }
@@ -242,16 +233,12 @@ static int pull_some(struct sr_archive_reader *reader, uint8_t *out, size_t size
     while (to.pos == 0 && !reader->frame_ended) {
         size_t before = reader->in.pos;
         size_t left = ZSTD_decompressStream(reader->zstd, &to, &reader->in);
-        int status = SR_OK;
         if (ZSTD_isError(left)) {
             return sr_err_set(err, SR_CORRUPT, "zstd: %s", ZSTD_getErrorName(left));
         }
         reader->frame_ended = left == 0;
         if (left > 0 && to.pos == 0 && reader->in.pos == before) {
-            status = next_block(reader, err);
-        }
-        if (status != SR_OK) {
-            return status;
+            SR_TRY(next_block(reader, err));
         }
     }
     *ret_size = to.pos;
@@ -264,10 +251,7 @@ static int pull(struct sr_archive_reader *reader, uint8_t *out, size_t size, str
 
     while (filled < size) {
         size_t got = 0;
-        int status = pull_some(reader, out + filled, size - filled, &got, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(pull_some(reader, out + filled, size - filled, &got, err));
         if (got == 0) {
             return sr_err_set(err, SR_CORRUPT, "its stream ends early");
         }
@@ -279,11 +263,7 @@ static int pull(struct sr_archive_reader *reader, uint8_t *out, size_t size, str
 static int pull_size(struct sr_archive_reader *reader, struct sr_err *err)
 {
     uint8_t bytes[4];
-    int status = pull(reader, bytes, sizeof(bytes), err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(pull(reader, bytes, sizeof(bytes), err));
     reader->next_size = sr_get_u32(bytes);
     if (reader->next_size > SR_SNAPSHOT_CHUNK_BYTES_MAX) {
         return sr_err_set(err, SR_CORRUPT, "oversized chunk of %u bytes",
@@ -297,61 +277,52 @@ static int check_no_trailing_data(struct sr_archive_reader *reader, struct sr_er
 {
     uint8_t more;
     size_t got = 0;
-    int status = pull_some(reader, &more, 1, &got, err);
+    SR_TRY(pull_some(reader, &more, 1, &got, err));
 
-    if (status == SR_OK && got == 0 && reader->in.pos == reader->in.size && reader->last_block) {
-        status = get(reader, &more, 1, &got, err);
-    } else if (status == SR_OK) {
+    if (got == 0 && reader->in.pos == reader->in.size && reader->last_block) {
+        SR_TRY(get(reader, &more, 1, &got, err));
+    } else {
         got = 1;
     }
-    if (status == SR_OK && got > 0) {
+    if (got > 0) {
         return sr_err_set(err, SR_CORRUPT, "trailing data after its end");
     }
-    return status;
+    return SR_OK;
 }
 
 static int read_end(struct sr_archive_reader *reader, struct sr_err *err)
 {
     uint8_t content[SR_SNAPSHOT_HASH_BYTES];
-    int status = pull(reader, content, sizeof(content), err);
+    SR_TRY(pull(reader, content, sizeof(content), err));
 
-    if (status == SR_OK && memcmp(content, reader->check.info.content, sizeof(content)) != 0) {
-        status = sr_err_set(err, SR_CORRUPT, "content hash mismatch");
+    if (memcmp(content, reader->check.info.content, sizeof(content)) != 0) {
+        return sr_err_set(err, SR_CORRUPT, "content hash mismatch");
     }
-    if (status == SR_OK && !reader->check.ended) {
-        status = sr_err_set(err, SR_CORRUPT, "its trailer is missing");
+    if (!reader->check.ended) {
+        return sr_err_set(err, SR_CORRUPT, "its trailer is missing");
     }
-    status = status == SR_OK ? check_no_trailing_data(reader, err) : status;
-    return status == SR_OK ? sr_archive_key_hashes(&reader->cipher, &reader->check.info, err)
-                           : status;
+    SR_TRY(check_no_trailing_data(reader, err));
+    return sr_archive_key_hashes(&reader->cipher, &reader->check.info, err);
 }
 
 static int next(struct sr_archive_reader *reader, struct sr_snapshot_chunk *ret, struct sr_err *err)
 {
     struct sr_archive_info *info = &reader->check.info;
     size_t size;
-    int status = info->chunks == 0 ? pull_size(reader, err) : SR_OK;
+    if (info->chunks == 0) {
+        SR_TRY(pull_size(reader, err));
+    }
 
     size = reader->next_size;
-    if (status == SR_OK && size == 0) {
-        status = sr_err_set(err, SR_CORRUPT, "it is empty");
+    if (size == 0) {
+        return sr_err_set(err, SR_CORRUPT, "it is empty");
     }
-    if (status == SR_OK) {
-        update_high_water(&reader->chunk_used, size);
-        status = pull(reader, reader->chunk, size, err);
-    }
-    if (status == SR_OK) {
-        status =
-            sr_archive_check_chunk(&reader->check, (struct sr_bytes){reader->chunk, size}, err);
-    }
-    if (status == SR_OK) {
-        status = pull_size(reader, err);
-    }
-    if (status == SR_OK && reader->next_size == 0) {
-        status = read_end(reader, err);
-    }
-    if (status != SR_OK) {
-        return status;
+    update_high_water(&reader->chunk_used, size);
+    SR_TRY(pull(reader, reader->chunk, size, err));
+    SR_TRY(sr_archive_check_chunk(&reader->check, (struct sr_bytes){reader->chunk, size}, err));
+    SR_TRY(pull_size(reader, err));
+    if (reader->next_size == 0) {
+        SR_TRY(read_end(reader, err));
     }
     ret->number = info->chunks - 1;
     ret->data = (struct sr_bytes){reader->chunk, size};

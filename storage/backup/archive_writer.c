@@ -68,23 +68,19 @@ static int begin_archive(struct writer *writer, struct sr_archive_header *header
                          const struct sr_archive_keys *keys, struct sr_err *err)
 {
     uint8_t *archive_key = sr_secret_alloc(SR_KEY_BYTES);
-    struct sr_buf packed = {0};
-    int status;
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
 
     sr_random_bytes(archive_key, SR_KEY_BYTES);
     sr_random_bytes(header->id, sizeof(header->id));
     sr_archive_check_begin(&writer->check, header);
-    status = make_header(header, keys, archive_key, &packed, err);
+    int status = make_header(header, keys, archive_key, &packed, err);
     if (status == SR_OK) {
         status = sr_archive_cipher_init(&writer->cipher, archive_key,
                                         (struct sr_bytes){packed.data, packed.size}, err);
     }
     sr_secret_free(archive_key, SR_KEY_BYTES);
-    if (status == SR_OK) {
-        status = put_bytes(writer, packed.data, packed.size, err);
-    }
-    sr_buf_close(&packed);
-    return status;
+    SR_TRY(status);
+    return put_bytes(writer, packed.data, packed.size, err);
 }
 
 static int writer_init(struct writer *writer, const struct sr_archive_options *options,
@@ -121,9 +117,7 @@ static int put_block(struct writer *writer, bool last, struct sr_err *err)
     int status = sr_archive_block_encrypt(&writer->cipher, writer->block, size, last, err);
 
     writer->filled = 0;
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     return put_bytes(writer, writer->block, SR_ARCHIVE_PREFIX_BYTES + size + SR_AEAD_TAG_BYTES,
                      err);
 }
@@ -135,7 +129,6 @@ static int compress(struct writer *writer, const void *data, size_t size, ZSTD_E
 {
     ZSTD_inBuffer in = {data, size, 0};
     size_t left;
-    int status = SR_OK;
 
     do {
         ZSTD_outBuffer out = {writer->block + SR_ARCHIVE_PREFIX_BYTES, SR_ARCHIVE_BLOCK_BYTES,
@@ -146,10 +139,10 @@ static int compress(struct writer *writer, const void *data, size_t size, ZSTD_E
         }
         writer->filled = out.pos;
         if (out.pos == out.size && (how == ZSTD_e_continue || left > 0)) {
-            status = put_block(writer, false, err);
+            SR_TRY(put_block(writer, false, err));
         }
-    } while (status == SR_OK && (how == ZSTD_e_continue ? in.pos < in.size : left > 0));
-    return status;
+    } while (how == ZSTD_e_continue ? in.pos < in.size : left > 0);
+    return SR_OK;
 }
 
 static int put_chunk(void *arg, const struct sr_snapshot_chunk *chunk, struct sr_err *err)
@@ -160,23 +153,21 @@ static int put_chunk(void *arg, const struct sr_snapshot_chunk *chunk, struct sr
     int status = sr_archive_check_hashed(&writer->check, chunk, err);
 
     sr_put_u32(size, (uint32_t)data.size);
-    if (status == SR_OK) {
-        status = compress(writer, size, sizeof(size), ZSTD_e_continue, err);
-    }
-    return status == SR_OK ? compress(writer, data.data, data.size, ZSTD_e_continue, err) : status;
+    SR_TRY(status);
+    SR_TRY(compress(writer, size, sizeof(size), ZSTD_e_continue, err));
+    return compress(writer, data.data, data.size, ZSTD_e_continue, err);
 }
 
 static int end_archive(struct writer *writer, struct sr_err *err)
 {
     uint8_t bytes[4 + SR_SNAPSHOT_HASH_BYTES] = {0};
-    int status;
 
     if (!writer->check.ended) {
         return sr_err_set(err, SR_INTERNAL, "the stream has no trailer");
     }
     memcpy(bytes + 4, writer->check.info.content, SR_SNAPSHOT_HASH_BYTES);
-    status = compress(writer, bytes, sizeof(bytes), ZSTD_e_end, err);
-    return status == SR_OK ? put_block(writer, true, err) : status;
+    SR_TRY(compress(writer, bytes, sizeof(bytes), ZSTD_e_end, err));
+    return put_block(writer, true, err);
 }
 
 /* ---- Streams ---- */
@@ -211,9 +202,9 @@ static int next_chunk(void *arg, struct sr_snapshot_chunk *ret, struct sr_err *e
 
 static int write_stream(struct writer *writer, struct stream *stream, struct sr_err *err)
 {
-    int status = sr_pipeline_run(&(struct sr_pipeline){next_chunk, stream, put_chunk, writer}, err);
+    SR_TRY(sr_pipeline_run(&(struct sr_pipeline){next_chunk, stream, put_chunk, writer}, err));
 
-    return status == SR_OK ? end_archive(writer, err) : status;
+    return end_archive(writer, err);
 }
 
 static int write_archive(struct stream *stream, struct sr_archive_header *header,

@@ -107,11 +107,8 @@ int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t afte
 {
     sr_buf_clear(&reader->queue);
     for (size_t i = 0; after < until->number && i < reader->target_count; i++) {
-        int status = sr_target_list(reader->targets[i], SR_AUDIT_SEGMENT_PREFIX, add_listed,
-                                    &reader->queue, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_target_list(reader->targets[i], SR_AUDIT_SEGMENT_PREFIX, add_listed,
+                              &reader->queue, err));
     }
     follow_chain(reader, after, until);
     reader->rest = (struct sr_reader){0};

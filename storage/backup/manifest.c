@@ -203,31 +203,18 @@ static int check_previous_keys(const Strongroom__Manifest *manifest, struct sr_e
 /* SR_FORMAT: a newer version made it. SR_INVALID, with what is wrong. */
 static int validate_manifest(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
-    int status = check_format(manifest->format, manifest->incompatible, err);
-    if (status == SR_OK) {
-        status = check_names(manifest, err);
-    }
-    if (status == SR_OK) {
-        status = check_revisions(manifest, err);
-    }
-    if (status == SR_OK) {
-        status = check_object(manifest, err);
-    }
-    if (status == SR_OK) {
-        status = check_hashes(manifest, err);
-    }
-    if (status == SR_OK) {
-        status = check_links(manifest, err);
-    }
-    return status == SR_OK ? check_previous_keys(manifest, err) : status;
+    SR_TRY(check_format(manifest->format, manifest->incompatible, err));
+    SR_TRY(check_names(manifest, err));
+    SR_TRY(check_revisions(manifest, err));
+    SR_TRY(check_object(manifest, err));
+    SR_TRY(check_hashes(manifest, err));
+    SR_TRY(check_links(manifest, err));
+    return check_previous_keys(manifest, err);
 }
 
 static int validate_test_result(const Strongroom__RestoreTestResult *result, struct sr_err *err)
 {
-    int status = check_format(result->format, result->incompatible, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_format(result->format, result->incompatible, err));
     if (!is_name(result->target, SR_BACKUP_NAME_BYTES_MAX) || !is_text(result->tester) ||
         !is_text(result->reason) || result->cluster_id == 0 || result->sequence == 0) {
         return invalid(err, "invalid target, tester, reason, cluster, or sequence");
@@ -345,13 +332,11 @@ void sr_manifest_builder_close(struct sr_manifest_builder *builder)
 static int sign(const char *label, const ProtobufCMessage *message,
                 const uint8_t seed[SR_SIGNING_BYTES], struct sr_buf *ret_file, struct sr_err *err)
 {
-    struct sr_buf payload = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf payload = {0};
     size_t size = protobuf_c_message_get_packed_size(message);
     (void)protobuf_c_message_pack(message, sr_buf_extend(&payload, size));
-    int status =
-        sr_signed_pack(label, seed, (struct sr_bytes){payload.data, payload.size}, ret_file, err);
-    sr_buf_close(&payload);
-    return status;
+    return sr_signed_pack(label, seed, (struct sr_bytes){payload.data, payload.size}, ret_file,
+                          err);
 }
 
 int sr_manifest_sign(const Strongroom__Manifest *manifest, const uint8_t seed[SR_SIGNING_BYTES],
@@ -474,40 +459,31 @@ static int check_age(const Strongroom__Manifest *body, const struct sr_manifest_
 static int check_expected(const struct sr_manifest *manifest,
                           const struct sr_manifest_expect *expect, struct sr_err *err)
 {
-    int status = check_origin(manifest->body, expect, err);
-    if (status == SR_OK && expect->name != NULL) {
-        status = check_name(manifest->body, expect->name, err);
+    SR_TRY(check_origin(manifest->body, expect, err));
+    if (expect->name != NULL) {
+        SR_TRY(check_name(manifest->body, expect->name, err));
     }
-    if (status == SR_OK) {
-        status = check_age(manifest->body, expect, err);
-    }
-    if (status == SR_OK && expect->sha256 != NULL &&
+    SR_TRY(check_age(manifest->body, expect, err));
+    if (expect->sha256 != NULL &&
         memcmp(expect->sha256, manifest->sha256, SR_MANIFEST_HASH_BYTES) != 0) {
-        status = sr_err_set(err, SR_REJECTED,
-                            "swapped: it differs from the known manifest of sequence %" PRIu64,
-                            manifest->body->sequence);
+        return sr_err_set(err, SR_REJECTED,
+                          "swapped: it differs from the known manifest of sequence %" PRIu64,
+                          manifest->body->sequence);
     }
-    return status;
+    return SR_OK;
 }
 
 static int open_file(struct opened *opened, struct sr_bytes file,
                      const struct sr_manifest_expect *expect, struct sr_err *err)
 {
     struct sr_manifest *manifest = &opened->manifest;
-    uint8_t *payload = NULL;
+    SR_AUTO_PTR(sr_free) uint8_t *payload = NULL;
     size_t size = 0;
-    int status = sr_signed_open(MANIFEST_LABEL, file, &payload, &size, manifest->public_key, err);
-    if (status == SR_OK) {
-        status = sr_sha256(file, manifest->sha256, err);
-    }
-    if (status == SR_OK) {
-        status = check_key(manifest, expect, err);
-    }
-    if (status == SR_OK) {
-        status = unpack_manifest(opened, (struct sr_bytes){payload, size}, err);
-    }
-    sr_free(payload);
-    return status == SR_OK ? check_expected(manifest, expect, err) : status;
+    SR_TRY(sr_signed_open(MANIFEST_LABEL, file, &payload, &size, manifest->public_key, err));
+    SR_TRY(sr_sha256(file, manifest->sha256, err));
+    SR_TRY(check_key(manifest, expect, err));
+    SR_TRY(unpack_manifest(opened, (struct sr_bytes){payload, size}, err));
+    return check_expected(manifest, expect, err);
 }
 
 int sr_manifest_open(struct sr_bytes file, const struct sr_manifest_expect *expect,

@@ -43,10 +43,7 @@ int sr_manifest_check_info(const struct sr_manifest *manifest, const struct sr_a
                            struct sr_err *err)
 {
     const Strongroom__Manifest *body = manifest->body;
-    int status = sr_manifest_check_header(manifest, &info->header, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_manifest_check_header(manifest, &info->header, err));
     if (memcmp(info->keyed_content, body->content_hash.data, SR_SNAPSHOT_HASH_BYTES) != 0 ||
         info->versions != body->versions) {
         return swapped(manifest, err, "content mismatch");
@@ -194,10 +191,7 @@ static int walk_incrementals(struct chain *chain, struct sr_err *err)
         if (before == chain->count) {
             return handle_missing_link(chain, link, err);
         }
-        int status = follow(chain, from, link, before, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(follow(chain, from, link, before, err));
         at = before;
     }
     return SR_OK;
@@ -216,11 +210,13 @@ static int visit(struct chain *chain, const Strongroom__ManifestLink *link, stru
 static int walk_full(struct chain *chain, struct sr_err *err)
 {
     const Strongroom__Manifest *newest = chain->list[chain->count - 1]->body;
-    int status = newest->previous != NULL ? visit(chain, newest->previous, err) : SR_OK;
-    for (size_t i = 0; status == SR_OK && i < newest->n_kept; i++) {
-        status = visit(chain, newest->kept[i], err);
+    if (newest->previous != NULL) {
+        SR_TRY(visit(chain, newest->previous, err));
     }
-    return status;
+    for (size_t i = 0; i < newest->n_kept; i++) {
+        SR_TRY(visit(chain, newest->kept[i], err));
+    }
+    return SR_OK;
 }
 
 /* Move the manifests on the chain to the front. Both parts keep their order. */
@@ -249,14 +245,11 @@ int sr_manifest_chain_check(struct sr_manifest **list, size_t count, struct sr_m
         return sr_err_set(err, SR_NOT_FOUND, "there is no manifest");
     }
     qsort(list, count, sizeof(*list), by_sequence);
-    int status = check_same_origin(&chain, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_same_origin(&chain, err));
     chain.member = sr_calloc(count, sizeof(*chain.member));
     chain.member[count - 1] = true;
-    status = list[count - 1]->body->kind == SR_ARCHIVE_FULL ? walk_full(&chain, err)
-                                                            : walk_incrementals(&chain, err);
+    int status = list[count - 1]->body->kind == SR_ARCHIVE_FULL ? walk_full(&chain, err)
+                                                                : walk_incrementals(&chain, err);
     if (status == SR_OK) {
         partition(&chain);
         *ret = chain.result;

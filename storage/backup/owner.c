@@ -210,10 +210,9 @@ int sr_owner_check(struct sr_target *target, uint64_t cluster_id, struct sr_err 
 {
     struct sr_owner owner;
     char text[SR_OWNER_TEXT_BYTES];
-    int status = sr_owner_list(target, &owner, err);
-    if (status != SR_OK || owner.current.cluster_id == 0 ||
-        owner.current.cluster_id == cluster_id) {
-        return status;
+    SR_TRY(sr_owner_list(target, &owner, err));
+    if (owner.current.cluster_id == 0 || owner.current.cluster_id == cluster_id) {
+        return SR_OK;
     }
     return sr_err_set(err, SR_EXISTS, "%s owns the target", sr_owner_text(&owner, text));
 }

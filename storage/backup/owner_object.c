@@ -42,9 +42,9 @@ int sr_owner_write(struct sr_target *target, Strongroom__OwnerObject body,
                    const Strongroom__BackupCatalog *catalog, struct sr_err *err)
 {
     struct sr_manifest_builder signers = {.manifest = STRONGROOM__MANIFEST__INIT};
-    struct sr_buf packed = {0};
-    struct sr_buf payload = {0};
-    struct sr_buf file = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf payload = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf file = {0};
     char name[SR_TARGET_NAME_MAX];
     signers.manifest.kind = SR_ARCHIVE_FULL;
     sr_signers_fill(&signers, catalog, secret->public_key);
@@ -55,17 +55,12 @@ int sr_owner_write(struct sr_target *target, Strongroom__OwnerObject body,
     body.retired_keys = signers.manifest.retired_keys;
     body.n_retired_keys = signers.manifest.n_retired_keys;
     append_packed(&body.base, &payload);
-    int status = sr_signed_pack(LABEL, secret->signing_seed,
-                                (struct sr_bytes){payload.data, payload.size}, &file, err);
-    if (status == SR_OK) { /* another member may be storing the same version */
-        name_of((struct sr_owner_version){body.epoch, body.cluster_id, body.heartbeat}, name);
-        status = sr_target_put_bytes(target, name, file.data, file.size,
-                                     &(struct sr_target_put_options){.replace = true}, err);
-    }
-    sr_buf_close(&packed);
-    sr_buf_close(&payload);
-    sr_buf_close(&file);
-    return status;
+    SR_TRY(sr_signed_pack(LABEL, secret->signing_seed,
+                          (struct sr_bytes){payload.data, payload.size}, &file, err));
+    /* another member may be storing the same version */
+    name_of((struct sr_owner_version){body.epoch, body.cluster_id, body.heartbeat}, name);
+    return sr_target_put_bytes(target, name, file.data, file.size,
+                               &(struct sr_target_put_options){.replace = true}, err);
 }
 
 int sr_owner_remove(struct sr_target *target, struct sr_owner_version version, struct sr_err *err)
@@ -153,8 +148,9 @@ int sr_owner_read(struct sr_target *target, struct sr_owner *ret, struct sr_err 
         uint8_t *file = NULL;
         size_t size = 0;
         status = sr_owner_list(target, ret, err);
-        if (status != SR_OK || ret->current.cluster_id == 0) {
-            return status;
+        SR_TRY(status);
+        if (ret->current.cluster_id == 0) {
+            return SR_OK;
         }
         status = sr_target_get_bytes(target, name_of(ret->current, name), SR_SIGNED_BYTES_MAX,
                                      &file, &size, err);

@@ -65,12 +65,10 @@ static int pack_plain(struct sr_subjects_point point, Strongroom__ErasureState e
                             SR_ARCHIVE_WRAPPED_BYTES_MAX);
     sr_buf_append_u32(out, (uint32_t)size);
     (void)strongroom__erasure_state__pack(&erasure_state, sr_buf_extend(out, size));
-    int status = SR_OK;
-    for (uint32_t first = 0; status == SR_OK && first <= point.rows;
-         first += SR_SUBJECT_CHUNK_ROWS) {
-        status = sr_subjects_pack(table, point, first, out, err);
+    for (uint32_t first = 0; first <= point.rows; first += SR_SUBJECT_CHUNK_ROWS) {
+        SR_TRY(sr_subjects_pack(table, point, first, out, err));
     }
-    return status;
+    return SR_OK;
 }
 
 static int encrypt_plaintext(const char *name, const struct sr_archive_keyring *keyring,
@@ -78,18 +76,15 @@ static int encrypt_plaintext(const char *name, const struct sr_archive_keyring *
 {
     struct sr_archive_keys keys = sr_archive_keys_of(keyring);
     uint8_t key[SR_KEY_BYTES];
+    SR_AUTO_WIPE(key);
     size_t size = file->size;
     sr_random_bytes(key, sizeof(key));
-    struct sr_aead *aead = sr_aead_new(key);
+    SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = sr_aead_new(key);
     int status = keys.wrap(keys.arg, key, sr_bytes_of(name), ret_wrapped, err);
-    sr_secret_wipe(key, sizeof(key));
     (void)sr_buf_extend(file, SR_AEAD_TAG_BYTES);
-    if (status == SR_OK) {
-        status = sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, size,
-                                 file->data, err);
-    }
-    sr_aead_free(aead);
-    return status;
+    SR_TRY(status);
+    return sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, size, file->data,
+                           err);
 }
 
 static int sign(const char *name, const struct sr_buf *wrapped,
@@ -102,10 +97,7 @@ static int sign(const char *name, const struct sr_buf *wrapped,
     char object[SR_TARGET_NAME_MAX];
     struct sr_buf payload = {0};
     size_t ciphertext_size = file->size;
-    int status = sr_sha256((struct sr_bytes){file->data, file->size}, digest, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_sha256((struct sr_bytes){file->data, file->size}, digest, err));
     signers.manifest.kind = SR_ARCHIVE_FULL;
     sr_signers_fill(&signers, catalog, secret->public_key);
     (void)snprintf(object, sizeof(object), "%s", name);
@@ -116,8 +108,8 @@ static int sign(const char *name, const struct sr_buf *wrapped,
     body.n_retired_keys = signers.manifest.n_retired_keys;
     (void)strongroom__subject_keys__pack(
         &body, sr_buf_extend(&payload, strongroom__subject_keys__get_packed_size(&body)));
-    status = sr_signed_pack(LABEL, secret->signing_seed,
-                            (struct sr_bytes){payload.data, payload.size}, file, err);
+    int status = sr_signed_pack(LABEL, secret->signing_seed,
+                                (struct sr_bytes){payload.data, payload.size}, file, err);
     sr_buf_append_u32(file, (uint32_t)(file->size - ciphertext_size));
     sr_buf_close(&payload);
     return status;
@@ -127,13 +119,9 @@ int sr_object_encrypt(const char *name, const struct sr_archive_keyring *keyring
                       const Strongroom__BackupCatalog *catalog, struct sr_buf *file,
                       struct sr_err *err)
 {
-    struct sr_buf wrapped = {0};
-    int status = encrypt_plaintext(name, keyring, file, &wrapped, err);
-    if (status == SR_OK) {
-        status = sign(name, &wrapped, keyring->secret, catalog, file, err);
-    }
-    sr_buf_close(&wrapped);
-    return status;
+    SR_AUTO(sr_buf_close) struct sr_buf wrapped = {0};
+    SR_TRY(encrypt_plaintext(name, keyring, file, &wrapped, err));
+    return sign(name, &wrapped, keyring->secret, catalog, file, err);
 }
 
 int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
@@ -142,9 +130,8 @@ int sr_subject_keys_pack(const struct sr_subject_keys_name *name,
                          const Strongroom__BackupCatalog *catalog, struct sr_buf *ret_file,
                          struct sr_err *err)
 {
-    int status = pack_plain(name->point, *erasure_state, table, ret_file, err);
-    return status == SR_OK ? sr_object_encrypt(name->text, keyring, catalog, ret_file, err)
-                           : status;
+    SR_TRY(pack_plain(name->point, *erasure_state, table, ret_file, err));
+    return sr_object_encrypt(name->text, keyring, catalog, ret_file, err);
 }
 
 /* ---- Verifying and decrypting ---- */
@@ -178,12 +165,12 @@ static int check_body(const Strongroom__SubjectKeys *body, const char *name,
     if (strcmp(body->object, name) != 0) {
         return sr_err_set(err, SR_CORRUPT, "swapped: it was signed under another name");
     }
-    int status = sr_sha256((struct sr_bytes){ciphertext->data, ciphertext->size}, digest, err);
-    if (status == SR_OK && (body->sha256.len != sizeof(digest) ||
-                            memcmp(digest, body->sha256.data, sizeof(digest)) != 0)) {
+    SR_TRY(sr_sha256((struct sr_bytes){ciphertext->data, ciphertext->size}, digest, err));
+    if (body->sha256.len != sizeof(digest) ||
+        memcmp(digest, body->sha256.data, sizeof(digest)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "edited: the content does not match the signed hash");
     }
-    return status;
+    return SR_OK;
 }
 
 static int decrypt(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_SIGNING_BYTES],
@@ -192,22 +179,17 @@ static int decrypt(const Strongroom__SubjectKeys *body, const uint8_t signer[SR_
 {
     struct sr_archive_keys keys = sr_archive_keys_of(keyring);
     uint8_t key[SR_KEY_BYTES];
+    SR_AUTO_WIPE(key);
     if (keyring->secret != NULL &&
         memcmp(keyring->secret->public_key, signer, SR_SIGNING_BYTES) != 0) {
         return sr_err_set(err, SR_AGAIN, "the backup secret was rotated in the meantime");
     }
-    int status = keys.unwrap(keys.arg, (struct sr_bytes){body->wrapped.data, body->wrapped.len},
-                             sr_bytes_of(body->object), key, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    struct sr_aead *aead = sr_aead_new(key);
-    sr_secret_wipe(key, sizeof(key));
+    SR_TRY(keys.unwrap(keys.arg, (struct sr_bytes){body->wrapped.data, body->wrapped.len},
+                       sr_bytes_of(body->object), key, err));
+    SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = sr_aead_new(key);
     file->size -= SR_AEAD_TAG_BYTES;
-    status = sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, file->size,
-                             file->data, err);
-    sr_aead_free(aead);
-    return status;
+    return sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_OBJECT, 0, NULL, 0, file->data, file->size,
+                           file->data, err);
 }
 
 int sr_object_open(const char *name, const char *fingerprint,
@@ -221,16 +203,13 @@ int sr_object_open(const char *name, const char *fingerprint,
     file->size -= size + 4;
     uint8_t signer[SR_SIGNING_BYTES];
     uint8_t *payload = NULL;
-    int status = sr_signed_open(LABEL, (struct sr_bytes){file->data + file->size, size}, &payload,
-                                &size, signer, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_signed_open(LABEL, (struct sr_bytes){file->data + file->size, size}, &payload, &size,
+                          signer, err));
     struct sr_arena arena;
     sr_arena_init(&arena, SR_SIGNED_BYTES_MAX);
     const Strongroom__SubjectKeys *body = (const Strongroom__SubjectKeys *)sr_message_unpack_known(
         &strongroom__subject_keys__descriptor, &arena, payload, size, NULL);
-    status =
+    int status =
         body != NULL &&
                 (fingerprint == SR_OBJECT_ANY_SIGNER || is_trusted(body, signer, fingerprint))
             ? check_body(body, name, file, err)

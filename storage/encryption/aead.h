@@ -28,6 +28,7 @@ struct sr_aead;
 
 struct sr_aead *sr_aead_new(const uint8_t key[SR_KEY_BYTES]);
 void sr_aead_free(struct sr_aead *aead); /* wipes; NULL is fine */
+SR_DEFINE_AUTO_PTR(sr_aead_free, struct sr_aead *);
 
 /* Returns the epoch's next counter value. Aborts at SR_AEAD_COUNTER_MAX; the owner must start a new
  * epoch well before that (sr_aead_needs_rekey). */

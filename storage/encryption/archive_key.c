@@ -62,10 +62,9 @@ int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
 int sr_backup_secret_generate(struct sr_backup_secret **ret, struct sr_err *err)
 {
     uint8_t packed[SR_BACKUP_SECRET_BYTES];
+    SR_AUTO_WIPE(packed);
     sr_random_bytes(packed, sizeof(packed));
-    int status = sr_backup_secret_unpack(packed, ret, err);
-    sr_secret_wipe(packed, sizeof(packed));
-    return status;
+    return sr_backup_secret_unpack(packed, ret, err);
 }
 
 void sr_backup_secret_pack(const struct sr_backup_secret *secret,
@@ -104,10 +103,7 @@ static int cluster_key(const struct sr_backup_secret *secret, const uint8_t salt
                        struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
 {
     struct info info;
-    int status = make_info(&info, WRAPPING_KEY_LABEL, context, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(make_info(&info, WRAPPING_KEY_LABEL, context, err));
     return sr_hkdf((struct sr_bytes){secret->wrapping_key, SR_KEY_BYTES},
                    (struct sr_bytes){salt, SALT_BYTES}, (struct sr_bytes){info.bytes, info.size},
                    ret_key, err);
@@ -119,33 +115,24 @@ static int recovery_key(const uint8_t own_private[SR_KEY_BYTES], const uint8_t o
                         struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
 {
     uint8_t shared[SR_CURVE_KEY_BYTES];
+    SR_AUTO_WIPE(shared);
     uint8_t both[2 * SR_CURVE_KEY_BYTES];
     struct info info;
-    int status = make_info(&info, RECOVERY_LABEL, context, err);
-    if (status == SR_OK) {
-        status = sr_x25519(own_private, other, shared, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(make_info(&info, RECOVERY_LABEL, context, err));
+    SR_TRY(sr_x25519(own_private, other, shared, err));
     memcpy(both, ephemeral, SR_CURVE_KEY_BYTES);
     memcpy(both + SR_CURVE_KEY_BYTES, recovery, SR_CURVE_KEY_BYTES);
-    status =
-        sr_hkdf((struct sr_bytes){shared, sizeof(shared)}, (struct sr_bytes){both, sizeof(both)},
-                (struct sr_bytes){info.bytes, info.size}, ret_key, err);
-    sr_secret_wipe(shared, sizeof(shared));
-    return status;
+    return sr_hkdf((struct sr_bytes){shared, sizeof(shared)}, (struct sr_bytes){both, sizeof(both)},
+                   (struct sr_bytes){info.bytes, info.size}, ret_key, err);
 }
 
 static int encrypt_key(uint8_t key[SR_KEY_BYTES], struct sr_bytes head,
                        const uint8_t archive_key[SR_KEY_BYTES], uint8_t out[WRAPPED_KEY_BYTES],
                        struct sr_err *err)
 {
-    struct sr_aead *aead = sr_aead_new(key);
-    int status = sr_aead_encrypt(aead, SR_DOMAIN_ARCHIVE_KEY, sr_aead_next_counter(aead), head.data,
-                                 head.size, archive_key, SR_KEY_BYTES, out, err);
-    sr_aead_free(aead);
-    return status;
+    SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = sr_aead_new(key);
+    return sr_aead_encrypt(aead, SR_DOMAIN_ARCHIVE_KEY, sr_aead_next_counter(aead), head.data,
+                           head.size, archive_key, SR_KEY_BYTES, out, err);
 }
 
 static int wrap_cluster(const struct sr_backup_secret *secret,
@@ -153,17 +140,14 @@ static int wrap_cluster(const struct sr_backup_secret *secret,
                         uint8_t entry[ENTRY_BYTES], struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
+    SR_AUTO_WIPE(key);
     uint8_t *salt = entry + HEAD_BYTES;
     entry[0] = FOR_CLUSTER;
     memcpy(entry + 1, secret->wrapping_key_id, SR_KEY_ID_BYTES);
     sr_random_bytes(salt, SALT_BYTES);
-    int status = cluster_key(secret, salt, context, key, err);
-    if (status == SR_OK) {
-        status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key,
-                             salt + SALT_BYTES, err);
-    }
-    sr_secret_wipe(key, sizeof(key));
-    return status;
+    SR_TRY(cluster_key(secret, salt, context, key, err));
+    return encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key, salt + SALT_BYTES,
+                       err);
 }
 
 static int wrap_recovery(const struct sr_recovery_public *recovery,
@@ -172,21 +156,16 @@ static int wrap_recovery(const struct sr_recovery_public *recovery,
 {
     uint8_t key[SR_KEY_BYTES];
     uint8_t own[SR_CURVE_KEY_BYTES];
+    SR_AUTO_WIPE(own);
     uint8_t *ephemeral = entry + HEAD_BYTES;
     entry[0] = FOR_RECOVERY;
     memcpy(entry + 1, recovery->id, SR_KEY_ID_BYTES);
     sr_random_bytes(own, sizeof(own));
-    int status = sr_x25519_public(own, ephemeral, err);
-    if (status == SR_OK) {
-        status =
-            recovery_key(own, recovery->x25519, ephemeral, recovery->x25519, context, key, err);
-    }
-    sr_secret_wipe(own, sizeof(own));
-    if (status == SR_OK) {
-        status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key,
+    SR_TRY(sr_x25519_public(own, ephemeral, err));
+    SR_TRY(recovery_key(own, recovery->x25519, ephemeral, recovery->x25519, context, key, err));
+    int status = encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key,
                              ephemeral + SALT_BYTES, err);
-        sr_secret_wipe(key, sizeof(key));
-    }
+    sr_secret_wipe(key, sizeof(key));
     return status;
 }
 
@@ -305,18 +284,18 @@ static int unwrap(void *arg, struct sr_bytes wrapped, struct sr_bytes context,
                   uint8_t ret_archive_key[SR_KEY_BYTES], struct sr_err *err)
 {
     const struct sr_archive_keyring *keyring = arg;
-    int status = check_entries(wrapped, err);
-    for (size_t at = 0; status == SR_OK && at < wrapped.size; at += ENTRY_BYTES) {
+    SR_TRY(check_entries(wrapped, err));
+    for (size_t at = 0; at < wrapped.size; at += ENTRY_BYTES) {
         uint8_t key[SR_KEY_BYTES];
         bool found = false;
-        status = entry_key(keyring, wrapped.data + at, context, key, &found, err);
-        if (status == SR_OK && found) {
-            status = decrypt_entry(wrapped.data + at, key, ret_archive_key, err);
+        SR_TRY(entry_key(keyring, wrapped.data + at, context, key, &found, err));
+        if (found) {
+            int status = decrypt_entry(wrapped.data + at, key, ret_archive_key, err);
             sr_secret_wipe(key, sizeof(key));
             return status;
         }
     }
-    return status == SR_OK ? no_matching_key(keyring, wrapped, err) : status;
+    return no_matching_key(keyring, wrapped, err);
 }
 
 /* The callbacks share one non-const argument, so const is cast away. */

@@ -50,6 +50,7 @@ int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
 void sr_backup_secret_pack(const struct sr_backup_secret *secret,
                            uint8_t out[SR_BACKUP_SECRET_BYTES]);
 void sr_backup_secret_free(struct sr_backup_secret *secret); /* wipes; NULL is fine */
+SR_DEFINE_AUTO_PTR(sr_backup_secret_free, struct sr_backup_secret *);
 
 /* A fingerprint is "SHA256:" followed by the SHA-256 of an Ed25519 public key in hexadecimal. */
 #define SR_FINGERPRINT_CHARS (7 + 64)

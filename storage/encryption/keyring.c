@@ -478,7 +478,7 @@ int sr_keyring_verify_file(const struct sr_keyring *keyring, const char *path, s
         return sr_err_set(err, SR_CORRUPT, "%s was removed", path);
     }
     bool is_comparable = expected != 0 && changes % 2 == 0 && changes == keyring->changes;
-    return status == SR_OK && is_comparable && crc != expected
-               ? sr_err_set(err, SR_CORRUPT, "%s was modified", path)
-               : status;
+    SR_TRY(status);
+    return is_comparable && crc != expected ? sr_err_set(err, SR_CORRUPT, "%s was modified", path)
+                                            : SR_OK;
 }

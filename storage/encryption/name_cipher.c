@@ -58,21 +58,17 @@ int sr_name_cipher_new(const struct sr_keyring *keyring, uint32_t data_key_id,
                        struct sr_name_cipher **ret, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
+    SR_AUTO_WIPE(key);
     uint8_t iv[SR_KEY_BYTES];
+    SR_AUTO_WIPE(iv);
 
-    int status = sr_keyring_derive(keyring, data_key_id, "strongroom names", (const uint8_t *)"", 0,
-                                   key, err);
-    if (status == SR_OK) {
-        status = sr_keyring_derive(keyring, data_key_id, "strongroom names iv", (const uint8_t *)"",
-                                   0, iv, err);
-    }
-    if (status == SR_OK) {
-        *ret = sr_name_cipher_from_key(
-            key, iv, !atomic_load(&is_openssl_only) && sr_name_cipher_native_supported());
-    }
-    sr_secret_wipe(key, sizeof(key));
-    sr_secret_wipe(iv, sizeof(iv));
-    return status;
+    SR_TRY(sr_keyring_derive(keyring, data_key_id, "strongroom names", (const uint8_t *)"", 0, key,
+                             err));
+    SR_TRY(sr_keyring_derive(keyring, data_key_id, "strongroom names iv", (const uint8_t *)"", 0,
+                             iv, err));
+    *ret = sr_name_cipher_from_key(
+        key, iv, !atomic_load(&is_openssl_only) && sr_name_cipher_native_supported());
+    return SR_OK;
 }
 
 void sr_name_cipher_free(struct sr_name_cipher *cipher)

@@ -60,11 +60,9 @@ static int public_id(struct sr_recovery_public *key, struct sr_err *err)
     uint8_t digest[SR_SHA256_BYTES];
     memcpy(both, key->x25519, 32);
     memcpy(both + 32, key->signing_key, SR_SIGNING_BYTES);
-    int status = labeled_sha256(ID_LABEL, (struct sr_bytes){both, sizeof(both)}, digest, err);
-    if (status == SR_OK) {
-        memcpy(key->id, digest, SR_KEY_ID_BYTES);
-    }
-    return status;
+    SR_TRY(labeled_sha256(ID_LABEL, (struct sr_bytes){both, sizeof(both)}, digest, err));
+    memcpy(key->id, digest, SR_KEY_ID_BYTES);
+    return SR_OK;
 }
 
 static int by_id(const void *a, const void *b)
@@ -82,29 +80,21 @@ int sr_recovery_keys_id(const struct sr_recovery_public *keys, size_t count,
         memcpy(ids[i], keys[i].id, SR_KEY_ID_BYTES);
     }
     qsort(ids, count, SR_KEY_ID_BYTES, by_id);
-    int status =
-        labeled_sha256(ID_LABEL, (struct sr_bytes){ids[0], count * SR_KEY_ID_BYTES}, digest, err);
-    if (status == SR_OK) {
-        memcpy(ret, digest, SR_KEY_ID_BYTES);
-    }
-    return status;
+    SR_TRY(
+        labeled_sha256(ID_LABEL, (struct sr_bytes){ids[0], count * SR_KEY_ID_BYTES}, digest, err));
+    memcpy(ret, digest, SR_KEY_ID_BYTES);
+    return SR_OK;
 }
 
 static int derive_halves(struct sr_recovery_private *key, struct sr_err *err)
 {
     struct sr_bytes root = {key->root, ROOT_BYTES};
     struct sr_bytes none = {0};
-    int status = sr_hkdf(root, none, sr_bytes_of(X25519_LABEL), key->x25519, err);
-    if (status == SR_OK) {
-        status = sr_hkdf(root, none, sr_bytes_of(SIGNING_LABEL), key->signing_seed, err);
-    }
-    if (status == SR_OK) {
-        status = sr_x25519_public(key->x25519, key->public_half.x25519, err);
-    }
-    if (status == SR_OK) {
-        status = sr_ed25519_public(key->signing_seed, key->public_half.signing_key, err);
-    }
-    return status == SR_OK ? public_id(&key->public_half, err) : status;
+    SR_TRY(sr_hkdf(root, none, sr_bytes_of(X25519_LABEL), key->x25519, err));
+    SR_TRY(sr_hkdf(root, none, sr_bytes_of(SIGNING_LABEL), key->signing_seed, err));
+    SR_TRY(sr_x25519_public(key->x25519, key->public_half.x25519, err));
+    SR_TRY(sr_ed25519_public(key->signing_seed, key->public_half.signing_key, err));
+    return public_id(&key->public_half, err);
 }
 
 static int private_of(const uint8_t root[ROOT_BYTES], struct sr_recovery_private **ret,
@@ -124,10 +114,9 @@ static int private_of(const uint8_t root[ROOT_BYTES], struct sr_recovery_private
 int sr_recovery_generate(struct sr_recovery_private **ret, struct sr_err *err)
 {
     uint8_t root[ROOT_BYTES];
+    SR_AUTO_WIPE(root);
     sr_random_bytes(root, sizeof(root));
-    int status = private_of(root, ret, err);
-    sr_secret_wipe(root, sizeof(root));
-    return status;
+    return private_of(root, ret, err);
 }
 
 void sr_recovery_private_free(struct sr_recovery_private *key)
@@ -203,6 +192,7 @@ static int parse(const char *word, struct sr_bytes line, uint8_t *out, size_t si
                  struct sr_err *err)
 {
     uint8_t blob[BLOB_BYTES_MAX];
+    SR_AUTO_WIPE(blob);
     uint8_t digest[SR_SHA256_BYTES];
     size_t head = strlen(word) + 1;
     if (line.size < head || memcmp(line.data, word, head - 1) != 0 || line.data[head - 1] != ' ') {
@@ -210,19 +200,15 @@ static int parse(const char *word, struct sr_bytes line, uint8_t *out, size_t si
     }
     if (!decode_base64((struct sr_bytes){line.data + head, line.size - head}, blob,
                        size + CHECKSUM_BYTES)) {
-        sr_secret_wipe(blob, sizeof(blob));
         return sr_err_set(err, SR_KEY, "what follows \"%s\" is not the Base64 of %zu bytes", word,
                           size + CHECKSUM_BYTES);
     }
-    int status = labeled_sha256(word, (struct sr_bytes){blob, size}, digest, err);
-    if (status == SR_OK && memcmp(digest, blob + size, CHECKSUM_BYTES) != 0) {
-        status = sr_err_set(err, SR_KEY, "checksum mismatch: the key was mistyped or altered");
+    SR_TRY(labeled_sha256(word, (struct sr_bytes){blob, size}, digest, err));
+    if (memcmp(digest, blob + size, CHECKSUM_BYTES) != 0) {
+        return sr_err_set(err, SR_KEY, "checksum mismatch: the key was mistyped or altered");
     }
-    if (status == SR_OK) {
-        memcpy(out, blob, size);
-    }
-    sr_secret_wipe(blob, sizeof(blob));
-    return status;
+    memcpy(out, blob, size);
+    return SR_OK;
 }
 
 static bool begins_with(struct sr_bytes line, const char *word)
@@ -241,17 +227,12 @@ int sr_recovery_public_parse(const char *text, size_t size, struct sr_recovery_p
                           "this is a private recovery key, which must be kept off the nodes: "
                           "configure the public key");
     }
-    int status = parse(PUBLIC_WORD, line, both, sizeof(both), err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(parse(PUBLIC_WORD, line, both, sizeof(both), err));
     memcpy(key.x25519, both, 32);
     memcpy(key.signing_key, both + 32, SR_SIGNING_BYTES);
-    status = public_id(&key, err);
-    if (status == SR_OK) {
-        *ret = key;
-    }
-    return status;
+    SR_TRY(public_id(&key, err));
+    *ret = key;
+    return SR_OK;
 }
 
 int sr_recovery_private_parse(const char *text, size_t size, struct sr_recovery_private **ret,
@@ -259,17 +240,14 @@ int sr_recovery_private_parse(const char *text, size_t size, struct sr_recovery_
 {
     struct sr_bytes line = trimmed(text, size);
     uint8_t root[ROOT_BYTES];
+    SR_AUTO_WIPE(root);
     if (begins_with(line, PUBLIC_WORD)) {
         return sr_err_set(err, SR_KEY,
                           "this is a public recovery key: decrypting a backup requires the private "
                           "key, which was printed once");
     }
-    int status = parse(PRIVATE_WORD, line, root, sizeof(root), err);
-    if (status == SR_OK) {
-        status = private_of(root, ret, err);
-    }
-    sr_secret_wipe(root, sizeof(root));
-    return status;
+    SR_TRY(parse(PRIVATE_WORD, line, root, sizeof(root), err));
+    return private_of(root, ret, err);
 }
 
 /* ---- Files ---- */

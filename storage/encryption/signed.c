@@ -50,12 +50,8 @@ int sr_signed_pack(const char *label, const uint8_t seed[SR_SIGNING_BYTES], stru
     int status =
         sr_ed25519_sign(seed, (struct sr_bytes){message.data, message.size}, signature, err);
     sr_buf_close(&message);
-    if (status == SR_OK) {
-        status = sr_ed25519_public(seed, public_key, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
+    SR_TRY(sr_ed25519_public(seed, public_key, err));
     document.payload = as_data(payload);
     document.signature = (ProtobufCBinaryData){sizeof(signature), signature};
     document.public_key = (ProtobufCBinaryData){sizeof(public_key), public_key};
@@ -139,18 +135,15 @@ int sr_signed_open(const char *label, struct sr_bytes file, uint8_t **ret_payloa
         return sr_err_set(err, SR_CORRUPT, "edited: %zu bytes exceed the maximum document size",
                           file.size);
     }
-    int status = check_frame(file, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_frame(file, err));
     struct sr_bytes packed = {file.data + FRAME_BYTES, file.size - FRAME_BYTES};
     sr_arena_init(&arena, 2 * SR_SIGNED_BYTES_MAX);
     const Strongroom__SignedDocument *document =
         (const Strongroom__SignedDocument *)sr_message_unpack_known(
             &strongroom__signed_document__descriptor, &arena, packed.data, packed.size, NULL);
-    status = document != NULL
-                 ? check_document(label, document, packed, err)
-                 : sr_err_set(err, SR_CORRUPT, "edited: the frame does not contain a document");
+    int status = document != NULL
+                     ? check_document(label, document, packed, err)
+                     : sr_err_set(err, SR_CORRUPT, "edited: the frame does not contain a document");
     if (status == SR_OK) {
         *ret_payload = sr_memdup(document->payload.data, document->payload.len);
         *ret_size = document->payload.len;

@@ -157,10 +157,7 @@ static int read_node(struct sr_bolt_reader *reader, uint64_t id, size_t level, s
     if (id < 2 || id >= reader->pages || reader->visited++ > reader->pages) {
         return bad_page(id, "out of range, or part of a cycle", err);
     }
-    int status = read_at(reader, id * reader->page_bytes, header, sizeof(header), err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(read_at(reader, id * reader->page_bytes, header, sizeof(header), err));
     uint64_t bytes = ((uint64_t)get_le32(header + 12) + 1) * reader->page_bytes;
     if (get_le64(header) != id || bytes > NODE_BYTES_MAX) {
         return bad_page(id, "invalid page header", err);
@@ -235,13 +232,12 @@ static int walk_page(struct walk *walk, struct sr_bytes page, uint64_t id, size_
         count * BOLT_ELEMENT_BYTES > page.size - BOLT_HEADER_BYTES) {
         return bad_page(id, "not a branch or leaf page", err);
     }
-    int status = SR_OK;
-    for (size_t i = 0; status == SR_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         const uint8_t *element = page.data + BOLT_HEADER_BYTES + i * BOLT_ELEMENT_BYTES;
-        status = visit_element(walk, element, page.data + page.size, flags == BOLT_PAGE_LEAF, id,
-                               level, err);
+        SR_TRY(visit_element(walk, element, page.data + page.size, flags == BOLT_PAGE_LEAF, id,
+                             level, err));
     }
-    return status;
+    return SR_OK;
 }
 
 static int walk_tree(struct walk *walk, uint64_t id, size_t level, struct sr_err *err)
@@ -249,10 +245,7 @@ static int walk_tree(struct walk *walk, uint64_t id, size_t level, struct sr_err
     if (level >= LEVELS_MAX) {
         return bad_page(id, "its tree has too many levels", err);
     }
-    int status = read_node(walk->reader, id, level, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(read_node(walk->reader, id, level, err));
     const struct sr_buf *node = &walk->reader->nodes[level];
     return walk_page(walk, (struct sr_bytes){node->data, node->size}, id, level, err);
 }

@@ -82,11 +82,10 @@ static int add_leases(struct export *export, struct sr_err *err)
 {
     struct sr_lease *leases = (struct sr_lease *)(void *)export->leases.data;
     size_t count = export->leases.size / sizeof(*leases);
-    int status = SR_OK;
     if (count > 0) {
         qsort(leases, count, sizeof(*leases), compare_leases);
     }
-    for (size_t i = 0; status == SR_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         uint8_t key[8];
         Leasepb__Lease lease = LEASEPB__LEASE__INIT;
         lease.id = leases[i].id;
@@ -95,10 +94,10 @@ static int add_leases(struct export *export, struct sr_err *err)
         sr_buf_clear(&export->value);
         size_t size = leasepb__lease__get_packed_size(&lease);
         (void)leasepb__lease__pack(&lease, sr_buf_extend(&export->value, size));
-        status = sr_bolt_writer_add(export->writer, (struct sr_bytes){key, sizeof(key)},
-                                    (struct sr_bytes){export->value.data, size}, err);
+        SR_TRY(sr_bolt_writer_add(export->writer, (struct sr_bytes){key, sizeof(key)},
+                                  (struct sr_bytes){export->value.data, size}, err));
     }
-    return status;
+    return SR_OK;
 }
 
 static int add_versions(struct export *export, struct sr_bytes chunk, struct sr_err *err)
@@ -143,30 +142,27 @@ static int end_bucket(struct export *export, const char *name, struct sr_err *er
 
 static int write_before_keys(struct export *export, struct sr_err *err)
 {
-    int status = end_bucket(export, "alarm", err);
-    if (status == SR_OK) {
-        status = etcd_users_write(export->writer,
-                                  export->header.system_records[SR_SYSTEM_USERS].packed, err);
-    }
-    return status == SR_OK ? end_bucket(export, "cluster", err) : status;
+    SR_TRY(end_bucket(export, "alarm", err));
+    SR_TRY(etcd_users_write(export->writer, export->header.system_records[SR_SYSTEM_USERS].packed,
+                            err));
+    return end_bucket(export, "cluster", err);
 }
 
 static int write_keys(struct export *export, struct sr_err *err)
 {
     struct sr_snapshot_chunk chunk = {0};
-    int status = SR_OK;
-    while (status == SR_OK && !chunk.last) {
+    while (!chunk.last) {
         if (export->stopping != NULL && atomic_load(export->stopping)) {
             return sr_err_set(err, SR_CLOSED, "canceled");
         }
-        status = sr_snapshot_reader_next(export->reader, &chunk, err);
-        if (status == SR_OK && chunk.data.data[0] == SR_SNAPSHOT_VERSIONS) {
-            status = add_versions(export, chunk.data, err);
-        } else if (status == SR_OK && chunk.data.data[0] == SR_SNAPSHOT_LEASES) {
-            status = collect_leases(export, chunk.data, err);
+        SR_TRY(sr_snapshot_reader_next(export->reader, &chunk, err));
+        if (chunk.data.data[0] == SR_SNAPSHOT_VERSIONS) {
+            SR_TRY(add_versions(export, chunk.data, err));
+        } else if (chunk.data.data[0] == SR_SNAPSHOT_LEASES) {
+            SR_TRY(collect_leases(export, chunk.data, err));
         }
     }
-    return status == SR_OK ? end_bucket(export, "key", err) : status;
+    return end_bucket(export, "key", err);
 }
 
 static int write_after_keys(struct export *export, struct sr_err *err)
@@ -176,23 +172,19 @@ static int write_after_keys(struct export *export, struct sr_err *err)
     /* etcd has no gaps, and takes its revision from the last key or compaction. */
     int64_t restored = sr_timeline_restored_at(&state->timeline);
     int64_t compacted = restored > state->compact_revision ? restored : state->compact_revision;
-    int status = add_leases(export, err);
-    for (size_t i = 0; status == SR_OK && i < sizeof(names) / sizeof(names[0]); i++) {
-        status = end_bucket(export, names[i], err);
+    SR_TRY(add_leases(export, err));
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        SR_TRY(end_bucket(export, names[i], err));
     }
-    if (status == SR_OK) {
-        status = add_meta_number(export, "consistent_index", state->applied_index, err);
+    SR_TRY(add_meta_number(export, "consistent_index", state->applied_index, err));
+    if (compacted > 0) {
+        SR_TRY(add_meta_revision(export, "finishedCompactRev", compacted, err));
     }
-    if (status == SR_OK && compacted > 0) {
-        status = add_meta_revision(export, "finishedCompactRev", compacted, err);
+    if (compacted > 0) {
+        SR_TRY(add_meta_revision(export, "scheduledCompactRev", compacted, err));
     }
-    if (status == SR_OK && compacted > 0) {
-        status = add_meta_revision(export, "scheduledCompactRev", compacted, err);
-    }
-    if (status == SR_OK) {
-        status = add_meta_number(export, "term", state->term, err);
-    }
-    return status == SR_OK ? end_bucket(export, "meta", err) : status;
+    SR_TRY(add_meta_number(export, "term", state->term, err));
+    return end_bucket(export, "meta", err);
 }
 
 /* ---- The file ---- */
@@ -201,11 +193,9 @@ static int read_header(struct export *export, struct sr_err *err)
 {
     static const struct sr_snapshot_position start = {0};
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_snapshot_reader_seek(export->reader, &start, err);
-    if (status == SR_OK) {
-        status = sr_snapshot_reader_next(export->reader, &chunk, err);
-    }
-    return status == SR_OK ? sr_snapshot_header_unpack(chunk.data, &export->header, err) : status;
+    SR_TRY(sr_snapshot_reader_seek(export->reader, &start, err));
+    SR_TRY(sr_snapshot_reader_next(export->reader, &chunk, err));
+    return sr_snapshot_header_unpack(chunk.data, &export->header, err);
 }
 
 /* Writes the entire database or, if @shape is NULL, only computes its shape. */
@@ -213,13 +203,10 @@ static int write_database(struct export *export, const struct sr_bolt_shape *sha
                           const struct sr_bolt_sink *sink, struct sr_bolt_shape *ret,
                           struct sr_err *err)
 {
-    int status = read_header(export, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(read_header(export, err));
     export->writer = sr_bolt_writer_new(shape, sink);
     sr_buf_clear(&export->leases);
-    status = write_before_keys(export, err);
+    int status = write_before_keys(export, err);
     if (status == SR_OK) {
         status = write_keys(export, err);
     }
@@ -257,15 +244,11 @@ static int write_file(struct export *export, struct sr_err *err)
 {
     struct sr_bolt_sink sink = {.put = put_page, .arg = export};
     struct sr_bolt_shape shape;
-    int status = write_database(export, NULL, NULL, &shape, err);
-    if (status == SR_OK) {
-        uint64_t bytes = shape.pages * BOLT_PAGE_BYTES + ETCD_DIGEST_BYTES;
-        status = export->sink->begin(export->sink->arg, bytes, err);
-    }
-    if (status == SR_OK) {
-        status = write_database(export, &shape, &sink, &shape, err);
-    }
-    return status == SR_OK ? put_digest(export, err) : status;
+    SR_TRY(write_database(export, NULL, NULL, &shape, err));
+    uint64_t bytes = shape.pages * BOLT_PAGE_BYTES + ETCD_DIGEST_BYTES;
+    SR_TRY(export->sink->begin(export->sink->arg, bytes, err));
+    SR_TRY(write_database(export, &shape, &sink, &shape, err));
+    return put_digest(export, err);
 }
 
 int sr_export(struct sr_store *store, const struct sr_export_sink *sink,

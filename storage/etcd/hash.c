@@ -30,14 +30,12 @@ static int renew_view(struct hasher *hasher, struct sr_err *err)
     sr_view_close(hasher->view);
     hasher->view = NULL;
     hasher->lookups = 0;
-    int status = sr_view_open(hasher->store, &hasher->view, err);
-    if (status == SR_OK && sr_view_compact_revision(hasher->view) > hasher->result->revision) {
+    SR_TRY(sr_view_open(hasher->store, &hasher->view, err));
+    if (sr_view_compact_revision(hasher->view) > hasher->result->revision) {
         return sr_err_set(err, SR_INVALID, "the revision has been compacted");
     }
-    if (status == SR_OK) {
-        sr_view_guard(hasher->view, &hasher->decoder.guard);
-    }
-    return status;
+    sr_view_guard(hasher->view, &hasher->decoder.guard);
+    return SR_OK;
 }
 
 static int find_live_key(struct hasher *hasher, struct sr_err *err)
@@ -64,15 +62,11 @@ static int check_included(struct hasher *hasher, const struct sr_snapshot_versio
     if (hasher->no_live_keys || item->version.tombstone) {
         return item->version.tombstone ? SR_NOT_FOUND : SR_OK;
     }
-    int status = SR_OK;
     if (++hasher->lookups > LOOKUPS_PER_VIEW) {
-        status = renew_view(hasher, err);
+        SR_TRY(renew_view(hasher, err));
     }
-    if (status == SR_OK) {
-        status = sr_view_get(hasher->view, item->key, hasher->result->revision, &live, err);
-    }
-    return status == SR_OK && live.mod_revision != item->version.mod_revision ? SR_NOT_FOUND
-                                                                              : status;
+    SR_TRY(sr_view_get(hasher->view, item->key, hasher->result->revision, &live, err));
+    return live.mod_revision != item->version.mod_revision ? SR_NOT_FOUND : SR_OK;
 }
 
 static int add_version(struct hasher *hasher, struct sr_snapshot_version *item, struct sr_err *err)
@@ -102,24 +96,18 @@ static int add_chunk(struct hasher *hasher, struct sr_bytes chunk, struct sr_err
 {
     struct sr_reader reader = sr_reader_of(chunk.data + 1, chunk.size - 1);
     struct sr_snapshot_version item = {0};
-    int status = SR_OK;
-    while (status == SR_OK && sr_reader_left(&reader) > 0) {
-        status = sr_snapshot_version_read(&reader, &item, err);
-        if (status == SR_OK) {
-            status = add_version(hasher, &item, err);
-        }
+    while (sr_reader_left(&reader) > 0) {
+        SR_TRY(sr_snapshot_version_read(&reader, &item, err));
+        SR_TRY(add_version(hasher, &item, err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* Reads the snapshot's revision from its first chunk. */
 static int begin(struct hasher *hasher, struct sr_bytes chunk, int64_t revision, struct sr_err *err)
 {
     struct sr_snapshot_header header;
-    int status = sr_snapshot_header_unpack(chunk, &header, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_snapshot_header_unpack(chunk, &header, err));
     if (revision > header.state.revision) {
         return sr_err_set(err, SR_INVALID, "the revision has not been flushed yet");
     }
@@ -127,8 +115,8 @@ static int begin(struct hasher *hasher, struct sr_bytes chunk, int64_t revision,
         (struct sr_etcd_hash){.hash = sr_crc32c(0, "key", 3), /* the bucket's name */
                               .revision = revision == 0 ? header.state.revision : revision,
                               .compact_revision = header.state.compact_revision};
-    status = renew_view(hasher, err);
-    return status == SR_OK ? find_live_key(hasher, err) : status;
+    SR_TRY(renew_view(hasher, err));
+    return find_live_key(hasher, err);
 }
 
 int sr_etcd_hash(struct sr_store *store, int64_t revision, const atomic_bool *stopping,

@@ -185,9 +185,7 @@ static int open_file(struct importer *importer, struct sr_err *err)
         size -= ETCD_DIGEST_BYTES;
         int status = check_digest(import->fd, size, digest, err);
         EVP_MD_CTX_free(digest);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(status);
     } else if (!import->without_digest) {
         return sr_err_set(err, SR_REJECTED,
                           "it has no SHA-256 at its end, so corruption could go undetected");
@@ -238,11 +236,11 @@ static int scan_compaction(void *arg, struct sr_bytes key, struct sr_bytes value
         !sr_bytes_equal(key, sr_bytes_of("finishedCompactRev"))) {
         return SR_OK;
     }
-    int status = parse_revision(value, &revision, &sub_revision, &tombstone, err);
-    if (status == SR_OK && revision > importer->compact_revision) {
+    SR_TRY(parse_revision(value, &revision, &sub_revision, &tombstone, err));
+    if (revision > importer->compact_revision) {
         importer->compact_revision = revision;
     }
-    return status;
+    return SR_OK;
 }
 
 static int scan_lease(void *arg, struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
@@ -267,18 +265,14 @@ static int scan_metadata(struct importer *importer, struct sr_err *err)
 {
     importer->revision = 1; /* of an etcd without keys */
     importer->compact_revision = -1;
-    int status = sr_bolt_reader_each(importer->reader, "key", scan_revision, importer, err);
-    if (status == SR_OK) {
-        status = sr_bolt_reader_each(importer->reader, "meta", scan_compaction, importer, err);
-    }
+    SR_TRY(sr_bolt_reader_each(importer->reader, "key", scan_revision, importer, err));
+    SR_TRY(sr_bolt_reader_each(importer->reader, "meta", scan_compaction, importer, err));
     /* The latest writes may all have been deleted and compacted. */
-    if (status == SR_OK && importer->compact_revision > importer->revision) {
+    if (importer->compact_revision > importer->revision) {
         importer->revision = importer->compact_revision;
     }
-    if (status == SR_OK) {
-        status = sr_bolt_reader_each(importer->reader, "lease", scan_lease, importer, err);
-    }
-    return status == SR_OK ? etcd_users_read(importer->reader, &importer->users, err) : status;
+    SR_TRY(sr_bolt_reader_each(importer->reader, "lease", scan_lease, importer, err));
+    return etcd_users_read(importer->reader, &importer->users, err);
 }
 
 /* ---- Chunks ---- */
@@ -303,13 +297,12 @@ static int stage_chunk(struct importer *importer, struct sr_err *err)
 static int stage_leases(struct importer *importer, struct sr_err *err)
 {
     size_t count = importer->leases.size / sizeof(struct sr_lease);
-    int status = SR_OK;
-    for (size_t i = 0; status == SR_OK && i < count; i += SR_SNAPSHOT_LEASES_PER_CHUNK) {
+    for (size_t i = 0; i < count; i += SR_SNAPSHOT_LEASES_PER_CHUNK) {
         sr_buf_append_u8(&importer->chunk, SR_SNAPSHOT_LEASES);
         sr_snapshot_leases_pack(&importer->leases, i, &importer->chunk);
-        status = stage_chunk(importer, err);
+        SR_TRY(stage_chunk(importer, err));
     }
-    return status;
+    return SR_OK;
 }
 
 static int stage_header(struct importer *importer, struct sr_err *err)
@@ -367,10 +360,7 @@ static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, str
     struct sr_snapshot_version version = {.version.time_ms = importer->time_ms};
     struct sr_version *meta = &version.version;
     sr_arena_reset(&importer->arena);
-    int status = parse_revision(key, &meta->mod_revision, &meta->sub, &meta->tombstone, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(parse_revision(key, &meta->mod_revision, &meta->sub, &meta->tombstone, err));
     const Mvccpb__KeyValue *pair = (const Mvccpb__KeyValue *)sr_message_unpack(
         &mvccpb__key_value__descriptor, &importer->arena, value.data, value.size, err);
     if (pair == NULL) {
@@ -379,10 +369,7 @@ static int stage_pair(void *arg, struct sr_bytes key, struct sr_bytes value, str
     if (pair->key.len == 0) {
         return SR_OK; /* `etcdutl snapshot restore --bump-revision` marks a revision like that */
     }
-    status = check_pair(pair, meta->mod_revision, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_pair(pair, meta->mod_revision, err));
     version.key = (struct sr_bytes){pair->key.data, pair->key.len};
     if (!meta->tombstone) {
         version.value = (struct sr_bytes){pair->value.data, pair->value.len};
@@ -399,7 +386,8 @@ static int stage_trailer(struct importer *importer, struct sr_err *err)
 {
     int status = importer->chunk.size > 0 ? stage_chunk(importer, err) : SR_OK;
     sr_snapshot_trailer_pack(&importer->position, &importer->chunk);
-    return status == SR_OK ? stage_chunk(importer, err) : status;
+    SR_TRY(status);
+    return stage_chunk(importer, err);
 }
 
 static int stage_all(struct importer *importer, struct sr_err *err)
@@ -409,46 +397,29 @@ static int stage_all(struct importer *importer, struct sr_err *err)
                                        .revision = importer->revision,
                                        .index = INDEX,
                                        .term = TERM};
-    int status = sr_staged_begin(importer->staged, &header, err);
-    if (status == SR_OK) {
-        status = stage_header(importer, err);
-    }
-    if (status == SR_OK) {
-        status = stage_leases(importer, err);
-    }
-    if (status == SR_OK) {
-        status = sr_bolt_reader_each(importer->reader, "key", stage_pair, importer, err);
-    }
-    if (status == SR_OK) {
-        status = stage_trailer(importer, err);
-    }
-    return status == SR_OK ? sr_staged_end(importer->staged, err) : status;
+    SR_TRY(sr_staged_begin(importer->staged, &header, err));
+    SR_TRY(stage_header(importer, err));
+    SR_TRY(stage_leases(importer, err));
+    SR_TRY(sr_bolt_reader_each(importer->reader, "key", stage_pair, importer, err));
+    SR_TRY(stage_trailer(importer, err));
+    return sr_staged_end(importer->staged, err);
 }
 
 static int import_file(struct importer *importer, struct sr_staged_result *ret, struct sr_err *err)
 {
     struct sr_staged_options *options = &importer->import->staged;
-    int status = open_file(importer, err);
-    if (status == SR_OK) {
-        status = scan_metadata(importer, err);
-    }
-    if (status == SR_OK) {
-        status = subjects_open(&importer->subjects, importer->import, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(open_file(importer, err));
+    SR_TRY(scan_metadata(importer, err));
+    SR_TRY(subjects_open(&importer->subjects, importer->import, err));
     options->subject_keys =
         (struct sr_bytes){importer->subjects.keys.data, importer->subjects.keys.size};
     importer->time_ms = options->origin.time_ms;
     options->limits_leases = true;
     options->from_cluster_id = CLUSTER_ID;
     options->compact_revision = importer->compact_revision;
-    status = sr_staged_open(options, &importer->staged, err);
-    if (status == SR_OK) {
-        status = stage_all(importer, err);
-    }
-    return status == SR_OK ? sr_staged_finish(importer->staged, ret, err) : status;
+    SR_TRY(sr_staged_open(options, &importer->staged, err));
+    SR_TRY(stage_all(importer, err));
+    return sr_staged_finish(importer->staged, ret, err);
 }
 
 int sr_import_run(struct sr_import *import, struct sr_staged_result *ret, struct sr_err *err)

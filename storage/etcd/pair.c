@@ -38,10 +38,7 @@ static int decode(struct etcd_decoder *decoder, struct sr_subject_cipher *cipher
     if (item->version.encrypted) {
         struct sr_buf *out = &decoder->decrypted;
         sr_buf_reserve(out, item->value.size);
-        int status = sr_subject_decrypt(cipher, item->key, item->value, out->data, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_subject_decrypt(cipher, item->key, item->value, out->data, err));
         item->value = (struct sr_bytes){out->data, item->value.size - SR_SUBJECT_OVERHEAD_BYTES};
     }
     if (item->version.plain_size == 0) {

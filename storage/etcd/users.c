@@ -25,13 +25,11 @@
 static int add_message(struct sr_bolt_writer *writer, const char *name,
                        const ProtobufCMessage *message, struct sr_err *err)
 {
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     size_t size = protobuf_c_message_get_packed_size(message);
     (void)protobuf_c_message_pack(message, sr_buf_extend(&packed, size));
-    int status = sr_bolt_writer_add(writer, sr_bytes_of(name),
-                                    (struct sr_bytes){packed.data, packed.size}, err);
-    sr_buf_wipe(&packed);
-    return status;
+    return sr_bolt_writer_add(writer, sr_bytes_of(name),
+                              (struct sr_bytes){packed.data, packed.size}, err);
 }
 
 static ProtobufCBinaryData data_of(char *text)
@@ -55,11 +53,9 @@ static int write_auth_bucket(struct sr_bolt_writer *writer, const Strongroom__Au
     uint8_t enabled = state->enabled && root_can_log_in;
     uint8_t revision[8];
     sr_put_u64(revision, state->revision);
-    int status =
-        sr_bolt_writer_add(writer, sr_bytes_of(ENABLED), (struct sr_bytes){&enabled, 1}, err);
-    return status == SR_OK ? sr_bolt_writer_add(writer, sr_bytes_of(REVISION),
-                                                (struct sr_bytes){revision, sizeof(revision)}, err)
-                           : status;
+    SR_TRY(sr_bolt_writer_add(writer, sr_bytes_of(ENABLED), (struct sr_bytes){&enabled, 1}, err));
+    return sr_bolt_writer_add(writer, sr_bytes_of(REVISION),
+                              (struct sr_bytes){revision, sizeof(revision)}, err);
 }
 
 static int write_role(struct sr_bolt_writer *writer, const Strongroom__Role *role,
@@ -91,32 +87,27 @@ static int write_user(struct sr_bolt_writer *writer, const Strongroom__User *use
 static int write_auth_state(struct sr_bolt_writer *writer, const Strongroom__AuthState *state,
                             struct sr_err *err)
 {
-    int status = state->epoch > 0 ? write_auth_bucket(writer, state, err) : SR_OK;
-    if (status == SR_OK) {
-        status = sr_bolt_writer_end_bucket(writer, "auth", err);
+    if (state->epoch > 0) {
+        SR_TRY(write_auth_bucket(writer, state, err));
     }
-    for (size_t i = 0; status == SR_OK && i < state->n_roles; i++) {
-        status = write_role(writer, state->roles[i], err);
+    SR_TRY(sr_bolt_writer_end_bucket(writer, "auth", err));
+    for (size_t i = 0; i < state->n_roles; i++) {
+        SR_TRY(write_role(writer, state->roles[i], err));
     }
-    if (status == SR_OK) {
-        status = sr_bolt_writer_end_bucket(writer, "authRoles", err);
+    SR_TRY(sr_bolt_writer_end_bucket(writer, "authRoles", err));
+    for (size_t i = 0; i < state->n_users; i++) {
+        SR_TRY(write_user(writer, state->users[i], err));
     }
-    for (size_t i = 0; status == SR_OK && i < state->n_users; i++) {
-        status = write_user(writer, state->users[i], err);
-    }
-    return status == SR_OK ? sr_bolt_writer_end_bucket(writer, "authUsers", err) : status;
+    return sr_bolt_writer_end_bucket(writer, "authUsers", err);
 }
 
 int etcd_users_write(struct sr_bolt_writer *writer, struct sr_bytes state, struct sr_err *err)
 {
-    struct sr_arena arena;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
     const Strongroom__AuthState *unpacked = (const Strongroom__AuthState *)sr_message_unpack_known(
         &strongroom__auth_state__descriptor, &arena, state.data, state.size, err);
-    int status =
-        unpacked == NULL ? sr_err_prefix(err, "users") : write_auth_state(writer, unpacked, err);
-    sr_arena_close(&arena);
-    return status;
+    return unpacked == NULL ? sr_err_prefix(err, "users") : write_auth_state(writer, unpacked, err);
 }
 
 /* ---- Reading ---- */

@@ -110,9 +110,7 @@ static int read_group(struct batch *batch, int64_t revision, uint32_t sub, size_
         }
         struct event *event = &batch->events[have];
         status = parse_event(&key, &data, event, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(status);
         if (event->revision > batch->limit) {
             break;
         }
@@ -167,23 +165,22 @@ static int find_version(struct batch *batch, struct event *event, struct sr_vers
     struct sr_bytes encrypted_name = {event->key.bytes, event->key.encrypted_name_size};
     MDB_val key;
     MDB_val encrypted;
-    int status;
 
     sr_idx_key_set_revision(&event->key, event->revision);
     key = sr_idx_key_val(&event->key);
-    status = mdb_cursor_get(batch->idx, &key, &encrypted, MDB_SET_KEY);
+    int status = mdb_cursor_get(batch->idx, &key, &encrypted, MDB_SET_KEY);
     if (status == MDB_NOTFOUND) {
         return corrupt(event->revision, "in the log but not in the index", err);
     }
     if (status != 0) {
         return sr_lmdb_failed(status, "compaction: read index", err);
     }
-    status = sr_header_decrypt(&batch->store->decryptor, batch->txn, encrypted_name,
-                               event->revision, &encrypted, ret_version, err);
-    if (status == SR_OK && ret_version->sub != event->sub) {
+    SR_TRY(sr_header_decrypt(&batch->store->decryptor, batch->txn, encrypted_name, event->revision,
+                             &encrypted, ret_version, err));
+    if (ret_version->sub != event->sub) {
         return corrupt(event->revision, "index and log differ", err);
     }
-    return status;
+    return SR_OK;
 }
 
 /* Remove the next older version of the event's key, if there is one. */
@@ -200,12 +197,8 @@ static int remove_older(struct batch *batch, struct event *event, struct sr_err 
     if (status != 0) {
         return sr_lmdb_failed(status, "compaction: read index", err);
     }
-    status =
-        sr_idx_entry_decrypt(&batch->store->decryptor, batch->txn, key, encrypted, &older, err);
-    if (status == SR_OK) {
-        status = remove_version(batch, event->key.encrypted_name_size, &older, err);
-    }
-    return status;
+    SR_TRY(sr_idx_entry_decrypt(&batch->store->decryptor, batch->txn, key, encrypted, &older, err));
+    return remove_version(batch, event->key.encrypted_name_size, &older, err);
 }
 
 /* Removes the tombstone at the idx cursor, and the links that no other key needs. */
@@ -244,9 +237,7 @@ static int is_superseded(struct batch *batch, const struct event *event, bool *r
     if (status == 0 && sr_idx_key_same(&event->key, &key)) {
         status =
             sr_idx_entry_decrypt(&batch->store->decryptor, batch->txn, key, encrypted, &newer, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(status);
         *ret = newer.mod_revision > event->revision && newer.mod_revision <= batch->target;
         status = 0;
     }
@@ -260,23 +251,18 @@ static int compact_event(struct batch *batch, struct event *event, struct sr_err
 {
     struct sr_version version = {0};
     bool is_obsolete = false;
-    int status = find_version(batch, event, &version, err);
+    SR_TRY(find_version(batch, event, &version, err));
 
-    if (status == SR_OK && version.tombstone) {
+    if (version.tombstone) {
         is_obsolete = event->revision < batch->target;
-    } else if (status == SR_OK) {
-        status = is_superseded(batch, event, &is_obsolete, err);
+    } else {
+        SR_TRY(is_superseded(batch, event, &is_obsolete, err));
     }
-    if (status == SR_OK) {
-        status = remove_older(batch, event, err);
+    SR_TRY(remove_older(batch, event, err));
+    if (!is_obsolete) {
+        return SR_OK;
     }
-    if (status != SR_OK || !is_obsolete) {
-        return status;
-    }
-    status = find_version(batch, event, &version, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(find_version(batch, event, &version, err));
     return version.tombstone ? remove_tombstone(batch, event, &version, err)
                              : remove_version(batch, event->key.encrypted_name_size, &version, err);
 }
@@ -289,16 +275,13 @@ static int compact_events(struct batch *batch, struct sr_compaction *compaction,
     while (done < events_max && batch->links < BATCH_LINKS) {
         size_t want = events_max - done < GROUP_EVENTS ? events_max - done : GROUP_EVENTS;
         size_t count = 0;
-        int status =
-            read_group(batch, compaction->cursor_rev, compaction->cursor_sub, want, &count, err);
-        for (size_t i = 0; status == SR_OK && i < count; i++) {
-            status = compact_event(batch, &batch->events[i], err);
+        SR_TRY(
+            read_group(batch, compaction->cursor_rev, compaction->cursor_sub, want, &count, err));
+        for (size_t i = 0; i < count; i++) {
+            SR_TRY(compact_event(batch, &batch->events[i], err));
             if (batch->links >= BATCH_LINKS) {
                 want = count = i + 1;
             }
-        }
-        if (status != SR_OK) {
-            return status;
         }
         if (count > 0) {
             compaction->cursor_rev = batch->events[count - 1].revision;

@@ -107,21 +107,17 @@ static int step_in_lmdb(struct sr_events *events, struct sr_work *work, struct s
         move_to(events, last + 1, 0);
         return SR_AGAIN;
     }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     events->key = event.key;
     sr_work_spend_key(work, event.key);
     move_to(events, event.version.mod_revision, event.version.sub + 1);
     if (!is_wanted(events)) {
         return SR_AGAIN;
     }
-    status = sr_event_decrypt(reader, &event, err);
-    if (status == SR_OK) {
-        events->version = event.version;
-        events->value = (struct sr_bytes){reader->plain.data, event.version.value_size};
-    }
-    return status;
+    SR_TRY(sr_event_decrypt(reader, &event, err));
+    events->version = event.version;
+    events->value = (struct sr_bytes){reader->plain.data, event.version.value_size};
+    return SR_OK;
 }
 
 int sr_events_next(struct sr_events *events, struct sr_work *work, struct sr_err *err)

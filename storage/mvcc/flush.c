@@ -41,11 +41,8 @@ static int put_record(struct flush *flush, MDB_cursor *cursor,
 
     sr_buf_clear(plain);
     sr_buf_append(plain, entry->value, version->value_size);
-    int status = sr_record_encrypt(&flush->store->lmdb, flush->txn, sr_memtable_key(entry), version,
-                                   plain, &flush->scratch, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_record_encrypt(&flush->store->lmdb, flush->txn, sr_memtable_key(entry), version,
+                             plain, &flush->scratch, err));
     struct sr_table_digests *digests = &flush->store->lmdb.digests;
     digests->sums[SR_DIGEST_LOG] +=
         sr_table_digest_version(digests, version->mod_revision, version->sub);
@@ -77,40 +74,20 @@ static int fill(struct flush *flush, struct sr_err *err)
 {
     struct sr_store *store = flush->store;
     uint8_t packed[SR_STATE_BYTES];
-    int status = SR_OK;
 
     if (flush->memtable != NULL) {
         flush->state = flush->memtable->state;
-        status = put_log(flush, err);
-        if (status == SR_OK) {
-            status = sr_audit_write(store, flush->txn, flush->memtable, flush->may_remove, err);
-        }
-        if (status == SR_OK) {
-            status = sr_requests_write(store, flush->txn, flush->memtable->dedup,
-                                       &flush->state.requests, flush->may_remove, err);
-        }
-        if (status == SR_OK) {
-            status = sr_leases_write(store, flush->txn, flush->memtable, err);
-        }
-        if (status == SR_OK) {
-            status = sr_shares_write(store, flush->txn, err);
-        }
-        if (status == SR_OK) {
-            status = sr_subject_file_write(store, flush->txn, flush->state.subjects,
-                                           &flush->subject_file, err);
-        }
-        if (status == SR_OK) {
-            status =
-                sr_system_records_write(store, flush->txn, flush->memtable->system_records, err);
-        }
+        SR_TRY(put_log(flush, err));
+        SR_TRY(sr_audit_write(store, flush->txn, flush->memtable, flush->may_remove, err));
+        SR_TRY(sr_requests_write(store, flush->txn, flush->memtable->dedup, &flush->state.requests,
+                                 flush->may_remove, err));
+        SR_TRY(sr_leases_write(store, flush->txn, flush->memtable, err));
+        SR_TRY(sr_shares_write(store, flush->txn, err));
+        SR_TRY(sr_subject_file_write(store, flush->txn, flush->state.subjects, &flush->subject_file,
+                                     err));
+        SR_TRY(sr_system_records_write(store, flush->txn, flush->memtable->system_records, err));
     }
-    if (status == SR_OK) {
-        status =
-            sr_index_buffer_flush(store, flush->txn, flush->memtable, &flush->index_buffer, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_index_buffer_flush(store, flush->txn, flush->memtable, &flush->index_buffer, err));
     sr_compaction_set_target(&flush->compaction, flush->state.compact_revision);
     flush->limit = sr_pin_limit(store, flush->compaction.target);
     /* Compaction uses the index to find older versions. So the index must have all events up to the
@@ -119,19 +96,13 @@ static int fill(struct flush *flush, struct sr_err *err)
         sr_compaction_has_work(&flush->compaction, flush->limit) &&
         flush->index_buffer.indexed >= flush->limit) {
         atomic_store(&store->compacting_to, flush->compaction.target);
-        status = sr_compaction_step(store, flush->txn, &flush->compaction, flush->limit,
-                                    flush->events_max, err);
-    }
-    if (status != SR_OK) {
-        return status;
+        SR_TRY(sr_compaction_step(store, flush->txn, &flush->compaction, flush->limit,
+                                  flush->events_max, err));
     }
     if (store->incoming.size > 0) {
-        status = sr_meta_put_encrypted(
-            &store->lmdb, flush->txn, "incoming",
-            (struct sr_bytes){store->incoming.data, store->incoming.size}, err);
-    }
-    if (status != SR_OK) {
-        return status;
+        SR_TRY(sr_meta_put_encrypted(&store->lmdb, flush->txn, "incoming",
+                                     (struct sr_bytes){store->incoming.data, store->incoming.size},
+                                     err));
     }
     sr_state_pack(packed, &flush->state, &flush->compaction, flush->index_buffer.indexed);
     return sr_meta_put_state(&store->lmdb, flush->txn, (struct sr_bytes){packed, sizeof(packed)},
@@ -241,25 +212,21 @@ out:
 
 int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err)
 {
-    int status = SR_OK;
-
     (void)sr_index_buffer_rotate(store, &store->index_buffer, true); /* releases no table */
-    while (status == SR_OK && store->index_buffer.flushing != NULL) {
+    while (store->index_buffer.flushing != NULL) {
         struct flush flush = {.store = store,
                               .state = store->durable,
                               .compaction = store->compaction,
                               .index_buffer = store->index_buffer,
                               .events_max = SR_COMPACTION_BATCH_EVENTS};
-        status = flush_once(&flush, err);
+        int status = flush_once(&flush, err);
         sr_buf_close(&flush.scratch);
-        if (status != SR_OK) {
-            break;
-        }
+        SR_TRY(status);
         finish_flush(&flush);
         /* Continue with the headers buffered in the meantime. */
         (void)sr_index_buffer_rotate(store, &store->index_buffer, true);
     }
-    return status;
+    return SR_OK;
 }
 
 /* Write one transaction. @ret_again: the frozen memtable had to wait for the index buffer. */
@@ -310,11 +277,8 @@ int sr_store_flush_part(struct sr_store *store, bool with_memtable, size_t event
 {
     bool again = true;
     struct sr_err local;
-    int status = sr_store_failure(store, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_store_failure(store, err));
+    int status = SR_OK;
     while (status == SR_OK && again) {
         status = flush_step(store, with_memtable, events_max, &again, &local);
     }

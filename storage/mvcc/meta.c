@@ -92,11 +92,10 @@ static int read_clock(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_re
     if (status == SR_NOT_FOUND) {
         return SR_OK; /* nothing has been flushed yet */
     }
-    if (status == SR_OK) {
-        status = sr_meta_get_decrypted(decryptor, txn, SR_REQUEST_CLOCK_NAME, packed,
-                                       sizeof(packed), err);
-    }
-    return status == SR_OK ? sr_request_clock_unpack(packed, ret, err) : status;
+    SR_TRY(status);
+    SR_TRY(
+        sr_meta_get_decrypted(decryptor, txn, SR_REQUEST_CLOCK_NAME, packed, sizeof(packed), err));
+    return sr_request_clock_unpack(packed, ret, err);
 }
 
 static int read_leases_granted(struct sr_decryptor *decryptor, MDB_txn *txn, uint64_t *ret,
@@ -109,14 +108,11 @@ static int read_leases_granted(struct sr_decryptor *decryptor, MDB_txn *txn, uin
     if (status == SR_NOT_FOUND) {
         return SR_OK;
     }
-    if (status == SR_OK) {
-        status = sr_meta_get_decrypted(decryptor, txn, SR_LEASES_GRANTED_NAME, packed,
-                                       sizeof(packed), err);
-    }
-    if (status == SR_OK) {
-        *ret = sr_get_u64(packed);
-    }
-    return status;
+    SR_TRY(status);
+    SR_TRY(
+        sr_meta_get_decrypted(decryptor, txn, SR_LEASES_GRANTED_NAME, packed, sizeof(packed), err));
+    *ret = sr_get_u64(packed);
+    return SR_OK;
 }
 
 int sr_state_read(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_state *ret_state,
@@ -125,22 +121,15 @@ int sr_state_read(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_state 
 {
     uint8_t packed[SR_STATE_BYTES];
     struct sr_table_digests unused;
-    int status = sr_meta_get_state(decryptor, txn, packed, sizeof(packed),
-                                   ret_digests != NULL ? ret_digests : &unused, err);
+    SR_TRY(sr_meta_get_state(decryptor, txn, packed, sizeof(packed),
+                             ret_digests != NULL ? ret_digests : &unused, err));
 
-    if (status == SR_OK) {
-        status = unpack_state(packed, ret_state, ret_compaction, ret_indexed, err);
-    }
-    if (status == SR_OK) {
-        status = read_leases_granted(decryptor, txn, &ret_state->leases_granted, err);
-    }
-    if (status == SR_OK) {
-        status = sr_audit_span_load(decryptor, txn, &ret_state->audit, err);
-    }
-    if (status == SR_OK) {
-        struct sr_subject_file file = {0};
-        status = sr_subject_file_find(decryptor, txn, &file, err);
-        ret_state->subjects = file.point;
-    }
-    return status == SR_OK ? read_clock(decryptor, txn, &ret_state->requests, err) : status;
+    SR_TRY(unpack_state(packed, ret_state, ret_compaction, ret_indexed, err));
+    SR_TRY(read_leases_granted(decryptor, txn, &ret_state->leases_granted, err));
+    SR_TRY(sr_audit_span_load(decryptor, txn, &ret_state->audit, err));
+    struct sr_subject_file file = {0};
+    int status = sr_subject_file_find(decryptor, txn, &file, err);
+    ret_state->subjects = file.point;
+    SR_TRY(status);
+    return read_clock(decryptor, txn, &ret_state->requests, err);
 }

@@ -53,13 +53,11 @@ static int load_entry(struct lmdb_scan *scan, const MDB_val *key, const MDB_val 
     if (!sr_index_page_is_intact(view, key)) {
         return sr_err_set(&view->err, SR_CORRUPT, "index: corrupt page");
     }
-    int status = sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, &scan->version,
-                                      &view->err);
-    if (status == SR_OK) {
-        scan->position.encrypted_name_size = key->mv_size - SR_IDX_SUFFIX_BYTES;
-        memcpy(scan->position.bytes, key->mv_data, scan->position.encrypted_name_size);
-    }
-    return status;
+    SR_TRY(sr_idx_entry_decrypt(&view->decryptor, view->txn, *key, *encrypted, &scan->version,
+                                &view->err));
+    scan->position.encrypted_name_size = key->mv_size - SR_IDX_SUFFIX_BYTES;
+    memcpy(scan->position.bytes, key->mv_data, scan->position.encrypted_name_size);
+    return SR_OK;
 }
 
 /* Decrypts the name at the current position, which the scan then returns. */

@@ -87,16 +87,12 @@ static int visit_header(void *arg, struct sr_bytes key, struct sr_bytes value, s
 {
     struct batch *batch = arg;
     struct sr_version version;
-    int status = visit_any(batch, key, value, err);
+    SR_TRY(visit_any(batch, key, value, err));
 
-    if (status == SR_OK) {
-        status = sr_idx_entry_decrypt(&batch->decryptor, batch->pages.txn, sr_lmdb_val(key),
-                                      sr_lmdb_val(value), &version, err);
-    }
-    if (status == SR_OK) {
-        batch->after.balance += digest_of(batch, &version, batch->after.indexed);
-    }
-    return status;
+    SR_TRY(sr_idx_entry_decrypt(&batch->decryptor, batch->pages.txn, sr_lmdb_val(key),
+                                sr_lmdb_val(value), &version, err));
+    batch->after.balance += digest_of(batch, &version, batch->after.indexed);
+    return SR_OK;
 }
 
 /* Only records the event, because LMDB may read it only after the pages of all its chunks, and of
@@ -113,11 +109,9 @@ static int visit_chunk(void *arg, struct sr_bytes key, struct sr_bytes value, st
                                    SR_LOG_EVENT_BYTES) == 0) {
         return SR_OK;
     }
-    int status = visit_any(batch, key, value, err);
-    if (status == SR_OK) {
-        sr_buf_append(events, key.data, SR_LOG_EVENT_BYTES);
-    }
-    return status;
+    SR_TRY(visit_any(batch, key, value, err));
+    sr_buf_append(events, key.data, SR_LOG_EVENT_BYTES);
+    return SR_OK;
 }
 
 /* Authenticates the recorded events. @ret_last is the revision of the last one, if any. */
@@ -213,12 +207,8 @@ static int load_state(struct batch *batch, struct sr_err *err)
     struct sr_compaction compaction;
     struct sr_state state;
     int64_t indexed = 0;
-    int status = sr_state_read(&batch->decryptor, batch->pages.txn, &state, &compaction, &indexed,
-                               &batch->digests, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_state_read(&batch->decryptor, batch->pages.txn, &state, &compaction, &indexed,
+                         &batch->digests, err));
     batch->audit = state.audit;
     batch->indexed = indexed;
     uint64_t now = hash_of(&compaction);

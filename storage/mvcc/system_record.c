@@ -93,11 +93,11 @@ int sr_system_record_read(const struct sr_system_record_type *type, struct sr_de
                           MDB_txn *txn, struct sr_buf *ret_packed, struct sr_buf *ret_secret,
                           struct sr_err *err)
 {
-    int status = read_decrypted(decryptor, txn, type->name, ret_packed, err);
-    if (status == SR_OK && type->secret_name != NULL) {
-        status = read_decrypted(decryptor, txn, type->secret_name, ret_secret, err);
+    SR_TRY(read_decrypted(decryptor, txn, type->name, ret_packed, err));
+    if (type->secret_name != NULL) {
+        SR_TRY(read_decrypted(decryptor, txn, type->secret_name, ret_secret, err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* Creates a version from untrusted bytes and validates it. */
@@ -124,18 +124,16 @@ static int load_one(struct sr_store *store, MDB_txn *txn, enum sr_system_record_
                     struct sr_err *err)
 {
     const struct sr_system_record_type *type = &store->record_types[id];
-    struct sr_buf packed = {0};
-    struct sr_buf secret = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf secret = {0};
     struct sr_system_record *record = NULL;
-    int status = sr_system_record_read(type, &store->decryptor, txn, &packed, &secret, err);
-    if (status == SR_OK && packed.size > 0) {
-        status = decode_record(store, id, (struct sr_bytes){packed.data, packed.size},
-                               (struct sr_bytes){secret.data, secret.size}, &record, err);
+    SR_TRY(sr_system_record_read(type, &store->decryptor, txn, &packed, &secret, err));
+    if (packed.size > 0) {
+        SR_TRY(decode_record(store, id, (struct sr_bytes){packed.data, packed.size},
+                             (struct sr_bytes){secret.data, secret.size}, &record, err));
     }
-    sr_buf_close(&packed);
-    sr_buf_wipe(&secret);
-    if (status != SR_OK || record == NULL) {
-        return status;
+    if (record == NULL) {
+        return SR_OK;
     }
     store->system_records[id] = record;
     store->durable_records[id] = sr_system_record_ref(record);
@@ -159,24 +157,22 @@ int sr_system_records_write(struct sr_store *store, MDB_txn *txn,
                             struct sr_system_record *const records[SR_SYSTEM_RECORDS],
                             struct sr_err *err)
 {
-    int status = SR_OK;
-    for (size_t id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
         const struct sr_system_record_type *type = &store->record_types[id];
         const struct sr_system_record *record = records[id];
         const struct sr_system_record *durable = store->durable_records[id];
         if (record == NULL || record == durable) {
             continue;
         }
-        status = sr_meta_put_encrypted(&store->lmdb, txn, type->name,
-                                       (struct sr_bytes){record->packed, record->size}, err);
-        if (status == SR_OK && record->secret != NULL &&
-            (durable == NULL || durable->secret != record->secret)) {
-            status = sr_meta_put_encrypted(
+        SR_TRY(sr_meta_put_encrypted(&store->lmdb, txn, type->name,
+                                     (struct sr_bytes){record->packed, record->size}, err));
+        if (record->secret != NULL && (durable == NULL || durable->secret != record->secret)) {
+            SR_TRY(sr_meta_put_encrypted(
                 &store->lmdb, txn, type->secret_name,
-                (struct sr_bytes){record->secret->bytes, record->secret->size}, err);
+                (struct sr_bytes){record->secret->bytes, record->secret->size}, err));
         }
     }
-    return status;
+    return SR_OK;
 }
 
 /* ---- Installing and publishing ---- */
@@ -192,11 +188,11 @@ int sr_system_record_import(struct sr_store *store, enum sr_system_record_id id,
 {
     sr_check(id < SR_SYSTEM_RECORDS);
     struct sr_system_record *record = NULL;
-    int status = packed.size == 0 ? SR_OK : decode_record(store, id, packed, secret, &record, err);
-    if (status == SR_OK) {
-        replace(&store->system_records[id], record);
+    if (packed.size != 0) {
+        SR_TRY(decode_record(store, id, packed, secret, &record, err));
     }
-    return status;
+    replace(&store->system_records[id], record);
+    return SR_OK;
 }
 
 int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash,

@@ -181,11 +181,7 @@ int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *er
 {
     struct sr_err local;
     struct sr_view *view;
-    int status = sr_store_failure(store, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_store_failure(store, err));
     pthread_mutex_lock(&store->mutex);
     if (store->views_open == SR_VIEWS_MAX) {
         pthread_mutex_unlock(&store->mutex);
@@ -198,6 +194,7 @@ int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *er
     }
     pthread_mutex_unlock(&store->mutex);
 
+    int status = SR_OK;
     if (view == NULL) {
         status = sr_view_new(store, &view, &local);
     }
@@ -323,11 +320,7 @@ int sr_view_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
                 struct sr_version *ret_version, struct sr_err *err)
 {
     struct sr_version version = {0};
-    int status = sr_view_get_any(view, key, revision, &version, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_view_get_any(view, key, revision, &version, err));
     if (version.tombstone || sr_view_hides(view, key) != NULL) {
         return SR_NOT_FOUND;
     }

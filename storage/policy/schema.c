@@ -190,10 +190,10 @@ static int load_key(const struct sr_config_source *source, const struct sr_confi
     const struct sr_config_field *field = sr_config_source_find(source, path);
     void *at = owner + key->offset;
     uint64_t value = key->fallback;
-    int status = SR_OK;
     if (field == NULL && key->is_required) {
         return sr_config_reject(source, err, path, "missing");
     }
+    int status = SR_OK;
     switch (key->type) {
     case SR_CONFIG_TEXT:
         return field == NULL ? SR_OK : load_text(source, key, path, field->scalar, at, err);
@@ -203,14 +203,13 @@ static int load_key(const struct sr_config_source *source, const struct sr_confi
         *(char **)at = field == NULL ? NULL : sr_zalloc(key->keys->size);
         return field == NULL ? SR_OK : load_key(source, key->keys, path, *(char **)at, err);
     case SR_CONFIG_STRUCT:
-        for (const struct sr_config_key *child = key->keys; status == SR_OK && child->name != NULL;
-             child++) {
+        for (const struct sr_config_key *child = key->keys; child->name != NULL; child++) {
             char name[SR_CONFIG_PATH_MAX];
             (void)snprintf(name, sizeof(name), "%s%s%s", path, path[0] == 0 ? "" : ".",
                            child->name);
-            status = load_key(source, child, name, at, err);
+            SR_TRY(load_key(source, child, name, at, err));
         }
-        return status;
+        return SR_OK;
     default:
         status =
             field == NULL ? SR_OK : parse_integer(source, key, path, field->scalar, &value, err);

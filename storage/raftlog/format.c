@@ -24,26 +24,22 @@ static int key_check(const struct sr_raftlog_identity *identity, uint32_t data_k
                      uint8_t out[KEY_CHECK_BYTES], struct sr_err *err)
 {
     uint8_t derived[SR_KEY_BYTES];
-    int status = sr_keyring_derive(identity->keyring, data_key_id, "strongroom log check",
-                                   (const uint8_t *)"", 0, derived, err);
-    if (status == SR_OK) {
-        memcpy(out, derived, KEY_CHECK_BYTES);
-    }
-    sr_secret_wipe(derived, sizeof(derived));
-    return status;
+    SR_AUTO_WIPE(derived);
+    SR_TRY(sr_keyring_derive(identity->keyring, data_key_id, "strongroom log check",
+                             (const uint8_t *)"", 0, derived, err));
+    memcpy(out, derived, KEY_CHECK_BYTES);
+    return SR_OK;
 }
 
 static int epoch_aead(const struct sr_raftlog_identity *identity, uint32_t data_key_id,
                       const uint8_t *salt, struct sr_aead **ret, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
-    int status = sr_keyring_derive(identity->keyring, data_key_id, "strongroom log", salt,
-                                   SR_SALT_BYTES, key, err);
-    if (status == SR_OK) {
-        *ret = sr_aead_new(key);
-    }
-    sr_secret_wipe(key, sizeof(key));
-    return status;
+    SR_AUTO_WIPE(key);
+    SR_TRY(sr_keyring_derive(identity->keyring, data_key_id, "strongroom log", salt, SR_SALT_BYTES,
+                             key, err));
+    *ret = sr_aead_new(key);
+    return SR_OK;
 }
 
 int sr_raftlog_epoch_new(const struct sr_raftlog_identity *identity, const char *magic,
@@ -58,10 +54,7 @@ int sr_raftlog_epoch_new(const struct sr_raftlog_identity *identity, const char 
     sr_put_u32(out + 20, data_key_id);
     sr_put_u64(out + 24, identity->cluster_id);
     sr_put_u64(out + 32, identity->member_id);
-    int status = key_check(identity, data_key_id, out + 40, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(key_check(identity, data_key_id, out + 40, err));
     sr_random_bytes(out + SALT_AT, SR_SALT_BYTES);
     return epoch_aead(identity, data_key_id, out + SALT_AT, ret, err);
 }
@@ -99,9 +92,7 @@ int sr_raftlog_epoch_open(const struct sr_raftlog_identity *identity, const char
         return sr_err_set(err, SR_KEY, "encrypted with data key %u, which is not in the keyring",
                           data_key_id);
     }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     if (memcmp(check, in + 40, KEY_CHECK_BYTES) != 0) {
         return sr_err_set(err, SR_KEY,
                           "encrypted with a data key %u that differs from the keyring's",
@@ -215,17 +206,11 @@ int sr_raftlog_frame_encrypt(struct sr_aead *aead, struct sr_raftlog_frame_pos p
     sr_put_u64(out + 32, frame->counter);
     memcpy(out + 40, frame->prev_tag, SR_AEAD_TAG_BYTES);
     size_t size = frame_aad(out, MAC_AT, position, aad);
-    int status =
-        sr_aead_encrypt(aead, SR_DOMAIN_FRAME, frame->counter, aad, size, "", 0, out + MAC_AT, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_aead_encrypt(aead, SR_DOMAIN_FRAME, frame->counter, aad, size, "", 0, out + MAC_AT,
+                           err));
     size = frame_aad(out, SR_RAFTLOG_FRAME_HEADER, position, aad);
-    status = sr_aead_encrypt(aead, SR_DOMAIN_FRAME, body_counter, aad, size, ciphertext,
-                             frame->body, ciphertext, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_aead_encrypt(aead, SR_DOMAIN_FRAME, body_counter, aad, size, ciphertext, frame->body,
+                           ciphertext, err));
     size_t used = SR_RAFTLOG_FRAME_HEADER + frame->body + SR_AEAD_TAG_BYTES;
     memset(out + used, 0, total - used);
     sr_put_u32(out + total - END_MARKER_BYTES, END_MARKER);

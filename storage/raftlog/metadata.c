@@ -24,13 +24,10 @@ static int pack(struct sr_raftlog *log, const void *data, size_t size, struct sr
 {
     struct sr_aead *aead = NULL;
     uint8_t *file = sr_buf_extend(ret_file, HEADER_BYTES + size + SR_AEAD_TAG_BYTES);
-    int status = sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_METADATA, file, &aead, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_METADATA, file, &aead, err));
     sr_put_u64(file + SR_RAFTLOG_PREAMBLE_BYTES, size);
-    status = sr_aead_encrypt(aead, SR_DOMAIN_MANIFEST, sr_aead_next_counter(aead), file,
-                             HEADER_BYTES, data, size, file + HEADER_BYTES, err);
+    int status = sr_aead_encrypt(aead, SR_DOMAIN_MANIFEST, sr_aead_next_counter(aead), file,
+                                 HEADER_BYTES, data, size, file + HEADER_BYTES, err);
     sr_aead_free(aead);
     return status;
 }
@@ -47,9 +44,7 @@ static int replace(struct sr_raftlog *log, const struct sr_buf *file, struct sr_
         status = sr_raftlog_sync_file(log, fd, TEMPORARY, err);
     }
     close(fd);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     int renamed = log->disk.rename(log->disk.arg, log->dir_fd, TEMPORARY, NAME);
     if (renamed != 0) {
         sr_err_errno(err, SR_IO, -renamed, "rename " TEMPORARY);
@@ -63,15 +58,12 @@ int sr_raftlog_put_metadata(struct sr_raftlog *log, const void *data, size_t siz
                             struct sr_err *err)
 {
     struct sr_buf file = {0};
-    int status = sr_raftlog_usable(log, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_usable(log, err));
     if (size > DATA_BYTES_MAX) {
         return sr_err_set(err, SR_LIMIT, "manifest of %zu bytes is too large", size);
     }
     sr_raftlog_lock(&log->metadata_mutex);
-    status = pack(log, data, size, &file, err);
+    int status = pack(log, data, size, &file, err);
     if (status == SR_OK) {
         status = replace(log, &file, err);
     }
@@ -185,7 +177,7 @@ int sr_raftlog_reencrypt(struct sr_raftlog *log, struct sr_err *err)
     if (oldest != sr_keyring_active_id(log->identity.keyring)) {
         return SR_AGAIN;
     }
-    int status = sr_raftlog_usable(log, err);
-    status = status == SR_OK ? sr_raftlog_vote_reencrypt(log, err) : status;
-    return status == SR_OK ? reencrypt_metadata(log, err) : status;
+    SR_TRY(sr_raftlog_usable(log, err));
+    SR_TRY(sr_raftlog_vote_reencrypt(log, err));
+    return reencrypt_metadata(log, err);
 }

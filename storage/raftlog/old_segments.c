@@ -31,25 +31,21 @@ static int in_segment(int status, uint64_t number, struct sr_err *err)
 static int read_successor(struct sr_raftlog *log, uint64_t number,
                           struct sr_raftlog_segment_header *ret, struct sr_err *err)
 {
-    int status = in_segment(sr_raftlog_scan_header(log, number + 1, ret, err), number + 1, err);
+    SR_TRY(in_segment(sr_raftlog_scan_header(log, number + 1, ret, err), number + 1, err));
 
-    if (status == SR_OK && ret->prev_end < SR_RAFTLOG_SECTOR) {
+    if (ret->prev_end < SR_RAFTLOG_SECTOR) {
         return sr_err_set(err, SR_CORRUPT, "segment %llu has no predecessor in its header",
                           (unsigned long long)number + 1);
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_raftlog_old_scan(struct sr_raftlog *log, struct sr_raftlog_index *index, uint64_t number,
                         struct sr_raftlog_scan *ret, struct sr_err *err)
 {
     struct sr_raftlog_segment_header next = {0};
-    int status = read_successor(log, number, &next, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_raftlog_scan_segment(log, index, number, next.prev_end, ret, err);
+    SR_TRY(read_successor(log, number, &next, err));
+    int status = sr_raftlog_scan_segment(log, index, number, next.prev_end, ret, err);
     if (status == SR_OK && (memcmp(ret->tag, next.prev_tag, sizeof(ret->tag)) != 0 ||
                             next.next_index != index->last_index + 1)) {
         status = sr_err_set(err, SR_CORRUPT, "its end does not match its successor's header");
@@ -78,12 +74,8 @@ int sr_raftlog_old_skip(struct sr_raftlog *log, uint64_t number, struct sr_raftl
 {
     struct sr_raftlog_segment_header next = {0};
     struct sr_raftlog_frame estimate = {.first_index = log->index.last_index + 1};
-    int status = read_successor(log, number, &next, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_raftlog_scan_header(log, number, &ret->header, err);
+    SR_TRY(read_successor(log, number, &next, err));
+    int status = sr_raftlog_scan_header(log, number, &ret->header, err);
     if (status == SR_OK) {
         status = read_size(log, number, next.prev_end, &ret->size, err);
     }
@@ -192,10 +184,8 @@ int sr_raftlog_scrub(struct sr_raftlog *log, uint64_t below, uint64_t *ret_numbe
     if (below <= oldest) {
         return SR_NOT_FOUND;
     }
-    int status = read_segment(log, below - 1, ret_bytes, err);
-    if (status == SR_OK) {
-        drop_from_cache(log, below - 1);
-        *ret_number = below - 1;
-    }
-    return status;
+    SR_TRY(read_segment(log, below - 1, ret_bytes, err));
+    drop_from_cache(log, below - 1);
+    *ret_number = below - 1;
+    return SR_OK;
 }

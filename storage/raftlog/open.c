@@ -127,7 +127,7 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
                          struct sr_err *err)
 {
     struct sr_raftlog_scan scan = {0};
-    int status;
+    int status = SR_OK;
 
     if (number == log->vote.newest) {
         status = sr_raftlog_scan_segment(log, &log->index, number, 0, &scan, err);
@@ -135,13 +135,11 @@ static int check_segment(struct sr_raftlog *log, uint64_t number, struct found *
             sr_err_prefix(err, "segment %llu", (unsigned long long)number);
         }
     } else if (can_defer(log, number)) {
-        status = sr_raftlog_old_skip(log, number, &scan, err);
+        SR_TRY(sr_raftlog_old_skip(log, number, &scan, err));
     } else {
-        status = sr_raftlog_old_scan(log, &log->index, number, &scan, err);
+        SR_TRY(sr_raftlog_old_scan(log, &log->index, number, &scan, err));
     }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     found->newest = scan;
     found->dropped += scan.dropped;
     found->segment_bytes += scan.size;
@@ -175,27 +173,23 @@ static int check_all(struct sr_raftlog *log, const struct listing *listing, stru
                      struct sr_err *err)
 {
     const struct sr_raftlog_vote *vote = &log->vote;
-    int status = sr_raftlog_vote_load(log, &found->vote, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_vote_load(log, &found->vote, err));
     if (vote->newest == 0 && listing->metadata) {
         return sr_err_set(err, SR_CORRUPT, "the vote file is missing, but there is a manifest");
     }
     if (!found->vote && listing->count > 0) {
         return sr_err_set(err, SR_CORRUPT, "the vote file is missing, but there are segments");
     }
-    status = check_unknown_segments(log, listing, err);
-    for (uint64_t number = vote->oldest; status == SR_OK && number != 0 && number <= vote->newest;
-         number++) {
-        status = check_segment(log, number, found, err);
+    SR_TRY(check_unknown_segments(log, listing, err));
+    for (uint64_t number = vote->oldest; number != 0 && number <= vote->newest; number++) {
+        SR_TRY(check_segment(log, number, found, err));
     }
-    if (status == SR_OK && found->term_max > vote->term) {
-        status = sr_err_set(err, SR_CORRUPT,
-                            "found an entry of term %llu, but the vote file has term %llu",
-                            (unsigned long long)found->term_max, (unsigned long long)vote->term);
+    if (found->term_max > vote->term) {
+        return sr_err_set(err, SR_CORRUPT,
+                          "found an entry of term %llu, but the vote file has term %llu",
+                          (unsigned long long)found->term_max, (unsigned long long)vote->term);
     }
-    return status;
+    return SR_OK;
 }
 
 /* ---- Starting to write ---- */
@@ -203,19 +197,18 @@ static int check_all(struct sr_raftlog *log, const struct listing *listing, stru
 static int delete_unknown_segments(struct sr_raftlog *log, const struct listing *listing,
                                    struct sr_err *err)
 {
-    int status = SR_OK;
     if (listing->temporary) {
-        status = sr_raftlog_unlink(log, "manifest.tmp", err);
+        SR_TRY(sr_raftlog_unlink(log, "manifest.tmp", err));
     }
-    for (size_t i = 0; i < listing->count && status == SR_OK; i++) {
+    for (size_t i = 0; i < listing->count; i++) {
         uint64_t number = listing->numbers[i];
         if (number < log->vote.oldest || number > log->vote.newest) {
             char name[SR_RAFTLOG_NAME_BYTES];
             sr_raftlog_segment_name(number, name);
-            status = sr_raftlog_unlink(log, name, err);
+            SR_TRY(sr_raftlog_unlink(log, name, err));
         }
     }
-    return status;
+    return SR_OK;
 }
 
 /* Reuses the newest segment, which has no frame, and removes it from the index. */
@@ -281,32 +274,24 @@ static int start_log(struct sr_raftlog *log, const struct listing *listing,
         newest != 0 && found->newest.end == SR_RAFTLOG_SECTOR && found->newest.dropped == 0;
     int fd = -1;
 
-    int status = delete_unknown_segments(log, listing, err);
-    if (status == SR_OK && log->vote_fd < 0) {
-        status = sr_raftlog_vote_create(log, err);
+    SR_TRY(delete_unknown_segments(log, listing, err));
+    if (log->vote_fd < 0) {
+        SR_TRY(sr_raftlog_vote_create(log, err));
     }
-    if (status == SR_OK) {
-        status = sr_raftlog_vote_start(log, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_vote_start(log, err));
     atomic_fetch_add(&log->disk_bytes, found->segment_bytes);
     if (unused) {
         number = newest;
-        status = reuse_segment(log, found, &fd, err);
+        SR_TRY(reuse_segment(log, found, &fd, err));
     } else {
         log->writer.end = found->newest.end;
         memcpy(log->writer.tag, found->newest.tag, sizeof(log->writer.tag));
-        status = create_segment(log, number, &size, &fd, err);
-    }
-    if (status != SR_OK) {
-        return status;
+        SR_TRY(create_segment(log, number, &size, &fd, err));
     }
     if (newest == 0) {
         log->vote.oldest = number;
     }
-    status = sr_raftlog_segment_start(log, number, size, fd, newest == 0, err);
+    int status = sr_raftlog_segment_start(log, number, size, fd, newest == 0, err);
     if (status != SR_OK) {
         close(fd);
         return status;

@@ -117,32 +117,22 @@ static int write_frame(struct sr_raftlog *log, struct sr_raftlog_frame *frame,
     struct sr_raftlog_writer *writer = &log->writer;
     size_t bytes = sr_raftlog_frame_bytes(frame->body);
     uint8_t tag[SR_AEAD_TAG_BYTES];
-    int status = SR_OK;
 
     if (bytes > writer->size - writer->end || sr_raftlog_segment_ends_early(log)) {
-        status = sr_raftlog_segment_roll(log, bytes, false, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_raftlog_segment_roll(log, bytes, false, err));
     }
     sr_check(writer->end % SR_RAFTLOG_SECTOR == 0 && bytes <= writer->size - writer->end);
     struct sr_raftlog_frame_pos position = {.number = writer->number, .offset = writer->end};
     uint8_t *ciphertext = sr_raftlog_aligned(&log->frame, bytes);
     memcpy(frame->prev_tag, writer->tag, sizeof(frame->prev_tag));
-    status = sr_raftlog_frame_encrypt(writer->aead, position, frame, entries, ciphertext, tag, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_raftlog_write_file(log, writer->fd, ciphertext, bytes, writer->end, "frame", err);
+    SR_TRY(sr_raftlog_frame_encrypt(writer->aead, position, frame, entries, ciphertext, tag, err));
+    int status =
+        sr_raftlog_write_file(log, writer->fd, ciphertext, bytes, writer->end, "frame", err);
     if (status == SR_NO_SPACE) {
         return undo_write(log, bytes, err);
     }
-    if (status == SR_OK) {
-        status = sr_raftlog_sync_file(log, writer->fd, "frame", err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
+    SR_TRY(sr_raftlog_sync_file(log, writer->fd, "frame", err));
     sr_raftlog_lock(&log->index_mutex);
     sr_raftlog_index_add_frame(&log->index, frame, writer->end);
     sr_raftlog_unlock(&log->index_mutex);
@@ -200,19 +190,18 @@ int sr_raftlog_sync(struct sr_raftlog *log, struct sr_err *err)
     const struct sr_raftlog_pending *pending = &log->pending;
     uint64_t start = sr_clock_monotonic_ns();
 
-    int status = sr_raftlog_usable(log, err);
-    if (status != SR_OK || (pending->count == 0 && pending->truncate_from == 0)) {
-        return status;
+    SR_TRY(sr_raftlog_usable(log, err));
+    if (pending->count == 0 && pending->truncate_from == 0) {
+        return SR_OK;
     }
     /* An entry with a later term than the vote file would make the next open fail. */
     sr_check(pending->term_max <= atomic_load(&log->durable_term));
     atomic_store(&log->sync_since_ns, start);
-    status = write_pending(log, err);
+    int status = write_pending(log, err);
     atomic_store(&log->sync_since_ns, 0);
-    if (status == SR_OK) {
-        sr_histogram_observe(&log->metrics.sync_duration, sr_clock_monotonic_ns() - start);
-    }
-    return status;
+    SR_TRY(status);
+    sr_histogram_observe(&log->metrics.sync_duration, sr_clock_monotonic_ns() - start);
+    return SR_OK;
 }
 
 uint64_t sr_raftlog_stall_ms(const struct sr_raftlog *log)
@@ -264,10 +253,7 @@ static size_t step_count(const struct sr_raftlog_index *index, size_t releasable
 
 int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, uint64_t bytes, struct sr_err *err)
 {
-    int status = sr_raftlog_usable(log, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_usable(log, err));
     sr_raftlog_lock(&log->release_mutex);
     sr_raftlog_lock(&log->index_mutex);
     size_t releasable = sr_raftlog_index_releasable(&log->index, index);
@@ -275,6 +261,7 @@ int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, uint64_t bytes, s
     sr_check(count < log->index.count); /* the newest always stays */
     uint64_t oldest = log->index.segments[count].number;
     sr_raftlog_unlock(&log->index_mutex);
+    int status = SR_OK;
     if (count > 0) {
         sr_raftlog_lock(&log->vote_mutex);
         log->vote.oldest = oldest;
@@ -288,22 +275,20 @@ int sr_raftlog_release(struct sr_raftlog *log, uint64_t index, uint64_t bytes, s
     if (count > 0) {
         sr_raftlog_reader_reset(&log->reader);
     }
-    return status == SR_OK && count < releasable ? SR_AGAIN : status;
+    SR_TRY(status);
+    return count < releasable ? SR_AGAIN : SR_OK;
 }
 
 int sr_raftlog_reset(struct sr_raftlog *log, uint64_t index, struct sr_err *err)
 {
-    int status = sr_raftlog_usable(log, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_usable(log, err));
     sr_raftlog_lock(&log->release_mutex);
     sr_raftlog_lock(&log->index_mutex);
     uint64_t last_index = log->index.last_index;
     log->index.last_index = index; /* the next segment starts after this */
     size_t count = log->index.count;
     sr_raftlog_unlock(&log->index_mutex);
-    status = sr_raftlog_segment_roll(log, 0, true, err);
+    int status = sr_raftlog_segment_roll(log, 0, true, err);
     if (status == SR_OK) {
         status = drop_segments(log, count, err);
         pending_clear(&log->pending, index);

@@ -99,24 +99,25 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
     }
     sr_buf_clear(&reader->bytes);
     uint8_t *bytes = sr_buf_extend(&reader->bytes, SR_RAFTLOG_SECTOR);
-    int status = read_exactly(reader->fd, bytes, SR_RAFTLOG_SECTOR, offset, err);
+    return read_exactly(reader->fd, bytes, SR_RAFTLOG_SECTOR, offset, err);
+    int status = SR_OK;
+    SR_TRY(status);
     if (status == SR_OK) {
-        status =
-            sr_raftlog_frame_header_decrypt(reader->aead, position, bytes, &reader->frame, err);
+        SR_TRY(sr_raftlog_frame_header_decrypt(reader->aead, position, bytes, &reader->frame, err));
     }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     size_t rest = sr_raftlog_frame_bytes(reader->frame.body) - SR_RAFTLOG_SECTOR;
     if (rest > 0) {
         sr_buf_extend(&reader->bytes, rest);
-        status = read_exactly(reader->fd, reader->bytes.data + SR_RAFTLOG_SECTOR, rest,
-                              offset + SR_RAFTLOG_SECTOR, err);
+        return read_exactly(reader->fd, reader->bytes.data + SR_RAFTLOG_SECTOR, rest,
+                            offset + SR_RAFTLOG_SECTOR, err);
     }
+    SR_TRY(status);
     if (status == SR_OK) {
-        status = sr_raftlog_frame_decrypt(reader->aead, position, &reader->frame,
-                                          reader->bytes.data, tag, err);
+        SR_TRY(sr_raftlog_frame_decrypt(reader->aead, position, &reader->frame, reader->bytes.data,
+                                        tag, err));
     }
+    SR_TRY(status);
     if (status == SR_OK) {
         reader->offset = offset;
         reader->at_index = reader->frame.first_index;
@@ -159,19 +160,14 @@ int sr_raftlog_read(struct sr_raftlog *log, uint64_t index, struct sr_buf *scrat
                     struct sr_raftlog_entry *ret_entry, struct sr_err *err)
 {
     struct location location;
-    int status = sr_raftlog_usable(log, err);
-    if (status == SR_OK) {
-        status = sr_raftlog_old_load(log, index, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_usable(log, err));
+    SR_TRY(sr_raftlog_old_load(log, index, err));
     if (!locate(log, index, &location)) {
         return sr_err_set(err, SR_NOT_FOUND, "entry %llu is not in the log",
                           (unsigned long long)index);
     }
     sr_raftlog_lock(&log->reader.mutex);
-    status = open_segment(log, &location, err);
+    int status = open_segment(log, &location, err);
     if (status == SR_OK) {
         status = load_frame(log, location.offset, err);
     }

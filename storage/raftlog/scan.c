@@ -87,13 +87,13 @@ static int decrypt_header(struct scan *scan, struct sr_raftlog_segment_header *r
         return sr_err_set(err, SR_CORRUPT, "truncated to %llu bytes",
                           (unsigned long long)scan->size);
     }
-    int status =
-        sr_raftlog_segment_header_decrypt(&scan->log->identity, scan->bytes, ret, &scan->aead, err);
-    if (status == SR_OK && ret->number != scan->number) {
-        status = sr_err_set(err, SR_CORRUPT, "its header has segment number %llu",
-                            (unsigned long long)ret->number);
+    SR_TRY(sr_raftlog_segment_header_decrypt(&scan->log->identity, scan->bytes, ret, &scan->aead,
+                                             err));
+    if (ret->number != scan->number) {
+        return sr_err_set(err, SR_CORRUPT, "its header has segment number %llu",
+                          (unsigned long long)ret->number);
     }
-    return status;
+    return SR_OK;
 }
 
 static struct sr_raftlog_frame_pos position_of(const struct scan *scan, uint64_t offset)
@@ -233,11 +233,8 @@ static int scan_frame(struct scan *scan, struct sr_raftlog_scan *found, bool new
         *ret_more = false;
         return SR_OK;
     }
-    int status = sr_raftlog_frame_header_decrypt(scan->aead, position_of(scan, found->end), sector,
-                                                 &frame, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_frame_header_decrypt(scan->aead, position_of(scan, found->end), sector,
+                                           &frame, err));
     return scan_body(scan, found, &frame, newest, ret_more, err);
 }
 

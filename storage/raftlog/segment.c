@@ -53,11 +53,9 @@ int sr_raftlog_segment_create(struct sr_raftlog *log, uint64_t number, uint64_t 
 {
     char name[SR_RAFTLOG_NAME_BYTES];
     sr_raftlog_segment_name(number, name);
-    int status = sr_raftlog_unlink(log, name, err); /* left by an earlier attempt, if any */
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_unlink(log, name, err)); /* left by an earlier attempt, if any */
     int fd = openat(log->dir_fd, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    int status = SR_OK;
     if (fd < 0) {
         status = sr_err_errno(err, SR_IO, errno, "create segment %s", name);
         return status == SR_NO_SPACE ? status : sr_raftlog_fail(log, err);
@@ -212,11 +210,9 @@ int sr_raftlog_segment_roll(struct sr_raftlog *log, uint64_t bytes, bool fresh, 
 
 int sr_raftlog_prepare(struct sr_raftlog *log, struct sr_err *err)
 {
-    int status = sr_raftlog_usable(log, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_usable(log, err));
     sr_raftlog_lock(&log->prepare_mutex);
+    int status = SR_OK;
     if (log->prepared_number == 0) {
         uint64_t number = next_number(log);
         int fd = -1;

@@ -90,11 +90,8 @@ static int verify_segments(struct sr_raftlog *log, struct sr_err *err)
 
 int sr_raftlog_verify(struct sr_raftlog *log, struct sr_err *err)
 {
-    int status = sr_file_verify_open(log->dir, log->dir_fd, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = verify_vote(log, err);
+    SR_TRY(sr_file_verify_open(log->dir, log->dir_fd, err));
+    int status = verify_vote(log, err);
     status = status == SR_OK ? verify_manifest(log, err) : status;
     status = status == SR_OK ? verify_segments(log, err) : status;
     if (status == SR_KEY || status == SR_FORMAT) { /* this process has read or written them */

@@ -34,16 +34,12 @@ static int decrypt_slot(struct sr_raftlog *log, const uint8_t *slot, struct sr_r
     if (sr_raftlog_is_zero(slot, SR_RAFTLOG_SECTOR)) {
         return SR_OK;
     }
-    int status = sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_VOTE, slot, &aead, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_aead_decrypt(aead, SR_DOMAIN_VOTE, sr_get_u64(slot + SR_RAFTLOG_PREAMBLE_BYTES + 8),
-                             slot, HEADER_BYTES, slot + HEADER_BYTES, ENCRYPTED_BYTES, plain, err);
+    SR_TRY(sr_raftlog_epoch_open(&log->identity, SR_RAFTLOG_MAGIC_VOTE, slot, &aead, err));
+    int status =
+        sr_aead_decrypt(aead, SR_DOMAIN_VOTE, sr_get_u64(slot + SR_RAFTLOG_PREAMBLE_BYTES + 8),
+                        slot, HEADER_BYTES, slot + HEADER_BYTES, ENCRYPTED_BYTES, plain, err);
     sr_aead_free(aead);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     if (!sr_raftlog_is_zero(slot + SLOT_BYTES, SR_RAFTLOG_SECTOR - SLOT_BYTES)) {
         return sr_err_set(err, SR_CORRUPT, "nonzero padding");
     }
@@ -97,10 +93,7 @@ int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err 
     /* A crashed process may have written a vote without syncing it. The vote may then exist only in
      * the page cache, or its sync may have failed and left the page marked clean. Sync first, and
      * then read from the disk itself. */
-    int status = sr_raftlog_sync_file(log, log->vote_fd, NAME, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_sync_file(log, log->vote_fd, NAME, err));
     posix_fadvise(log->vote_fd, 0, 0, POSIX_FADV_DONTNEED);
     int64_t size = sr_file_pread(log->vote_fd, file, sizeof(file), 0);
     if (size < 0) {
@@ -117,7 +110,7 @@ int sr_raftlog_vote_load(struct sr_raftlog *log, bool *ret_found, struct sr_err 
         return sr_err_set(err, SR_CORRUPT, "vote file: size is %lld bytes instead of %zu",
                           (long long)size, FILE_BYTES);
     }
-    status = choose_slot(log, file, &log->vote, err);
+    int status = choose_slot(log, file, &log->vote, err);
     if (status != SR_OK) {
         sr_err_prefix(err, "vote file");
     }
@@ -130,18 +123,15 @@ int sr_raftlog_vote_verify(struct sr_raftlog *log, uint64_t sequence, struct sr_
     uint8_t file[FILE_BYTES + 1];
     struct sr_raftlog_vote stored = {0};
     (void)snprintf(path, sizeof(path), "%s/" NAME, log->dir);
-    int status = sr_file_verify_open(path, log->vote_fd, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_file_verify_open(path, log->vote_fd, err));
     int64_t size = sr_file_pread(log->vote_fd, file, sizeof(file), 0);
     if (size < 0) {
         return sr_err_errno(err, SR_IO, (int)-size, "read " NAME);
     }
-    status = (size_t)size == FILE_BYTES
-                 ? choose_slot(log, file, &stored, err)
-                 : sr_err_set(err, SR_CORRUPT, "size is %lld bytes instead of %zu", (long long)size,
-                              FILE_BYTES);
+    int status = (size_t)size == FILE_BYTES
+                     ? choose_slot(log, file, &stored, err)
+                     : sr_err_set(err, SR_CORRUPT, "size is %lld bytes instead of %zu",
+                                  (long long)size, FILE_BYTES);
     if (status == SR_OK && stored.sequence < sequence) {
         status = sr_err_set(err, SR_CORRUPT, "it was overwritten with an older copy");
     }
@@ -156,14 +146,9 @@ int sr_raftlog_vote_create(struct sr_raftlog *log, struct sr_err *err)
     if (log->vote_fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "create " NAME);
     }
-    int status = sr_raftlog_write_file(log, log->vote_fd, zeros, sizeof(zeros), 0, NAME, err);
-    if (status == SR_OK) {
-        status = sr_raftlog_sync_file(log, log->vote_fd, NAME, err);
-    }
-    if (status == SR_OK) {
-        status = sr_raftlog_sync_file(log, log->dir_fd, "the log's directory", err);
-    }
-    return status;
+    SR_TRY(sr_raftlog_write_file(log, log->vote_fd, zeros, sizeof(zeros), 0, NAME, err));
+    SR_TRY(sr_raftlog_sync_file(log, log->vote_fd, NAME, err));
+    return sr_raftlog_sync_file(log, log->dir_fd, "the log's directory", err);
 }
 
 int sr_raftlog_vote_start(struct sr_raftlog *log, struct sr_err *err)
@@ -192,35 +177,28 @@ int sr_raftlog_vote_store(struct sr_raftlog *log, struct sr_err *err)
     sr_put_u64(plain + 32, log->vote.finding.member);
     sr_put_u64(plain + 40, log->vote.finding.position.term);
     sr_put_u64(plain + 48, log->vote.finding.position.index);
-    int status = sr_aead_encrypt(log->vote_aead, SR_DOMAIN_VOTE, counter, slot, HEADER_BYTES, plain,
-                                 ENCRYPTED_BYTES, slot + HEADER_BYTES, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_raftlog_write_file(log, log->vote_fd, slot, sizeof(slot),
-                                   log->vote.sequence % 2 * SR_RAFTLOG_SECTOR, NAME, err);
+    SR_TRY(sr_aead_encrypt(log->vote_aead, SR_DOMAIN_VOTE, counter, slot, HEADER_BYTES, plain,
+                           ENCRYPTED_BYTES, slot + HEADER_BYTES, err));
+    int status = sr_raftlog_write_file(log, log->vote_fd, slot, sizeof(slot),
+                                       log->vote.sequence % 2 * SR_RAFTLOG_SECTOR, NAME, err);
     if (status != SR_OK) {
         return sr_raftlog_fail(log, err); /* the file already has its full size */
     }
-    status = sr_raftlog_sync_file(log, log->vote_fd, NAME, err);
-    if (status == SR_OK) {
-        atomic_store(&log->durable_term, log->vote.term);
-    }
-    return status;
+    SR_TRY(sr_raftlog_sync_file(log, log->vote_fd, NAME, err));
+    atomic_store(&log->durable_term, log->vote.term);
+    return SR_OK;
 }
 
 int sr_raftlog_vote_reencrypt(struct sr_raftlog *log, struct sr_err *err)
 {
     uint8_t preamble[SR_RAFTLOG_PREAMBLE_BYTES];
     struct sr_aead *aead = NULL;
-    int status = sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_VOTE, preamble, &aead, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_epoch_new(&log->identity, SR_RAFTLOG_MAGIC_VOTE, preamble, &aead, err));
     sr_raftlog_lock(&log->vote_mutex);
     sr_aead_free(log->vote_aead);
     log->vote_aead = aead;
     memcpy(log->vote_preamble, preamble, sizeof(preamble));
+    int status = SR_OK;
     for (int slot = 0; slot < 2 && status == SR_OK; slot++) {
         status = sr_raftlog_vote_store(log, err);
     }
@@ -231,12 +209,10 @@ int sr_raftlog_vote_reencrypt(struct sr_raftlog *log, struct sr_err *err)
 /* Locks the vote for an update by the consensus loop, whose wait for the disk is monitored. */
 static int begin_update(struct sr_raftlog *log, struct sr_err *err)
 {
-    int status = sr_raftlog_usable(log, err);
-    if (status == SR_OK) {
-        atomic_store(&log->vote_since_ns, sr_clock_monotonic_ns());
-        sr_raftlog_lock(&log->vote_mutex);
-    }
-    return status;
+    SR_TRY(sr_raftlog_usable(log, err));
+    atomic_store(&log->vote_since_ns, sr_clock_monotonic_ns());
+    sr_raftlog_lock(&log->vote_mutex);
+    return SR_OK;
 }
 
 static int commit_update(struct sr_raftlog *log, struct sr_err *err)
@@ -250,10 +226,7 @@ static int commit_update(struct sr_raftlog *log, struct sr_err *err)
 int sr_raftlog_set_vote(struct sr_raftlog *log, uint64_t term, uint64_t voted_for,
                         struct sr_err *err)
 {
-    int status = begin_update(log, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(begin_update(log, err));
     sr_check(term >= log->vote.term);
     log->vote.term = term;
     log->vote.voted_for = voted_for;
@@ -263,10 +236,7 @@ int sr_raftlog_set_vote(struct sr_raftlog *log, uint64_t term, uint64_t voted_fo
 int sr_raftlog_set_finding(struct sr_raftlog *log, const struct sr_rollback_finding *finding,
                            struct sr_err *err)
 {
-    int status = begin_update(log, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(begin_update(log, err));
     log->vote.finding = *finding;
     return commit_update(log, err);
 }

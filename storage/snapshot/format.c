@@ -167,11 +167,7 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
     uint8_t clock[SR_REQUEST_CLOCK_BYTES] = {0};
     uint8_t timeline[SR_TIMELINE_BYTES];
     uint32_t features = 0;
-    int status = check_start(&reader, &features, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_start(&reader, &features, err));
     header.cluster_id = sr_read_u64(&reader);
     state->applied_index = sr_read_u64(&reader);
     state->term = sr_read_u64(&reader);
@@ -189,7 +185,7 @@ int sr_snapshot_header_unpack(struct sr_bytes chunk, struct sr_snapshot_header *
     sr_read_copy(&reader, state->configuration, state->configuration_size);
     read_system_records(&reader, features, &header);
     sr_read_copy(&reader, clock, sizeof(clock));
-    status = sr_request_clock_unpack(clock, &state->requests, err);
+    int status = sr_request_clock_unpack(clock, &state->requests, err);
     sr_read_copy(&reader, timeline, sizeof(timeline));
     reader.failed |= !sr_timeline_unpack(timeline, state->revision, &state->timeline);
     if ((features & SR_SNAPSHOT_FLAG_LEASES) != 0) {
@@ -293,16 +289,12 @@ int sr_snapshot_version_read(struct sr_reader *reader, struct sr_snapshot_versio
 {
     uint64_t revision = sr_read_u64(reader);
     uint16_t key_size = sr_read_u16(reader);
-    int status;
 
     if (reader->failed || revision == 0 || revision >= SR_SNAPSHOT_END || key_size == 0 ||
         key_size > SR_KEY_BYTES_MAX) {
         return sr_err_set(err, SR_CORRUPT, "truncated or invalid key version");
     }
-    status = sr_header_read(reader, (int64_t)revision, &ret->version, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_header_read(reader, (int64_t)revision, &ret->version, err));
     ret->key = sr_read_bytes(reader, key_size);
     ret->value = sr_read_bytes(reader, ret->version.value_size);
     if (reader->failed) {

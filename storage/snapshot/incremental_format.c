@@ -80,11 +80,7 @@ int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_he
     struct sr_incremental_header header = {0};
     struct sr_incremental_info *info = &header.info;
     uint8_t at_point;
-    int status = check_start(&reader, &header, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_start(&reader, &header, err));
     header.cluster_id = sr_read_u64(&reader);
     info->since = (int64_t)sr_read_u64(&reader);
     info->until = (int64_t)sr_read_u64(&reader);

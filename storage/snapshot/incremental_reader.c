@@ -69,10 +69,9 @@ static int load_audit(struct sr_incremental_reader *reader, struct sr_view *view
     reader->info.audit = (struct sr_audit_span){cursor.at, log->head};
     reader->audit_after = cursor.at.number;
     sr_audit_cursor_close(&cursor);
-    return status == SR_OK
-               ? sr_system_record_read(&sr_system_record_types[SR_SYSTEM_AUDIT], &view->decryptor,
-                                       view->txn, &reader->audit_record, NULL, err)
-               : status;
+    SR_TRY(status);
+    return sr_system_record_read(&sr_system_record_types[SR_SYSTEM_AUDIT], &view->decryptor,
+                                 view->txn, &reader->audit_record, NULL, err);
 }
 
 static int load_state(struct sr_incremental_reader *reader, struct sr_view *view, int64_t until_max,
@@ -82,23 +81,13 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
     struct sr_compaction compaction;
     struct sr_state state;
     int64_t indexed;
-    int status =
-        sr_state_read(&view->decryptor, view->txn, &state, &compaction, &indexed, NULL, err);
+    SR_TRY(sr_state_read(&view->decryptor, view->txn, &state, &compaction, &indexed, NULL, err));
 
-    if (status == SR_OK) {
-        status = load_audit(reader, view, err);
-    }
-    if (status == SR_OK) {
-        status = sr_system_record_read(&sr_system_record_types[SR_SYSTEM_USERS], &view->decryptor,
-                                       view->txn, &reader->users_record, NULL, err);
-    }
-    if (status == SR_OK) {
-        status = sr_system_record_read(&sr_system_record_types[SR_SYSTEM_POLICY], &view->decryptor,
-                                       view->txn, &reader->policy_record, NULL, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(load_audit(reader, view, err));
+    SR_TRY(sr_system_record_read(&sr_system_record_types[SR_SYSTEM_USERS], &view->decryptor,
+                                 view->txn, &reader->users_record, NULL, err));
+    SR_TRY(sr_system_record_read(&sr_system_record_types[SR_SYSTEM_POLICY], &view->decryptor,
+                                 view->txn, &reader->policy_record, NULL, err));
     if (info->since > state.revision && state.applied_index > 0) {
         return sr_err_set(err, SR_INVALID, "revision %lld is in the future; the latest is %lld",
                           (long long)info->since, (long long)state.revision);
@@ -212,7 +201,6 @@ static int add_event(struct sr_incremental_reader *reader, const struct sr_event
     struct sr_snapshot_version version = {.version = event->version,
                                           .key = event->key,
                                           .value = {plain->data, event->version.value_size}};
-    int status = SR_OK;
 
     if (!follows(after, &event->version)) {
         return sr_err_set(err, SR_REJECTED,
@@ -221,15 +209,13 @@ static int add_event(struct sr_incremental_reader *reader, const struct sr_event
     }
     if (reader->chunk.size > 1 &&
         reader->chunk.size + sr_snapshot_version_bytes(&version) > SR_SNAPSHOT_CHUNK_FILL) {
-        status = SR_NOT_FOUND;
-    } else {
-        sr_snapshot_version_pack(&version, &reader->chunk);
+        return SR_NOT_FOUND;
     }
-    if (status == SR_OK) {
-        after->revision = event->version.mod_revision;
-        after->sub = event->version.sub + 1;
-        after->versions++;
-    }
+    sr_snapshot_version_pack(&version, &reader->chunk);
+    after->revision = event->version.mod_revision;
+    after->sub = event->version.sub + 1;
+    after->versions++;
+    int status = SR_OK;
     return status;
 }
 
@@ -268,11 +254,8 @@ static int fill_batch(struct sr_incremental_reader *reader, struct sr_snapshot_p
 {
     struct sr_store *store = reader->store;
     struct sr_view *view = NULL;
-    int status = sr_view_open(store, &view, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_view_open(store, &view, err));
+    int status = SR_OK;
     if (sr_pin_is_expired(store, &reader->pin)) {
         status = sr_err_set(err, SR_REJECTED,
                             "read canceled because it blocked compaction for too long or the disk "
@@ -373,9 +356,9 @@ static int fill_chunk(struct sr_incremental_reader *reader, struct sr_snapshot_p
                       struct sr_err *err)
 {
     for (;;) {
-        int status = fill_step(reader, after, err);
-        if (status != SR_OK || reader->chunk.size > 1) {
-            return status;
+        SR_TRY(fill_step(reader, after, err));
+        if (reader->chunk.size > 1) {
+            return SR_OK;
         }
         advance_step(reader, after);
     }

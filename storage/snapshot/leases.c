@@ -53,10 +53,7 @@ int sr_snapshot_leases_put(struct sr_store *store, struct sr_reader *reader, str
     while (sr_reader_left(reader) > 0) {
         struct sr_lease lease;
         struct sr_lease other;
-        int status = sr_snapshot_lease_read(reader, &lease, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_snapshot_lease_read(reader, &lease, err));
         if (lease.number <= store->apply.leases_granted || sr_lease_find(store, lease.id, &other)) {
             return sr_err_set(err, SR_CORRUPT, "lease %llu is a duplicate or out of order",
                               (unsigned long long)lease.number);

@@ -48,15 +48,14 @@ struct system_records {
 static int read_system_records(const struct sr_snapshot_reader *reader, struct sr_view *view,
                                struct system_records *ret, struct sr_err *err)
 {
-    int status = SR_OK;
-    for (size_t id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
         const struct sr_system_record_type *type = &sr_system_record_types[id];
         if (!reader->is_backup || !type->is_cluster_local) {
-            status = sr_system_record_read(type, &view->decryptor, view->txn, &ret->packed[id],
-                                           &ret->secret[id], err);
+            SR_TRY(sr_system_record_read(type, &view->decryptor, view->txn, &ret->packed[id],
+                                         &ret->secret[id], err));
         }
     }
-    return status;
+    return SR_OK;
 }
 
 static void close_system_records(struct system_records *system_records)
@@ -103,12 +102,8 @@ static int load_state(struct sr_snapshot_reader *reader, struct sr_view *view, s
 {
     struct sr_compaction compaction;
     int64_t indexed;
-    int status = sr_state_read(&view->decryptor, view->txn, &reader->state, &compaction, &indexed,
-                               NULL, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_state_read(&view->decryptor, view->txn, &reader->state, &compaction, &indexed, NULL,
+                         err));
     if (reader->state.applied_index == 0) {
         return sr_err_set(err, SR_NOT_FOUND, "nothing has been flushed yet");
     }
@@ -117,7 +112,7 @@ static int load_state(struct sr_snapshot_reader *reader, struct sr_view *view, s
     if (reader->is_backup) {
         reader->state.subjects = (struct sr_subjects_point){0};
     }
-    status = make_header(reader, view, err);
+    int status = make_header(reader, view, err);
     reader->position.request = reader->request_first;
     reader->info.index = reader->state.applied_index;
     reader->info.term = reader->state.term;
@@ -241,7 +236,8 @@ static int fill_audit(struct sr_snapshot_reader *reader, struct sr_view *view,
     sr_buf_append_u8(&reader->chunk, SR_SNAPSHOT_AUDIT);
     int status = sr_audit_read(view, &reader->state.audit, &last, &reader->chunk, err);
     after->request += last - before;
-    return status == SR_OK ? SR_NOT_FOUND : status;
+    SR_TRY(status);
+    return SR_NOT_FOUND;
 }
 
 /* Whether a compaction up to the point would remove @version. */
@@ -291,21 +287,18 @@ static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
                                           .key = event->key,
                                           .value = {plain->data, event->version.value_size}};
     bool superseded = false;
-    int status = is_superseded(reader, view, version.key, &event->version, &superseded, err);
-    if (status == SR_OK && !superseded) {
+    SR_TRY(is_superseded(reader, view, version.key, &event->version, &superseded, err));
+    if (!superseded) {
         if (ends_before(reader, &version, reader->last)) {
-            status = SR_NOT_FOUND;
-        } else {
-            sr_snapshot_version_pack(&version, &reader->chunk);
-            reader->last = event->version.mod_revision;
-            after->versions++;
+            return SR_NOT_FOUND;
         }
+        sr_snapshot_version_pack(&version, &reader->chunk);
+        reader->last = event->version.mod_revision;
+        after->versions++;
     }
-    if (status == SR_OK) {
-        after->revision = event->version.mod_revision;
-        after->sub = event->version.sub + 1;
-    }
-    return status;
+    after->revision = event->version.mod_revision;
+    after->sub = event->version.sub + 1;
+    return SR_OK;
 }
 
 /* Continue the chunk with one view. SR_NOT_FOUND: it is complete. */
@@ -344,12 +337,8 @@ static int fill_batch(struct sr_snapshot_reader *reader, struct sr_snapshot_posi
 {
     struct sr_store *store = reader->store;
     struct sr_view *view = NULL;
-    int status = sr_view_open(store, &view, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
-    status = check_pin(reader, err);
+    SR_TRY(sr_view_open(store, &view, err));
+    int status = check_pin(reader, err);
     if (status != SR_OK) {
         sr_view_close(view);
         return status;

@@ -30,9 +30,7 @@ static int add_requests(struct sr_view *view, MDB_cursor *cursor, uint64_t *numb
         }
         status =
             sr_request_record_decrypt(&view->decryptor, view->txn, &key, &encrypted, &item, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(status);
         sr_snapshot_request_pack(item, chunk);
         sr_free(item);
         (*number)++;
@@ -64,15 +62,11 @@ static int find_requests(struct sr_view *view, MDB_cursor *cursor, int64_t first
     MDB_val key;
     MDB_val encrypted;
     int code = mdb_cursor_get(cursor, &key, &encrypted, MDB_LAST);
-    int status;
 
     *ret_first = *ret_end = 0;
     for (; code == 0; code = mdb_cursor_get(cursor, &key, &encrypted, MDB_PREV)) {
-        status =
-            sr_request_record_decrypt(&view->decryptor, view->txn, &key, &encrypted, &item, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(
+            sr_request_record_decrypt(&view->decryptor, view->txn, &key, &encrypted, &item, err));
         revision = item->revision;
         number = item->number;
         sr_free(item);

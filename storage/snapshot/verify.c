@@ -14,9 +14,7 @@ int sr_snapshot_scrub(struct sr_store *store, uint64_t *ret_bytes, struct sr_err
     int status = sr_snapshot_reader_open(store, &reader, err);
 
     *ret_bytes = 0;
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     while (status == SR_OK) {
         status = sr_snapshot_reader_next(reader, &chunk, err);
         *ret_bytes += status == SR_OK ? chunk.data.size : 0;

@@ -55,16 +55,15 @@ static int use_header(struct sr_snapshot_writer *writer, struct sr_bytes chunk, 
 {
     uint64_t wanted = writer->new_cluster != NULL ? writer->new_cluster->from_cluster_id
                                                   : writer->options.cluster_id;
-    int status;
 
     sr_buf_clear(&writer->header);
     sr_buf_append(&writer->header, chunk.data, chunk.size);
-    status = sr_snapshot_header_unpack((struct sr_bytes){writer->header.data, writer->header.size},
-                                       &writer->point, err);
-    if (status == SR_OK && writer->point.cluster_id != wanted) {
+    SR_TRY(sr_snapshot_header_unpack((struct sr_bytes){writer->header.data, writer->header.size},
+                                     &writer->point, err));
+    if (writer->point.cluster_id != wanted) {
         return sr_err_set(err, SR_REJECTED, "the snapshot belongs to another cluster");
     }
-    return status;
+    return SR_OK;
 }
 
 /* Loads the position saved by an earlier writer, if there was one. */
@@ -202,7 +201,6 @@ static int write_behind(struct sr_store *store, struct sr_err *err)
 int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, struct sr_err *err)
 {
     struct sr_store *store = writer->store;
-    int status;
 
     if (!sr_store_freeze(store, force)) {
         return SR_OK;
@@ -212,14 +210,12 @@ int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, stru
         return sr_err_set(err, SR_NO_SPACE, "free disk space is below the reserve");
     }
     save_position(writer);
-    status = sr_store_flush(store, err);
-    if (status == SR_OK && writer->options.defers_sync) {
-        status = write_behind(store, err);
+    SR_TRY(sr_store_flush(store, err));
+    if (writer->options.defers_sync) {
+        SR_TRY(write_behind(store, err));
     }
-    if (status == SR_OK) {
-        writer->durable = writer->position;
-    }
-    return status;
+    writer->durable = writer->position;
+    return SR_OK;
 }
 
 /* ---- Put ---- */
@@ -268,10 +264,7 @@ static int put_requests(struct sr_snapshot_writer *writer, struct sr_reader *rea
     int status = SR_OK;
 
     while (status == SR_OK && sr_reader_left(reader) > 0) {
-        status = sr_snapshot_request_read(reader, &item, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_snapshot_request_read(reader, &item, err));
         if (position->requests == writer->point.request_count ||
             item->number != position->request || position->versions > 0) {
             status = sr_err_set(err, SR_CORRUPT, "deduplication entry %llu is out of order",
@@ -334,13 +327,9 @@ static int put_versions(struct sr_snapshot_writer *writer, struct sr_reader *rea
     struct sr_snapshot_position *position = &writer->position;
     struct sr_snapshot_version version = {0};
     int64_t revision;
-    int status;
 
     while (sr_reader_left(reader) > 0) {
-        status = sr_snapshot_version_read(reader, &version, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_snapshot_version_read(reader, &version, err));
         revision = version.version.mod_revision;
         if (position->requests < writer->point.request_count ||
             revision > writer->point.state.revision || revision < position->revision ||
@@ -415,7 +404,6 @@ static int check_chunk(const struct sr_snapshot_writer *writer,
                        const struct sr_snapshot_chunk *chunk, bool is_hashed, struct sr_err *err)
 {
     uint8_t content[SR_SNAPSHOT_HASH_BYTES];
-    int status;
 
     if (writer->position.revision == SR_SNAPSHOT_END) {
         return sr_err_set(err, SR_CORRUPT, "received after the last chunk");
@@ -431,11 +419,11 @@ static int check_chunk(const struct sr_snapshot_writer *writer,
         return SR_OK;
     }
     memcpy(content, writer->position.content, sizeof(content));
-    status = sr_snapshot_content_add(content, chunk->number, chunk->data, err);
-    if (status == SR_OK && memcmp(content, chunk->content, sizeof(content)) != 0) {
+    SR_TRY(sr_snapshot_content_add(content, chunk->number, chunk->data, err));
+    if (memcmp(content, chunk->content, sizeof(content)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "checksum mismatch");
     }
-    return status;
+    return SR_OK;
 }
 
 /* Whether the memtable may be flushed before @chunk. A flush must not split a revision, because the
@@ -457,9 +445,8 @@ static int update_expected_hash(struct sr_snapshot_writer *writer,
                                 const struct sr_snapshot_chunk *chunk, struct sr_err *err)
 {
     struct sr_snapshot_header header = writer->point;
-    struct sr_buf own = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf own = {0};
     struct sr_bytes data = chunk->data;
-    int status;
 
     if (writer->new_cluster == NULL) {
         memcpy(writer->expected, chunk->content, sizeof(writer->expected));
@@ -478,9 +465,7 @@ static int update_expected_hash(struct sr_snapshot_writer *writer,
         sr_snapshot_trailer_pack(&end, &own);
         data = (struct sr_bytes){own.data, own.size};
     }
-    status = sr_snapshot_content_add(writer->expected, chunk->number, data, err);
-    sr_buf_close(&own);
-    return status;
+    return sr_snapshot_content_add(writer->expected, chunk->number, data, err);
 }
 
 static int check_and_put(struct sr_snapshot_writer *writer, const struct sr_snapshot_chunk *chunk,
@@ -539,18 +524,14 @@ int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
 {
     struct sr_store *store = writer->store;
     int64_t compacted = writer->point.state.compact_revision;
-    int status = SR_OK;
 
     if (store->apply.applied_index != 0) {
         return SR_OK;
     }
-    for (unsigned id = 0; status == SR_OK && id < SR_SYSTEM_RECORDS; id++) {
-        status = sr_system_record_import(store, (enum sr_system_record_id)id,
-                                         header->system_records[id].packed,
-                                         header->system_records[id].secret, err);
-    }
-    if (status != SR_OK) {
-        return status;
+    for (unsigned id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        SR_TRY(sr_system_record_import(store, (enum sr_system_record_id)id,
+                                       header->system_records[id].packed,
+                                       header->system_records[id].secret, err));
     }
     /* A snapshot has no superseded versions. */
     store->compaction = (struct sr_compaction){.target = compacted, .cursor_rev = compacted + 1};

@@ -55,17 +55,14 @@ static int check_fully(struct sr_store *store, struct sr_err *err)
     MDB_txn *txn = NULL;
 
     (void)snprintf(path, sizeof(path), "%s/data.mdb", store->dir);
-    int status = sr_pages_check(path, "idx", &is_empty, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_pages_check(path, "idx", &is_empty, err));
     store->lmdb.fully_checked = true; /* views do not read it */
     sr_lmdb_enter(&store->lmdb);
     int code = mdb_txn_begin(store->lmdb.env, NULL, MDB_RDONLY, &txn);
     if (code != 0) {
         return sr_lmdb_failed(code, "check the index", err);
     }
-    status = sr_verify_tables(&store->lmdb, txn, store->dir, store->index_buffer.indexed, err);
+    int status = sr_verify_tables(&store->lmdb, txn, store->dir, store->index_buffer.indexed, err);
     mdb_txn_abort(txn);
     return status;
 }
@@ -94,24 +91,23 @@ int sr_snapshot_writer_verify(struct sr_snapshot_writer *writer, uint64_t versio
                               int (*read_back)(void *arg, struct sr_err *err), void *arg,
                               struct sr_err *err)
 {
-    int status = sync_and_reopen(writer, err);
+    SR_TRY(sync_and_reopen(writer, err));
     struct full_check check = {.store = writer->store};
     pthread_t thread;
 
-    if (status == SR_OK) {
-        status = check_count(writer, versions, err);
-    }
-    if (status != SR_OK || writer->store->lmdb.fully_checked) {
-        return status == SR_OK ? read_back(arg, err) : status;
+    SR_TRY(check_count(writer, versions, err));
+    if (writer->store->lmdb.fully_checked) {
+        return read_back(arg, err);
     }
     if (sr_thread_start(&thread, "sr-snap-check", run_full_check, &check) != 0) {
-        status = check_fully(writer->store, err);
-        return status == SR_OK ? read_back(arg, err) : status;
+        SR_TRY(check_fully(writer->store, err));
+        return read_back(arg, err);
     }
-    status = read_back(arg, err);
+    int status = read_back(arg, err);
     (void)pthread_join(thread, NULL);
-    if (status == SR_OK && check.status != SR_OK && err != NULL) {
+    SR_TRY(status);
+    if (check.status != SR_OK && err != NULL) {
         *err = check.err;
     }
-    return status == SR_OK ? check.status : status;
+    return check.status;
 }

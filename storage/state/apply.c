@@ -152,10 +152,11 @@ static int apply_batch(struct sr_store *store, const uint8_t *data, size_t size,
     store->entry_time_ms = status == SR_OK ? batch.time_ms : 0;
     store->apply_context->entry_cost = 0;
     struct sr_bytes packed;
-    while (status == SR_OK && sr_batch_next(&batch, &packed)) {
-        status = apply_packed(store, packed, batch.term, sink, err);
+    SR_TRY(status);
+    while (sr_batch_next(&batch, &packed)) {
+        SR_TRY(apply_packed(store, packed, batch.term, sink, err));
     }
-    return status == SR_OK ? sr_audit_end_block(store, err) : status;
+    return sr_audit_end_block(store, err);
 }
 
 /* An entry that stops halfway leaves a state that no other node has. So every error fails the store

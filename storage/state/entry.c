@@ -37,24 +37,18 @@ int sr_entry_apply(struct sr_store *store, uint64_t index, const struct sr_raftl
 int sr_entries_replay(struct sr_store *store, struct sr_raftlog *log, uint64_t last, bool durably,
                       struct sr_err *err)
 {
-    struct sr_buf scratch = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf scratch = {0};
     struct sr_raftlog_entry entry;
-    int status = SR_OK;
-    for (uint64_t index = sr_store_applied_index(store) + 1; status == SR_OK && index <= last;
-         index++) {
-        status = sr_raftlog_read(log, index, &scratch, &entry, err);
-        if (status == SR_OK) {
-            status = sr_entry_apply(store, index, &entry, NULL, err);
-        }
-        if (status == SR_OK && sr_store_freeze(store, false)) {
-            status = sr_store_flush(store, err);
+    for (uint64_t index = sr_store_applied_index(store) + 1; index <= last; index++) {
+        SR_TRY(sr_raftlog_read(log, index, &scratch, &entry, err));
+        SR_TRY(sr_entry_apply(store, index, &entry, NULL, err));
+        if (sr_store_freeze(store, false)) {
+            SR_TRY(sr_store_flush(store, err));
         }
     }
-    sr_buf_wipe(&scratch);
-    while (durably && status == SR_OK &&
-           sr_store_durable_index(store) < sr_store_applied_index(store)) {
+    while (durably && sr_store_durable_index(store) < sr_store_applied_index(store)) {
         (void)sr_store_freeze(store, true);
-        status = sr_store_flush(store, err);
+        SR_TRY(sr_store_flush(store, err));
     }
-    return status;
+    return SR_OK;
 }

@@ -49,8 +49,8 @@ static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *r
     }
     int status = sr_cost_put(change->cost, request, err);
     *ret_error = sr_cost_error(change->cost);
-    return status == SR_OK && *ret_error == SR_API_NONE ? sr_change_put(change, request, reply, err)
-                                                        : status;
+    SR_TRY(status);
+    return *ret_error == SR_API_NONE ? sr_change_put(change, request, reply, err) : SR_OK;
 }
 
 static int apply_delete(struct sr_change *change, const Etcdserverpb__DeleteRangeRequest *request,
@@ -64,9 +64,8 @@ static int apply_delete(struct sr_change *change, const Etcdserverpb__DeleteRang
                                      sr_bytes_from(request->range_end)};
     int status = sr_cost_delete(change->cost, &keys, request->prev_kv, err);
     *ret_error = sr_cost_error(change->cost);
-    return status == SR_OK && *ret_error == SR_API_NONE
-               ? sr_change_delete_range(change, request, reply, err)
-               : status;
+    SR_TRY(status);
+    return *ret_error == SR_API_NONE ? sr_change_delete_range(change, request, reply, err) : SR_OK;
 }
 
 static int apply_compaction(struct sr_store *store, struct sr_statehash *hash,
@@ -99,16 +98,14 @@ static int apply_cluster(struct sr_store *store, const Strongroom__Command *comm
 {
     struct sr_statehash *hash = store->apply_context->hash;
     uint64_t before = membership_epoch(store);
-    int status = is_promotion(command)
-                     ? sr_promotion_apply(store, hash, command->cluster->promotion, ret_error, err)
-                     : sr_cluster_apply(store, hash, command->cluster, reply, ret_error, err);
-    if (status != SR_OK || membership_epoch(store) == before) {
-        return status;
+    SR_TRY(is_promotion(command)
+               ? sr_promotion_apply(store, hash, command->cluster->promotion, ret_error, err)
+               : sr_cluster_apply(store, hash, command->cluster, reply, ret_error, err));
+    if (membership_epoch(store) == before) {
+        return SR_OK;
     }
-    status = sr_erasure_apply_membership(store, hash, is_promotion(command), err);
-    return status == SR_OK && is_promotion(command)
-               ? sr_policy_apply_promotion(store, command->wall_ms, err)
-               : status;
+    SR_TRY(sr_erasure_apply_membership(store, hash, is_promotion(command), err));
+    return is_promotion(command) ? sr_policy_apply_promotion(store, command->wall_ms, err) : SR_OK;
 }
 
 static size_t txn_ops_max(struct sr_store *store)
@@ -246,13 +243,13 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
     }
     (void)sr_access_update(access, store->system_records[SR_SYSTEM_USERS], NULL);
     *ret_error = sr_access_authorize(access, command);
-    int status = *ret_error == SR_API_NONE
-                     ? sr_lease_access(&store->apply_context->cost, access, command, ret_error, err)
-                     : SR_OK;
-    if (status == SR_OK && *ret_error == SR_API_NONE) {
+    if (*ret_error == SR_API_NONE) {
+        SR_TRY(sr_lease_access(&store->apply_context->cost, access, command, ret_error, err));
+    }
+    if (*ret_error == SR_API_NONE) {
         sr_renewal_note_puts(store, access, command);
     }
-    return status;
+    return SR_OK;
 }
 
 /* Looks up a stored result. A result may contain records, so it belongs to its user, but the first
@@ -268,10 +265,8 @@ static int find_original_result(struct sr_store *store, const Strongroom__Comman
     if (status != SR_NOT_FOUND || command->user == NULL || *command->user->user == 0) {
         return status;
     }
-    status = sr_request_name(command, command->user->user, ret_name, err);
-    return status == SR_OK
-               ? sr_requests_find(store, ret_name, command->request_digest, outcome, err)
-               : status;
+    SR_TRY(sr_request_name(command, command->user->user, ret_name, err));
+    return sr_requests_find(store, ret_name, command->request_digest, outcome, err);
 }
 
 int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, bool wanted,
@@ -312,7 +307,7 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     struct sr_reply reply = {.wanted = wanted || has_id,
                              .limit = body_limit(store->apply_context, wanted)};
     int64_t before = store->apply.revision;
-    struct sr_buf subjects = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf subjects = {0};
     store->writer->response_subjects = has_id ? &subjects : NULL;
     int status = execute(store, command, outcome, &reply, err);
     store->writer->response_subjects = NULL;
@@ -325,15 +320,15 @@ int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, 
     sr_buf_close(&reply.buf);
     /* After these errors the request is retried, possibly with the same ID, so this outcome
      * is not stored. */
-    if (status == SR_OK && has_id && outcome->error != SR_API_MEMBERSHIP_CHANGED &&
+    SR_TRY(status);
+    if (has_id && outcome->error != SR_API_MEMBERSHIP_CHANGED &&
         outcome->error != SR_API_ENTRY_FULL) {
-        status = sr_subject_result_store(store, &name, command->request_digest, outcome,
-                                         reply.too_large, &subjects, err);
+        SR_TRY(sr_subject_result_store(store, &name, command->request_digest, outcome,
+                                       reply.too_large, &subjects, err));
     }
-    sr_buf_close(&subjects);
-    if (status == SR_OK && reply.too_large) {
+    if (reply.too_large) {
         outcome->error =
             outcome->revision > before ? SR_API_RESULT_NOT_STORED : SR_API_RESPONSE_TOO_LARGE;
     }
-    return status;
+    return SR_OK;
 }

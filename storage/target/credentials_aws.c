@@ -223,18 +223,13 @@ static int from_web_identity(struct exchange *exchange, const char *token_file,
     int status = read_token(exchange, token_file, err);
     (void)snprintf(exchange->body, sizeof(exchange->body),
                    "Action=AssumeRoleWithWebIdentity&Version=2011-06-15");
-    if (status == SR_OK &&
-        !(add_field(exchange, "RoleArn", role) &&
+    SR_TRY(status);
+    if (!(add_field(exchange, "RoleArn", role) &&
           add_field(exchange, "RoleSessionName", session != NULL ? session : "strongroom") &&
           add_field(exchange, "WebIdentityToken", exchange->token))) {
-        status = sr_err_set(err, SR_INVALID, "web identity: the request is too large");
+        return sr_err_set(err, SR_INVALID, "web identity: the request is too large");
     }
-    status = status == SR_OK
-                 ? request(exchange, "POST", endpoint != NULL ? endpoint : regional, "/", err)
-                 : status;
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(request(exchange, "POST", endpoint != NULL ? endpoint : regional, "/", err));
     status =
         sr_s3_xml_read((struct sr_bytes){(uint8_t *)exchange->response, exchange->response_size},
                        on_element, ret, NULL);
@@ -263,8 +258,8 @@ static int from_container(struct exchange *exchange, const char *base, const cha
         (void)snprintf(exchange->header, sizeof(exchange->header), "Authorization: %s",
                        exchange->token);
     }
-    status = status == SR_OK ? request(exchange, "GET", base, path, err) : status;
-    return status == SR_OK ? parse_response(exchange, ret, err) : status;
+    SR_TRY(status == SR_OK ? request(exchange, "GET", base, path, err) : status);
+    return parse_response(exchange, ret, err);
 }
 
 static int from_instance(struct exchange *exchange, struct sr_credentials *ret, struct sr_err *err)
@@ -285,14 +280,13 @@ static int from_instance(struct exchange *exchange, struct sr_credentials *ret, 
     status = set_token(exchange, exchange->response, err);
     (void)snprintf(exchange->header, sizeof(exchange->header), "X-aws-ec2-metadata-token: %s",
                    exchange->token);
-    status = status == SR_OK ? request(exchange, "GET", base, path, err) : status;
-    if (status == SR_OK) { /* the response is the name of the role */
-        size_t used = strlen(path);
-        (void)snprintf(path + used, sizeof(path) - used, "%.*s",
-                       (int)strcspn(exchange->response, "\r\n"), exchange->response);
-        status = request(exchange, "GET", base, path, err);
-    }
-    return status == SR_OK ? parse_response(exchange, ret, err) : status;
+    SR_TRY(status == SR_OK ? request(exchange, "GET", base, path, err) : status);
+    /* the response is the name of the role */
+    size_t used = strlen(path);
+    (void)snprintf(path + used, sizeof(path) - used, "%.*s",
+                   (int)strcspn(exchange->response, "\r\n"), exchange->response);
+    SR_TRY(request(exchange, "GET", base, path, err));
+    return parse_response(exchange, ret, err);
 }
 
 int sr_credentials_from_role(const struct sr_credentials_source *source, struct sr_credentials *ret,

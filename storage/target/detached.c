@@ -121,13 +121,11 @@ static int list(struct worker *worker, struct job *job)
 static int put_begin(struct worker *worker, struct job *job)
 {
     struct sr_target *inner = worker->inner;
-    int status = inner->kind->put_begin(inner, job->name, &job->options, &worker->put, &job->err);
-    if (status == SR_OK) {
-        worker->put->target = inner;
-        snprintf(worker->put->name, sizeof(worker->put->name), "%s", job->name);
-        worker->put->options = job->options;
-    }
-    return status;
+    SR_TRY(inner->kind->put_begin(inner, job->name, &job->options, &worker->put, &job->err));
+    worker->put->target = inner;
+    snprintf(worker->put->name, sizeof(worker->put->name), "%s", job->name);
+    worker->put->options = job->options;
+    return SR_OK;
 }
 
 static int put_write(struct worker *worker, struct job *job)
@@ -368,11 +366,9 @@ static int detached_put_begin(struct sr_target *target, const char *name,
 {
     struct job job = job_of(PUT_BEGIN, name);
     job.options = *options;
-    int status = run_on_worker(target, &job, NULL, NULL, err);
-    if (status == SR_OK) {
-        *ret = sr_zalloc(sizeof(**ret));
-    }
-    return status;
+    SR_TRY(run_on_worker(target, &job, NULL, NULL, err));
+    *ret = sr_zalloc(sizeof(**ret));
+    return SR_OK;
 }
 
 static int detached_put_write(struct sr_target_put *put, const void *data, size_t size,
@@ -429,11 +425,10 @@ static int each_object(void *arg, const void *data, size_t size, struct sr_err *
 {
     const struct each *each = arg;
     const struct sr_target_object *objects = data;
-    int status = SR_OK;
-    for (size_t i = 0; i < size / sizeof(*objects) && status == SR_OK; i++) {
-        status = each->call(each->arg, &objects[i], err);
+    for (size_t i = 0; i < size / sizeof(*objects); i++) {
+        SR_TRY(each->call(each->arg, &objects[i], err));
     }
-    return status;
+    return SR_OK;
 }
 
 static int detached_list(struct sr_target *target, const char *prefix, sr_target_each_cb call,

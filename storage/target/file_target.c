@@ -177,9 +177,8 @@ static int step(int parent, const char *component, bool make, int *ret_fd, struc
     if (make && mkdirat(parent, component, 0700) != 0 && errno != EEXIST) {
         return sr_file_fail(err, "create its directory");
     }
-    int status = make ? sync_dir(parent, err) : SR_OK;
-    if (status != SR_OK) {
-        return status;
+    if (make) {
+        SR_TRY(sync_dir(parent, err));
     }
     *ret_fd = openat(parent, component, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     return *ret_fd >= 0 ? SR_OK : step_failed(parent, component, err);
@@ -261,10 +260,7 @@ static int file_put_write(struct sr_target_put *base, const void *data, size_t s
     struct sr_target *target = base->target;
     const uint8_t *at = data;
     while (size > 0) {
-        int status = check_canceled(target, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(check_canceled(target, err));
         ssize_t done =
             write(put->fd, at, size < SR_FILE_TRANSFER_BYTES ? size : SR_FILE_TRANSFER_BYTES);
         if (done < 0 && errno == EINTR) {
@@ -311,10 +307,8 @@ static int publish_file(struct file_put *put, struct sr_err *err)
     if (fsync(put->fd) != 0) {
         return sr_file_fail(err, "sync");
     }
-    int status = open_parent(put->base.target, put->base.name, true, &location, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(open_parent(put->base.target, put->base.name, true, &location, err));
+    int status = SR_OK;
     if (move_to(put, &location) != 0) {
         status = errno == EEXIST ? sr_err_set(err, SR_EXISTS, "the object already exists")
                                  : sr_file_fail(err, "rename the file");
@@ -383,7 +377,7 @@ static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_
                       sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
     int status = SR_OK;
-    uint8_t *data = sr_alloc(SR_FILE_TRANSFER_BYTES);
+    SR_AUTO_PTR(sr_free) uint8_t *data = sr_alloc(SR_FILE_TRANSFER_BYTES);
     while (size > 0 && status == SR_OK) {
         ssize_t got = pread(fd, data, size < SR_FILE_TRANSFER_BYTES ? size : SR_FILE_TRANSFER_BYTES,
                             (off_t)offset);
@@ -391,23 +385,20 @@ static int read_range(struct sr_target *target, int fd, uint64_t offset, uint64_
             continue;
         }
         if (got < 0) {
-            status = sr_file_fail(err, "read");
+            SR_TRY(sr_file_fail(err, "read"));
         } else if (got == 0) {
-            status = sr_err_set(err, SR_CORRUPT, "the file was truncated during the read");
+            return sr_err_set(err, SR_CORRUPT, "the file was truncated during the read");
         } else {
-            status = check_canceled(target, err);
+            SR_TRY(check_canceled(target, err));
         }
-        if (status == SR_OK) {
-            offset += (uint64_t)got;
-            size -= (uint64_t)got;
-            target->stats.received_bytes += (uint64_t)got;
-            atomic_fetch_add_explicit(&target->moved_bytes, (unsigned long long)got,
-                                      memory_order_relaxed);
-            status = on_data(arg, data, (size_t)got, err);
-            (void)sr_rate_wait(&sr_file_target_of(target)->rate, (size_t)got, &target->canceled);
-        }
+        offset += (uint64_t)got;
+        size -= (uint64_t)got;
+        target->stats.received_bytes += (uint64_t)got;
+        atomic_fetch_add_explicit(&target->moved_bytes, (unsigned long long)got,
+                                  memory_order_relaxed);
+        status = on_data(arg, data, (size_t)got, err);
+        (void)sr_rate_wait(&sr_file_target_of(target)->rate, (size_t)got, &target->canceled);
     }
-    sr_free(data);
     return status;
 }
 
@@ -416,12 +407,10 @@ static int file_get(struct sr_target *target, const char *name, uint64_t offset,
 {
     struct sr_file_location location;
     struct stat info;
-    int status = open_parent(target, name, false, &location, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(open_parent(target, name, false, &location, err));
     int fd = openat(location.dir_fd, location.name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK);
     close(location.dir_fd);
+    int status = SR_OK;
     if (fd < 0 || fstat(fd, &info) != 0) {
         status = sr_file_fail(err, "open");
     }
@@ -538,17 +527,13 @@ static int file_head(struct sr_target *target, const char *name, struct sr_targe
 {
     struct sr_file_location location;
     struct stat info;
-    int status = open_parent(target, name, false, &location, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(open_parent(target, name, false, &location, err));
+    int status = SR_OK;
     if (fstatat(location.dir_fd, location.name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
         status = sr_file_fail(err, "stat the file");
     }
     close(location.dir_fd);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     if (!S_ISREG(info.st_mode)) {
         return sr_err_set(err, SR_NOT_FOUND, "not a regular file");
     }
@@ -585,13 +570,10 @@ static int file_list(struct sr_target *target, const char *prefix, sr_target_eac
 static int file_remove(struct sr_target *target, const char *name, struct sr_err *err)
 {
     struct sr_file_location location;
-    int status = open_parent(target, name, false, &location, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = unlinkat(location.dir_fd, location.name, 0) == 0
-                 ? sync_dir(location.dir_fd, err)
-                 : sr_file_fail(err, "remove the file");
+    SR_TRY(open_parent(target, name, false, &location, err));
+    int status = unlinkat(location.dir_fd, location.name, 0) == 0
+                     ? sync_dir(location.dir_fd, err)
+                     : sr_file_fail(err, "remove the file");
     close(location.dir_fd);
     return status;
 }

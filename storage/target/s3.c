@@ -306,11 +306,12 @@ static int s3_probe(struct sr_target *target, struct sr_err *err)
     if (http_status == 404) {
         return sr_err_set(err, SR_NOT_FOUND, "bucket not found");
     }
-    if (status == SR_OK && s3->has_residency) {
-        status = check_location(s3, region, err);
+    SR_TRY(status);
+    if (s3->has_residency) {
+        SR_TRY(check_location(s3, region, err));
     }
-    if (status != SR_OK || s3->object_lock_mode == SR_TARGET_LOCK_NONE) {
-        return status;
+    if (s3->object_lock_mode == SR_TARGET_LOCK_NONE) {
+        return SR_OK;
     }
     status = query_bucket(s3, "object-lock=", on_lock, &locks, err);
     if (status == SR_NOT_FOUND || (status == SR_OK && !locks)) {

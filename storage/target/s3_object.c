@@ -76,19 +76,18 @@ static int on_download(void *arg, const struct sr_http_response *response, const
 {
     struct download *download = arg;
     bool first = download->request.exchange.received_bytes == size;
-    int status = first ? check_response(download, response) : SR_OK;
-    if (status == SR_OK && size > download->end - download->next) {
-        status = sr_err_set(&download->request.err, SR_FORMAT,
-                            "the server sent more data than requested");
+    if (first) {
+        SR_TRY(check_response(download, response));
     }
-    if (status == SR_OK) {
-        download->next += size;
-        if (download->request.exchange.received_bytes >= PROGRESS_BYTES) {
-            download->request.attempt = 0; /* progress resets the attempt count */
-        }
-        status = download->on_data(download->data_arg, data, size, &download->request.err);
+    if (size > download->end - download->next) {
+        return sr_err_set(&download->request.err, SR_FORMAT,
+                          "the server sent more data than requested");
     }
-    return status;
+    download->next += size;
+    if (download->request.exchange.received_bytes >= PROGRESS_BYTES) {
+        download->request.attempt = 0; /* progress resets the attempt count */
+    }
+    return download->on_data(download->data_arg, data, size, &download->request.err);
 }
 
 int sr_s3_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,

@@ -97,9 +97,7 @@ static int step(struct sr_s3_put *put, unsigned *ret_wait_ms, unsigned *ret_in_f
         }
         sr_s3_request_close(&part->request);
         part->used = false;
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(status);
     }
     return SR_OK;
 }
@@ -119,13 +117,10 @@ static int parts_acquire(struct sr_s3_put *put, struct sr_s3_part **ret, struct 
 {
     struct sr_s3_part *part = NULL;
     unsigned wait_ms = 0, in_flight = 0;
-    int status = step(put, &wait_ms, &in_flight, err);
-    while (status == SR_OK && (part = find_free(put)) == NULL) {
+    SR_TRY(step(put, &wait_ms, &in_flight, err));
+    while ((part = find_free(put)) == NULL) {
         sr_http_step(put->s3->http, wait_ms);
-        status = step(put, &wait_ms, &in_flight, err);
-    }
-    if (status != SR_OK) {
-        return status;
+        SR_TRY(step(put, &wait_ms, &in_flight, err));
     }
     if (part->data == NULL) {
         part->data = sr_try_alloc(put->part_bytes);
@@ -196,12 +191,12 @@ static int parts_send(struct sr_s3_put *put, struct sr_s3_part *part, struct sr_
 static int parts_wait(struct sr_s3_put *put, struct sr_err *err)
 {
     unsigned wait_ms = 0, in_flight = 0;
-    int status = step(put, &wait_ms, &in_flight, err);
-    while (status == SR_OK && in_flight > 0) {
+    SR_TRY(step(put, &wait_ms, &in_flight, err));
+    while (in_flight > 0) {
         sr_http_step(put->s3->http, wait_ms);
-        status = step(put, &wait_ms, &in_flight, err);
+        SR_TRY(step(put, &wait_ms, &in_flight, err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* Stop all requests and free all parts. */
@@ -447,12 +442,11 @@ int sr_s3_put_begin(struct sr_target *target, const char *name,
 static int send_filled(struct sr_s3_put *put, struct sr_err *err)
 {
     struct sr_s3_part *part = put->filling;
-    int status = put->upload[0] == 0 ? begin_upload(put, err) : SR_OK;
-    if (status == SR_OK) {
-        put->filling = NULL;
-        status = parts_send(put, part, err);
+    if (put->upload[0] == 0) {
+        SR_TRY(begin_upload(put, err));
     }
-    return status;
+    put->filling = NULL;
+    return parts_send(put, part, err);
 }
 
 int sr_s3_put_write(struct sr_target_put *base, const void *data, size_t size, struct sr_err *err)
@@ -460,27 +454,24 @@ int sr_s3_put_write(struct sr_target_put *base, const void *data, size_t size, s
     struct sr_s3_put *put = (struct sr_s3_put *)base;
     size_t part_bytes = put->part_bytes;
     const uint8_t *at = data;
-    int status = SR_OK;
-    while (size > 0 && status == SR_OK) {
+    while (size > 0) {
         if (put->filling != NULL && put->filling->size == part_bytes) {
-            status = send_filled(put, err);
+            SR_TRY(send_filled(put, err));
         }
-        if (status == SR_OK && put->filling == NULL) {
-            status = parts_acquire(put, &put->filling, err);
+        if (put->filling == NULL) {
+            SR_TRY(parts_acquire(put, &put->filling, err));
         }
-        if (status == SR_OK) {
-            struct sr_s3_part *part = put->filling;
-            size_t chunk = size < part_bytes - part->size ? size : part_bytes - part->size;
-            memcpy(part->data + part->size, at, chunk);
-            part->size += chunk;
-            at += chunk;
-            size -= chunk;
-        }
+        struct sr_s3_part *part = put->filling;
+        size_t chunk = size < part_bytes - part->size ? size : part_bytes - part->size;
+        memcpy(part->data + part->size, at, chunk);
+        part->size += chunk;
+        at += chunk;
+        size -= chunk;
     }
-    if (status == SR_OK && atomic_load(&put->s3->base.canceled)) {
-        status = sr_err_set(err, SR_CLOSED, "the node is shutting down");
+    if (atomic_load(&put->s3->base.canceled)) {
+        return sr_err_set(err, SR_CLOSED, "the node is shutting down");
     }
-    return status == SR_OK && put->sent_count > 0 ? parts_pump(put, err) : status;
+    return put->sent_count > 0 ? parts_pump(put, err) : SR_OK;
 }
 
 /* ---- Finish ---- */
@@ -526,13 +517,13 @@ static int lock_afterwards(struct sr_s3_put *put, struct sr_err *err)
 static int verify_lock(struct sr_s3_put *put, uint64_t until_ms, struct sr_target_object *ret,
                        struct sr_err *err)
 {
-    int status = sr_s3_head(&put->s3->base, put->base.name, ret, err);
-    if (status == SR_OK && (ret->size != put->base.size || ret->retain_until_ms < until_ms)) {
-        status = sr_err_set(
+    SR_TRY(sr_s3_head(&put->s3->base, put->base.name, ret, err));
+    if (ret->size != put->base.size || ret->retain_until_ms < until_ms) {
+        return sr_err_set(
             err, SR_REJECTED,
             "the object was uploaded, but is not locked: the server does not support object lock");
     }
-    return status;
+    return SR_OK;
 }
 
 /* Verifies the uploaded object's size and lock. */
@@ -547,8 +538,8 @@ static int verify_object(struct sr_s3_put *put, struct sr_target_object *ret, st
     if (status != SR_OK) {
         sr_err_prefix(err, "verify the upload");
     } else if (ret->retain_until_ms < until_ms) {
-        status = lock_afterwards(put, err);
-        status = status == SR_OK ? verify_lock(put, until_ms, ret, err) : status;
+        SR_TRY(lock_afterwards(put, err));
+        SR_TRY(verify_lock(put, until_ms, ret, err));
     }
     return status;
 }
@@ -566,23 +557,16 @@ static void remove_bad_object(struct sr_s3_put *put, int status)
 
 static int finish_put(struct sr_s3_put *put, struct sr_target_object *ret, struct sr_err *err)
 {
-    int status = SR_OK;
     if (put->upload[0] == 0) {
-        status = put_single_request(put, err);
+        SR_TRY(put_single_request(put, err));
     } else {
-        status = send_filled(put, err);
-        if (status == SR_OK) {
-            status = parts_wait(put, err);
-        }
-        if (status == SR_OK) {
-            status = complete_upload(put, err);
-        }
+        SR_TRY(send_filled(put, err));
+        SR_TRY(parts_wait(put, err));
+        SR_TRY(complete_upload(put, err));
     }
-    if (status == SR_OK) {
-        status = verify_object(put, ret, err);
-        if (status != SR_OK) {
-            remove_bad_object(put, status);
-        }
+    int status = verify_object(put, ret, err);
+    if (status != SR_OK) {
+        remove_bad_object(put, status);
     }
     return status;
 }

@@ -273,11 +273,8 @@ int sr_target_put_bytes(struct sr_target *target, const char *name, const void *
                         const struct sr_target_put_options *options, struct sr_err *err)
 {
     struct sr_target_put *put = NULL;
-    int status = sr_target_put_begin(target, name, options, &put, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_target_put_write(put, data, size, err);
+    SR_TRY(sr_target_put_begin(target, name, options, &put, err));
+    int status = sr_target_put_write(put, data, size, err);
     if (status != SR_OK) {
         sr_target_put_abort(put);
         return status;
@@ -414,13 +411,10 @@ static int probe_by_writing(struct sr_target *target, struct sr_err *err)
         return sr_err_set(err, SR_CRYPTO, "%s: failed to get random bytes", target->title);
     }
     snprintf(name, sizeof(name), "probe-%016llx", (unsigned long long)random);
-    int status = sr_target_put_bytes(target, name, content, sizeof(content), &options, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_target_put_bytes(target, name, content, sizeof(content), &options, err));
     uint8_t *data = NULL;
     size_t size = 0;
-    status = sr_target_get_bytes(target, name, 4096, &data, &size, err);
+    int status = sr_target_get_bytes(target, name, 4096, &data, &size, err);
     if (status == SR_OK && (size != sizeof(content) || memcmp(data, content, size) != 0)) {
         status = sr_err_set(err, SR_CORRUPT, "%s: %s was read back with different content",
                             target->title, name);
@@ -428,10 +422,11 @@ static int probe_by_writing(struct sr_target *target, struct sr_err *err)
     sr_free(data);
     struct sr_err cause = {0};
     int removed = sr_target_remove(target, name, &cause);
-    if (status == SR_OK && removed != SR_OK && removed != SR_REJECTED) {
-        status = sr_err_set(err, removed, "%s", cause.text);
+    SR_TRY(status);
+    if (removed != SR_OK && removed != SR_REJECTED) {
+        return sr_err_set(err, removed, "%s", cause.text);
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_target_probe(struct sr_target *target, bool writing, struct sr_err *err)

@@ -184,10 +184,7 @@ static int cover_moved(struct audit *audit, const char *action)
     const struct sr_audit_copy *last = log->copies[log->count - 1];
     for (size_t i = 0; (audit->source.flags.url = option_at(audit->ctx, "--from", i)) != NULL;
          i++) {
-        int status = source_open_target(&audit->source, &log->moved.targets[i], &audit->err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(source_open_target(&audit->source, &log->moved.targets[i], &audit->err));
         log->moved.target_count++;
     }
     if (log->moved.target_count > 0) {

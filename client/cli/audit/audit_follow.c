@@ -37,17 +37,17 @@ static void stop(int signal)
 static int load_cursor(struct follower *follower, struct sr_err *err)
 {
     const char *path = follower->options->cursor_path;
-    struct sr_buf text = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     if (path == NULL || (access(path, F_OK) != 0 && errno == ENOENT)) {
         return SR_NOT_FOUND;
     }
     int status = input_read(path, SR_AUDIT_LINK_CHARS, &text, err);
     sr_buf_append_u8(&text, 0);
-    if (status == SR_OK && !sr_audit_link_parse((const char *)text.data, &follower->at)) {
-        status = sr_err_set(err, SR_INVALID, "%s: not a cursor", path);
+    SR_TRY(status);
+    if (!sr_audit_link_parse((const char *)text.data, &follower->at)) {
+        return sr_err_set(err, SR_INVALID, "%s: not a cursor", path);
     }
-    sr_buf_close(&text);
-    return status;
+    return SR_OK;
 }
 
 /* Chooses the position, and checks that the log of @checkpoint continues from it. */
@@ -130,8 +130,8 @@ static int print_page(struct follower *follower, struct sr_err *err)
         return err->status = is_transient ? SR_NETWORK : SR_REJECTED;
     }
     struct sr_reader page = sr_reader_of(response->blocks.data, response->blocks.len);
-    int status = page.size == 0 ? SR_NOT_FOUND : print_blocks(follower, &page, err);
-    return status == SR_OK ? save_cursor(follower, err) : status;
+    SR_TRY(page.size == 0 ? SR_NOT_FOUND : print_blocks(follower, &page, err));
+    return save_cursor(follower, err);
 }
 
 int audit_follow(struct sr_remote *remote, const struct sr_audit_checkpoint *checkpoint,

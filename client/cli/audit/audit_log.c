@@ -296,10 +296,10 @@ int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *er
     FTS *walk = fts_open((char *[]){path, NULL}, FTS_LOGICAL, NULL);
     const FTSENT *found = NULL;
     size_t before = log->anchors.size;
-    int status = SR_OK;
     if (walk == NULL) {
         return sr_err_errno(err, SR_IO, errno, "open %s", path);
     }
+    int status = SR_OK;
     while (status == SR_OK && (found = fts_read(walk)) != NULL) {
         const char *end = strrchr(found->fts_name, '.');
         if (found->fts_info == FTS_DNR) {
@@ -310,10 +310,11 @@ int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *er
         }
     }
     (void)fts_close(walk);
-    return status == SR_OK && log->anchors.size == before
+    SR_TRY(status);
+    return log->anchors.size == before
                ? sr_err_set(err, SR_INVALID, "%s: no manifest contains a head of the audit log",
                             path)
-               : status;
+               : SR_OK;
 }
 
 /* ---- All copies ---- */

@@ -244,11 +244,9 @@ int audit_log_search(struct audit_log *log, const struct audit_query *filter,
                      struct sr_err *err)
 {
     struct search search = {filter, coverage, each, arg, .now_ms = sr_clock_wall_ms()};
-    int status = audit_log_verify(log, search_block, &search, err);
-    if (status == SR_OK) {
-        add_ends(coverage, log->copies[0]);
-    }
-    return status;
+    SR_TRY(audit_log_verify(log, search_block, &search, err));
+    add_ends(coverage, log->copies[0]);
+    return SR_OK;
 }
 
 /* ---- Describing gaps ---- */

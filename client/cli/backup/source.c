@@ -150,8 +150,8 @@ int source_open_target(const struct source *source, struct sr_target **ret, stru
 {
     struct sr_target_config target = {0};
     sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL);
-    int status = resolve_target(source, source->config, &target, err);
-    return status == SR_OK ? sr_target_open(&target, ret, err) : status;
+    SR_TRY(resolve_target(source, source->config, &target, err));
+    return sr_target_open(&target, ret, err);
 }
 
 static int open_subjects(const struct command_context *ctx, struct source *source,
@@ -164,11 +164,12 @@ static int open_subjects(const struct command_context *ctx, struct source *sourc
     const char *url =
         option_text(ctx, "--keys-from", found != NULL ? found->subject_keys_url : NULL);
     const char *key_path = option_text(ctx, "--keys-recovery-key", NULL);
-    if (status == SR_OK && url != NULL) {
+    SR_TRY(status);
+    if (url != NULL) {
         struct sr_target_config keys_config = sr_target_config_for_url(target, url);
-        status = sr_target_open(&keys_config, &source->subjects.target, err);
+        SR_TRY(sr_target_open(&keys_config, &source->subjects.target, err));
     }
-    if (status == SR_OK && key_path != NULL) {
+    if (key_path != NULL) {
         status = sr_recovery_private_read(key_path, &source->subjects_key, err);
         source->subjects.key = source->subjects_key;
     }
@@ -185,19 +186,22 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
         backup->targets_count > 0) {
         source->target = backup->targets[0].name;
     }
-    int status = key_path != NULL ? sr_recovery_private_read(key_path, &source->key, err) : SR_OK;
+    if (key_path != NULL) {
+        SR_TRY(sr_recovery_private_read(key_path, &source->key, err));
+    }
+    int status = SR_OK;
     while (status == SR_OK && source->count < count) {
         status = source_open_target(source, &source->targets[source->count], err);
         source->count += status == SR_OK;
     }
-    status = status == SR_OK ? open_subjects(ctx, source, err) : status;
-    if (status == SR_OK && source->count > 0) {
+    SR_TRY(status == SR_OK ? open_subjects(ctx, source, err) : status);
+    if (source->count > 0) {
         struct sr_target *keys = source->subjects.target;
         struct sr_err ignored = {0};
         (void)sr_owner_read(keys != NULL ? keys : source->targets[0], &source->owner, &ignored);
         source->subjects.owner_id = source->owner.current.cluster_id;
     }
-    return status;
+    return SR_OK;
 }
 
 void source_close(struct source *source)

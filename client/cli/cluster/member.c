@@ -82,10 +82,9 @@ static int save_token(const struct command_context *ctx, const char *token, stru
     remove(ctx->file);
     int status = sr_newfile_write(ctx->file, 0600, line, (size_t)size, err);
     explicit_bzero(line, sizeof(line));
-    if (status == SR_OK) {
-        output_result(NULL, "token  in %s\n", ctx->file);
-    }
-    return status;
+    SR_TRY(status);
+    output_result(NULL, "token  in %s\n", ctx->file);
+    return SR_OK;
 }
 
 typedef Strongroom__V1__MemberAddRequest AddRequest;

@@ -96,10 +96,7 @@ int member_files_stage(struct member_files *files, struct command_context *ctx,
                         .count = 1,
                         .peers = peers,
                         .ca_key = option_text(ctx, "--ca-key", NULL)};
-    int status = check_unused(files, members, replaced, &ctx->err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_unused(files, members, replaced, &ctx->err));
     snprintf(files->machine.zone, sizeof(files->machine.zone), "%s", request->zone);
     files->machine.is_standby = request->standby;
     plan.nodes[0] = files->machine;
@@ -112,9 +109,8 @@ int member_files_stage(struct member_files *files, struct command_context *ctx,
             peers[count++] = members->members[i]->peer_address;
         }
     }
-    status =
-        sr_tree_remove(node_path(files, files->machine.name, ".new", files->staged), &ctx->err);
-    return status != SR_OK || init_write_joining(&plan, &ctx->err) ? status : SR_REJECTED;
+    SR_TRY(sr_tree_remove(node_path(files, files->machine.name, ".new", files->staged), &ctx->err));
+    return init_write_joining(&plan, &ctx->err) ? SR_OK : SR_REJECTED;
 }
 
 static int rename_directory(const char *from, const char *to, struct sr_err *err)
@@ -140,10 +136,8 @@ int member_files_commit(struct member_files *files, const char *token, struct sr
 {
     char path[PATH_MAX];
     node_path(files, files->machine.name, ".new/" JOIN_TOKEN_FILE, path);
-    int status = sr_newfile_write(path, 0400, token, strlen(token), err);
-    return status == SR_OK ? rename_directory(files->staged,
-                                              node_path(files, files->machine.name, "", path), err)
-                           : status;
+    SR_TRY(sr_newfile_write(path, 0400, token, strlen(token), err));
+    return rename_directory(files->staged, node_path(files, files->machine.name, "", path), err);
 }
 
 json_t *member_files_commands(const struct member_files *files)

@@ -63,10 +63,7 @@ static int load_certificates(struct promote *promote, struct sr_err *err)
     if (files.certificate == NULL || files.private_key == NULL || files.ca == NULL) {
         return sr_err_set(err, SR_INVALID, "a promotion needs --cacert, --cert, and --key");
     }
-    int status = sr_tls_bundle_load(&files, &promote->certificate, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_tls_bundle_load(&files, &promote->certificate, err));
     const Strongroom__Signature *sample =
         sr_tls_sign(promote->certificate, sr_bytes_of(""), &promote->arena);
     if (strongroom__signature__get_packed_size(sample) > SR_PROMOTION_SIGNATURE_BYTES_MAX) {

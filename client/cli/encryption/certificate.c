@@ -204,11 +204,8 @@ static int write_pem(BIO *bio, const char *path, mode_t mode, struct sr_err *err
 static int write_pair(BIO *certificate_pem, BIO *key_pem, const char *certificate_path,
                       const char *key_path, struct sr_err *err)
 {
-    int status = write_pem(key_pem, key_path, 0600, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = write_pem(certificate_pem, certificate_path, 0644, err);
+    SR_TRY(write_pem(key_pem, key_path, 0600, err));
+    int status = write_pem(certificate_pem, certificate_path, 0644, err);
     if (status != SR_OK) {
         unlink(key_path);
     }
@@ -239,10 +236,7 @@ static int sign_certificate(const struct sr_certificate_request *request,
     if (!set_basics(certificate, key, signer, request)) {
         return crypto_failed(err, "certificate");
     }
-    int status = add_extensions(certificate, signer, request, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(add_extensions(certificate, signer, request, err));
     EVP_PKEY *signing_key = is_ca ? key : issuer->key;
     return X509_sign(certificate, signing_key, issuer_digest(signing_key)) > 0
                ? SR_OK

@@ -161,9 +161,10 @@ int issued_find(const char *dir, struct issued **ret, size_t *ret_count, struct 
 {
     *ret = NULL;
     *ret_count = 0;
-    int status = *dir != 0 && strlen(dir) <= DIR_BYTES_MAX
-                     ? SR_OK
-                     : sr_err_set(err, SR_INVALID, "--dir: empty, or too long");
+    if (*dir == 0 || strlen(dir) > DIR_BYTES_MAX) {
+        return sr_err_set(err, SR_INVALID, "--dir: empty, or too long");
+    }
+    int status = SR_OK;
     for (size_t k = 0; status == SR_OK && k < sizeof(places) / sizeof(places[0]); k++) {
         glob_t found = {0};
         find_files(dir, &places[k], &found);
@@ -184,9 +185,8 @@ int issued_find(const char *dir, struct issued **ret, size_t *ret_count, struct 
         }
         globfree(&found);
     }
-    return status == SR_OK && *ret_count == 0
-               ? sr_err_set(err, SR_NOT_FOUND, "%s: no certificates", dir)
-               : status;
+    SR_TRY(status);
+    return *ret_count == 0 ? sr_err_set(err, SR_NOT_FOUND, "%s: no certificates", dir) : SR_OK;
 }
 
 /* ---- Renewing ---- */
@@ -271,5 +271,6 @@ int issued_renew(struct issued *one, const char *ca_key, unsigned days, struct s
         status = sr_err_errno(err, SR_IO, errno, "replace %s", one->path);
     }
     one->expires_s = (int64_t)(sr_clock_wall_ms() / 1000) + (int64_t)days * 86400;
-    return status == SR_OK ? sr_file_sync_parent(one->path, err) : status;
+    SR_TRY(status);
+    return sr_file_sync_parent(one->path, err);
 }

@@ -110,10 +110,7 @@ static void end_line(char *text)
 static int make_texts(struct recovery_texts *texts, struct sr_err *err)
 {
     struct sr_recovery_private *key = NULL;
-    int status = sr_recovery_generate(&key, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_recovery_generate(&key, err));
     sr_recovery_private_format(key, texts->private_key);
     sr_recovery_public_format(&key->public_half, texts->public_key);
     sr_recovery_private_free(key);
@@ -126,16 +123,10 @@ static int make_texts(struct recovery_texts *texts, struct sr_err *err)
  * printing fails, removes the public key, because backups encrypted for it could never be read. */
 static int write_texts(const char *path, struct recovery_texts *texts, struct sr_err *err)
 {
-    int status = make_texts(texts, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_newfile_write(path, 0444, texts->public_key, strlen(texts->public_key), err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = output_is_json() ? print_private_json(texts->private_key, err)
-                              : print_private(texts->private_key, err);
+    SR_TRY(make_texts(texts, err));
+    SR_TRY(sr_newfile_write(path, 0444, texts->public_key, strlen(texts->public_key), err));
+    int status = output_is_json() ? print_private_json(texts->private_key, err)
+                                  : print_private(texts->private_key, err);
     if (status != SR_OK) {
         (void)unlink(path);
     }

@@ -125,7 +125,7 @@ static void append_text(struct sr_buf *out, const char *text)
 /* Writes the script if there are nodes, and prints what remains to be done. */
 static int write_script(const struct inventory *inventory, struct sr_err *err)
 {
-    struct sr_buf script = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf script = {0};
     char path[PATH_MAX];
     append_text(&script, script_head);
     for (const struct issued *one = inventory->items; one < inventory->items + inventory->count;
@@ -141,15 +141,14 @@ static int write_script(const struct inventory *inventory, struct sr_err *err)
     bool has_nodes = script.size > strlen(script_head);
     append_text(&script, "exit $status\n");
     snprintf(path, sizeof(path), "%s/" SCRIPT, inventory->dir);
-    int status = has_nodes ? sr_file_replace(path, script.data, script.size, err) : SR_OK;
-    sr_buf_close(&script);
-    if (status == SR_OK) {
-        output_result(has_nodes ? json_pack("{ss}", "script", path) : NULL,
-                      "# Give each new certificate and key to its holder.\n%s%s%s",
-                      has_nodes ? "# For the nodes, run:\nsh " : "", has_nodes ? path : "",
-                      has_nodes ? "\n" : "");
+    if (has_nodes) {
+        SR_TRY(sr_file_replace(path, script.data, script.size, err));
     }
-    return status;
+    output_result(has_nodes ? json_pack("{ss}", "script", path) : NULL,
+                  "# Give each new certificate and key to its holder.\n%s%s%s",
+                  has_nodes ? "# For the nodes, run:\nsh " : "", has_nodes ? path : "",
+                  has_nodes ? "\n" : "");
+    return SR_OK;
 }
 
 /* ---- renew ---- */
@@ -183,12 +182,13 @@ static int check_selection(struct command_context *ctx, const struct inventory *
                               ctx->args[k]);
         }
     }
-    int status = SR_OK;
-    for (size_t i = 0; status == SR_OK && i < inventory->count; i++) {
+    for (size_t i = 0; i < inventory->count; i++) {
         const struct issued *one = &inventory->items[i];
-        status = is_selected(ctx, one) ? issued_check(one, ca_key_for(ctx, one), &ctx->err) : SR_OK;
+        if (is_selected(ctx, one)) {
+            SR_TRY(issued_check(one, ca_key_for(ctx, one), &ctx->err));
+        }
     }
-    return status;
+    return SR_OK;
 }
 
 static int renew_selection(struct command_context *ctx, struct inventory *inventory)
@@ -196,10 +196,7 @@ static int renew_selection(struct command_context *ctx, struct inventory *invent
     unsigned days = (unsigned)option_number(ctx, "--days", LEAF_DAYS);
     for (struct issued *one = inventory->items; one < inventory->items + inventory->count; one++) {
         if (is_selected(ctx, one)) {
-            int status = issued_renew(one, ca_key_for(ctx, one), days, &ctx->err);
-            if (status != SR_OK) {
-                return status;
-            }
+            SR_TRY(issued_renew(one, ca_key_for(ctx, one), days, &ctx->err));
             one->is_revoked = one->is_foreign = false;
             output_result(json_pack("{ss}", "renewed", one->path), "renewed  %s\n", one->path);
         } else if (one->kind == SR_CERTIFICATE_CA && days_left(one) < (int64_t)days) {

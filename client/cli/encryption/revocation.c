@@ -99,8 +99,8 @@ static int write_list(const X509_CRL *list, const char *path, struct sr_err *err
     long size = BIO_get_mem_data(pem, &text);
     int status = sr_file_replace(path, text, (size_t)size, err);
     BIO_free(pem);
-    return status != SR_OK || chmod(path, 0644) == 0 ? status
-                                                     : sr_err_errno(err, SR_IO, errno, "%s", path);
+    SR_TRY(status);
+    return chmod(path, 0644) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
 }
 
 int sr_revocation_write(const struct sr_certificate_request *request, const char *path,

@@ -69,13 +69,9 @@ static int read_words(const struct command_context *ctx, json_t *words, struct s
                    ? SR_OK
                    : sr_err_set(err, SR_INVALID, "arguments and --file are mutually exclusive");
     }
-    struct sr_buf text = {0};
-    int status = input_read(ctx->file, TEXT_BYTES_MAX, &text, err);
-    if (status == SR_OK) {
-        status = split_words((struct sr_bytes){text.data, text.size}, words, err);
-    }
-    sr_buf_wipe(&text);
-    return status;
+    SR_AUTO(sr_buf_wipe) struct sr_buf text = {0};
+    SR_TRY(input_read(ctx->file, TEXT_BYTES_MAX, &text, err));
+    return split_words((struct sr_bytes){text.data, text.size}, words, err);
 }
 
 /* Returns the NUL-terminated word at @offset after the keyword. */

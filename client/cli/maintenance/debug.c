@@ -126,7 +126,7 @@ static la_ssize_t on_archive_write(struct archive *archive, void *out, const voi
 
 static int write_report(struct report *report, const struct sr_config *config)
 {
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     struct archive *archive = report->archive = archive_write_new();
     report->has_failed =
         archive_write_set_format_ustar(archive) != ARCHIVE_OK ||
@@ -135,11 +135,9 @@ static int write_report(struct report *report, const struct sr_config *config)
         archive_write_open(archive, &packed, NULL, on_archive_write, NULL) != ARCHIVE_OK;
     progress_show("collecting diagnostics");
     add_all(report, config);
-    int status = archive_write_free(archive) != ARCHIVE_OK || report->has_failed
-                     ? sr_err_set(&report->err, SR_INTERNAL, "failed to build the archive")
-                     : sr_newfile_write(report->path, 0600, packed.data, packed.size, &report->err);
-    sr_buf_close(&packed);
-    return status;
+    return archive_write_free(archive) != ARCHIVE_OK || report->has_failed
+               ? sr_err_set(&report->err, SR_INTERNAL, "failed to build the archive")
+               : sr_newfile_write(report->path, 0600, packed.data, packed.size, &report->err);
 }
 
 static int run_debug(struct command_context *ctx)

@@ -233,9 +233,8 @@ static int start(struct dev *dev, struct sr_err *err)
 {
     int port = dev->settings.port;
     dev->settings.port = dev->is_plaintext ? DEV_PORT_FREE : port;
-    int status = dev_node_open(&dev->node, &dev->settings, err);
-    return status == SR_OK && dev->is_plaintext ? dev_proxy_open(&dev->proxy, &dev->node, port, err)
-                                                : status;
+    SR_TRY(dev_node_open(&dev->node, &dev->settings, err));
+    return dev->is_plaintext ? dev_proxy_open(&dev->proxy, &dev->node, port, err) : SR_OK;
 }
 
 static int run_dev(struct command_context *ctx)

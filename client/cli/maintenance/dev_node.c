@@ -187,18 +187,13 @@ static int write_certificates(struct dev_node *node, struct sr_err *err)
                                                   .address_count = 1,
                                                   .ca_certificate = node->ca,
                                                   .ca_key = ca_key};
-    int status = sr_certificate_make(&ca, path_of(node, "ca.crt", node->ca),
-                                     path_of(node, "ca.key", ca_key), err);
-    if (status == SR_OK) {
-        path_of(node, "root.crt", node->certificate);
-        path_of(node, "root.key", node->private_key);
-        status = dev_node_certify(node, "root", err);
-    }
-    if (status == SR_OK) {
-        status = sr_certificate_make(&server, path_of(node, "dev.crt", certificate),
-                                     path_of(node, "dev.key", key), err);
-    }
-    return status;
+    SR_TRY(sr_certificate_make(&ca, path_of(node, "ca.crt", node->ca),
+                               path_of(node, "ca.key", ca_key), err));
+    path_of(node, "root.crt", node->certificate);
+    path_of(node, "root.key", node->private_key);
+    SR_TRY(dev_node_certify(node, "root", err));
+    return sr_certificate_make(&server, path_of(node, "dev.crt", certificate),
+                               path_of(node, "dev.key", key), err);
 }
 
 static int write_master_key(const struct dev_node *node, struct sr_err *err)
@@ -267,11 +262,8 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
 static int start(struct dev_node *node, const char *program, struct sr_err *err)
 {
     char config[DEV_PATH_BYTES];
-    int status = write_config(node, path_of(node, "strongroom.yaml", config), err);
-    status = status == SR_OK ? write_policy(node, err) : status;
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(write_config(node, path_of(node, "strongroom.yaml", config), err));
+    SR_TRY(write_policy(node, err));
     pid_t parent = getpid();
     pid_t pid = fork();
     if (pid < 0) {

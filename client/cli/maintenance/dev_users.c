@@ -55,8 +55,8 @@ static int grant_prefix(struct strongroom *client, char *name, const char *prefi
     Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
     Etcdserverpb__AuthRoleGrantPermissionRequest request =
         ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
-    struct sr_buf key = {0};
-    struct sr_buf end = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf key = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     sr_buf_append(&key, prefix, *prefix == 0 ? 1 : strlen(prefix)); /* "\0" is the first key */
     auth_prefix_end(strongroom_text(prefix), &end);
     permission.permtype = AUTHPB__PERMISSION__TYPE__READWRITE;
@@ -64,10 +64,7 @@ static int grant_prefix(struct strongroom *client, char *name, const char *prefi
     permission.range_end = (ProtobufCBinaryData){end.size, end.data};
     request.name = name;
     request.perm = &permission;
-    int status = call(client, AUTH_SERVICE "RoleGrantPermission", &request.base, err);
-    sr_buf_close(&key);
-    sr_buf_close(&end);
-    return status;
+    return call(client, AUTH_SERVICE "RoleGrantPermission", &request.base, err);
 }
 
 static int create_user(struct strongroom *client, struct dev_user user, struct sr_err *err)

@@ -52,7 +52,8 @@ static int check_node(const struct sr_config *config, struct sr_err *err)
         was_opened ? sr_destination_restore_owner(config->data_dir, config->master_key_file,
                                                   status == SR_OK ? err : &(struct sr_err){0})
                    : SR_OK;
-    return status == SR_OK ? chown_status : status;
+    SR_TRY(status);
+    return chown_status;
 }
 
 static int check_data(struct command_context *ctx)

@@ -222,13 +222,12 @@ static int open_directory(struct lost *lost, const char *path)
     (void)snprintf(dir->path, sizeof(dir->path), "%s", path);
     dir->cluster_id = source->cluster_id;
     dir->member_id = source->member_id;
-    status = status == SR_OK ? sr_datadir_read_lineage(dir, &lost->err) : status;
-    if (status == SR_OK &&
-        sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id) == NULL) {
-        status = fetch_successor(lost);
+    SR_TRY(status == SR_OK ? sr_datadir_read_lineage(dir, &lost->err) : status);
+    if (sr_lineage_successor(dir->lineage->successor, dir->current_cluster_id) == NULL) {
+        SR_TRY(fetch_successor(lost));
     }
     struct sr_failover_storage storage = {source->store, source->log, &source->log_state};
-    return status == SR_OK ? sr_failover_check(dir, &storage, &lost->err) : status;
+    return sr_failover_check(dir, &storage, &lost->err);
 }
 
 /* If a source was lost, the next promotion has continued from an earlier entry. */

@@ -64,10 +64,9 @@ static int import_snapshot(struct import *import, int fd)
                             import->skips_revisions, &created, err);
     (void)sr_tree_remove(import->destination.work, NULL);
     progress_clear();
-    if (status == SR_OK) {
-        print_created(import, &created);
-    }
-    return status;
+    SR_TRY(status);
+    print_created(import, &created);
+    return SR_OK;
 }
 
 static int open_snapshot(struct import *import, int *ret_fd)
@@ -84,21 +83,13 @@ static int import_cluster(struct import *import)
 {
     struct sr_err *err = &import->err;
     const struct sr_config *config = import->config;
-    int status = sr_destination_resolve(config->data_dir, config->master_key_file, "importing",
-                                        &import->destination, err);
-    if (status == SR_OK) {
-        status = sr_destination_check(&import->destination, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_destination_resolve(config->data_dir, config->master_key_file, "importing",
+                                  &import->destination, err));
+    SR_TRY(sr_destination_check(&import->destination, err));
     int fd = -1;
-    status = open_snapshot(import, &fd);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(open_snapshot(import, &fd));
     progress_show("importing the snapshot");
-    status = import_snapshot(import, fd);
+    int status = import_snapshot(import, fd);
     close(fd);
     return status == SR_OK
                ? SR_OK

@@ -139,7 +139,6 @@ int sr_live_etcd_fetch(const struct sr_remote *etcd, int *ret_fd, int64_t *ret_r
     }
     sr_free(list);
     sr_secret_free(password, INPUT_PASSWORD_BYTES);
-    return status == SR_OK && *ret_fd < 0
-               ? sr_err_set(err, SR_NETWORK, "no endpoint returned a snapshot")
-               : status;
+    SR_TRY(status);
+    return *ret_fd < 0 ? sr_err_set(err, SR_NETWORK, "no endpoint returned a snapshot") : SR_OK;
 }

@@ -95,8 +95,8 @@ static bool is_superseded(const char *path, const Members *members)
 static int move_aside(struct rebuild *rebuild, const Members *members)
 {
     char aside[PATH_MAX];
-    int status = sr_destination_move_aside(&rebuild->destination, aside, &rebuild->err);
-    if (status == SR_OK && aside[0] != 0) {
+    SR_TRY(sr_destination_move_aside(&rebuild->destination, aside, &rebuild->err));
+    if (aside[0] != 0) {
         output_result(json_pack("{ss ss}", "done", "moved", "to", aside), "moved    %s to %s\n",
                       rebuild->destination.path, aside);
         if (is_superseded(aside, members)) {
@@ -106,16 +106,15 @@ static int move_aside(struct rebuild *rebuild, const Members *members)
                 aside);
         }
     }
-    return status;
+    return SR_OK;
 }
 
 static int write_file(struct rebuild *rebuild, const char *name, const char *text, size_t size)
 {
     char path[PATH_MAX + 16];
     snprintf(path, sizeof(path), "%s/%s", rebuild->destination.path, name);
-    int status = sr_newfile_write(path, 0600, text, size, &rebuild->err);
-    return status == SR_OK ? sr_destination_chown(&rebuild->destination, path, &rebuild->err)
-                           : status;
+    SR_TRY(sr_newfile_write(path, 0600, text, size, &rebuild->err));
+    return sr_destination_chown(&rebuild->destination, path, &rebuild->err);
 }
 
 /* Writes the token and the peers that the next start needs to join (node/cluster/rejoin.h). */
@@ -134,12 +133,9 @@ static int write_token(struct rebuild *rebuild, const Members *members, uint64_t
     if (used >= sizeof(peers)) {
         return sr_err_set(&rebuild->err, SR_LIMIT, "too many members");
     }
-    int status = sr_destination_create(&rebuild->destination, &rebuild->err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = write_file(rebuild, "join-token", token, strlen(token));
-    return status == SR_OK ? write_file(rebuild, "join-peers", peers, used) : status;
+    SR_TRY(sr_destination_create(&rebuild->destination, &rebuild->err));
+    SR_TRY(write_file(rebuild, "join-token", token, strlen(token)));
+    return write_file(rebuild, "join-peers", peers, used);
 }
 
 /* ---- The cluster ---- */
@@ -233,20 +229,14 @@ static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild,
 static int replace_member(struct rebuild *rebuild, const Members *members, const Member *old)
 {
     if (old != NULL) {
-        int status = check_is_down(rebuild, members, old);
-        status = status == SR_OK ? remove_old(rebuild, old) : status;
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(check_is_down(rebuild, members, old));
+        SR_TRY(remove_old(rebuild, old));
     }
     const Strongroom__V1__MemberAddResponse *response = add_new(rebuild, members, old);
     if (response == NULL) {
         return SR_REJECTED;
     }
-    int status = move_aside(rebuild, members);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(move_aside(rebuild, members));
     return write_token(rebuild, members, old == NULL ? 0 : old->id, response->token);
 }
 
@@ -266,19 +256,10 @@ static bool is_same_cluster(const struct sr_config_join *join, const Members *me
 static int rebuild_node(struct rebuild *rebuild)
 {
     const struct sr_config *config = rebuild->config;
-    int status = check_stopped(rebuild);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = check_not_last_copy(rebuild);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_destination_resolve(config->data_dir, config->master_key_file, "rebuilding",
-                                    &rebuild->destination, &rebuild->err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_stopped(rebuild));
+    SR_TRY(check_not_last_copy(rebuild));
+    SR_TRY(sr_destination_resolve(config->data_dir, config->master_key_file, "rebuilding",
+                                  &rebuild->destination, &rebuild->err));
     const Members *members = members_fetch(rebuild->remote, &rebuild->err);
     if (members != NULL && rebuild->remote->endpoints_guessed &&
         !is_same_cluster(config->cluster.join, members)) {

@@ -97,11 +97,8 @@ static int open_sources(struct recover *recover)
         char copy[PATH_MAX + 32];
         snprintf(copy, sizeof(copy), "%s/copy-%zu", recover->destination.work, i);
         recover->opened = i + 1; /* it must be closed even if opening fails */
-        int status = sr_recovery_source_open(recover->dirs[i], recover->master_keys[i], copy,
-                                             &recover->sources[i], &recover->err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_recovery_source_open(recover->dirs[i], recover->master_keys[i], copy,
+                                       &recover->sources[i], &recover->err));
         print_source(&recover->sources[i]);
         if (recover->sources[i].cluster_id != recover->sources[0].cluster_id) {
             return sr_err_set(&recover->err, SR_INVALID, "%s: belongs to another cluster",
@@ -143,21 +140,12 @@ static int make_cluster(struct recover *recover)
     if (recover->report_only) {
         return SR_OK;
     }
-    int status = check_old_cluster_down(recover);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_recovery_source_replay(best, &recover->err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(check_old_cluster_down(recover));
+    SR_TRY(sr_recovery_source_replay(best, &recover->err));
     struct sr_recovered created;
     progress_show("creating the new cluster");
-    status =
-        sr_recover_create(recover->config, best, &recover->destination, &created, &recover->err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(
+        sr_recover_create(recover->config, best, &recover->destination, &created, &recover->err));
     output_result(
         json_pack("{ss so so sI}", "type", "created", "member", text_json_id(created.member_id),
                   "cluster", text_json_id(created.cluster_id), "revision",
@@ -172,20 +160,14 @@ static int make_cluster(struct recover *recover)
 static int recover_cluster(struct recover *recover)
 {
     const struct sr_config *config = recover->config;
-    int status = sr_destination_resolve(config->data_dir, config->master_key_file, "recovering",
-                                        &recover->destination, &recover->err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_tree_remove(recover->destination.work, &recover->err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_destination_resolve(config->data_dir, config->master_key_file, "recovering",
+                                  &recover->destination, &recover->err));
+    SR_TRY(sr_tree_remove(recover->destination.work, &recover->err));
     if (mkdir(recover->destination.work, 0700) != 0) {
         return sr_err_errno(&recover->err, SR_IO, errno, "create %s", recover->destination.work);
     }
     progress_show("copying and checking the data directories");
-    status = open_sources(recover);
+    int status = open_sources(recover);
     if (status == SR_OK) {
         status = make_cluster(recover);
     }

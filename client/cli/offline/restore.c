@@ -152,8 +152,8 @@ static int make_plan(struct restore *restore)
     if (status == SR_CORRUPT) {
         suggest_salvage(restore);
     }
-    status = status == SR_OK ? check_subject_keys(restore) : status;
-    return status == SR_OK ? fetch_newest_users(restore) : status;
+    SR_TRY(status == SR_OK ? check_subject_keys(restore) : status);
+    return fetch_newest_users(restore);
 }
 
 /* ---- Restoring ---- */
@@ -175,15 +175,10 @@ static void lock_path(const struct restore *restore, char ret_path[PATH_MAX + 8]
 static int lock_work_dir(struct restore *restore)
 {
     struct sr_err *err = &restore->err;
-    int status = sr_destination_check(&restore->destination, err);
-    if (status == SR_OK) {
-        status = make_directory(restore->destination.work, err);
-    }
-    if (status == SR_OK && restore->fetch_dir != NULL) {
-        status = make_directory(restore->fetch_dir, err);
-    }
-    if (status != SR_OK) {
-        return status;
+    SR_TRY(sr_destination_check(&restore->destination, err));
+    SR_TRY(make_directory(restore->destination.work, err));
+    if (restore->fetch_dir != NULL) {
+        SR_TRY(make_directory(restore->fetch_dir, err));
     }
     char path[PATH_MAX + 8];
     lock_path(restore, path);
@@ -340,12 +335,11 @@ static int execute_plan(struct restore *restore)
         handle_fetch_failure(restore, request.failed, status);
     }
     progress_clear();
-    if (status == SR_OK) {
-        clear_fetched(restore, &fetch);
-        (void)sr_tree_remove(restore->destination.work, NULL);
-        print_created(restore, &created);
-    }
-    return status;
+    SR_TRY(status);
+    clear_fetched(restore, &fetch);
+    (void)sr_tree_remove(restore->destination.work, NULL);
+    print_created(restore, &created);
+    return SR_OK;
 }
 
 /* A cluster that has just been lost has a recent heartbeat too, so the restore continues. */
@@ -365,21 +359,16 @@ static int restore_cluster(struct command_context *ctx, struct restore *restore)
     int status = source_open(ctx, &restore->source,
                              (size_t)option_number(ctx, "--parallel", PARALLEL), &restore->err);
     restore->config = restore->source.config;
-    if (status == SR_OK && restore->config != NULL) {
-        status = find_destination(restore);
-    }
-    if (status != SR_OK) {
-        return status;
+    SR_TRY(status);
+    if (restore->config != NULL) {
+        SR_TRY(find_destination(restore));
     }
     warn_of_live_owner(restore);
-    status = make_plan(restore);
-    if (status != SR_OK || restore->dry_run) {
-        return status;
+    SR_TRY(make_plan(restore));
+    if (restore->dry_run) {
+        return SR_OK;
     }
-    status = lock_work_dir(restore);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(lock_work_dir(restore));
     status = execute_plan(restore);
     while (restore->needs_replan) {
         restore->needs_replan = false;

@@ -141,11 +141,9 @@ static int request_rewrap(struct rotation *rotation)
 {
     const char *dir = rotation->config->data_dir;
     uint64_t deadline_ns = sr_clock_monotonic_ns() + rotation->timeout_s * UINT64_C(1000000000);
-    int status = sr_rewrap_request_create(dir, &rotation->err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_rewrap_request_create(dir, &rotation->err));
     progress_show("waiting for %s to rewrap its keyring", rotation->config->name);
+    int status = SR_OK;
     while ((status = sr_rewrap_request_poll(dir, &rotation->err)) == SR_AGAIN) {
         if (sr_clock_monotonic_ns() > deadline_ns) {
             return sr_err_set(
@@ -180,28 +178,24 @@ static int drop_old_keys(struct rotation *rotation)
     status =
         status == SR_OK ? sr_file_sync_dir(rotation->config->data_dir, &rotation->err) : status;
     rotation->keys->count = 1;
-    return status == SR_OK ? store_keys(rotation) : status;
+    SR_TRY(status);
+    return store_keys(rotation);
 }
 
 static int rotate(struct rotation *rotation)
 {
     const struct sr_config *config = rotation->config;
     size_t position = 0;
-    int status = lock_and_load(rotation);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(lock_and_load(rotation));
     if (!sr_datadir_is_locked(config->data_dir)) {
         return sr_err_set(&rotation->err, SR_REJECTED, "%s is not running", config->name);
     }
     rotation->is_resumed = rotation->keys->count > 1;
-    status = find_wrapping_key(rotation, &position);
-    if (status == SR_OK) {
-        /* An interrupted run may not have synced the file. */
-        status = rotation->is_resumed ? store_keys(rotation) : add_new_key(rotation);
-    }
-    status = status == SR_OK ? request_rewrap(rotation) : status;
-    return status == SR_OK ? drop_old_keys(rotation) : status;
+    SR_TRY(find_wrapping_key(rotation, &position));
+    /* An interrupted run may not have synced the file. */
+    SR_TRY(rotation->is_resumed ? store_keys(rotation) : add_new_key(rotation));
+    SR_TRY(request_rewrap(rotation));
+    return drop_old_keys(rotation);
 }
 
 static int run_rotate_key(struct command_context *ctx)

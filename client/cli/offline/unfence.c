@@ -84,12 +84,10 @@ static int dismiss(const struct sr_config *config, const struct sr_owner_lookup 
     (void)snprintf(detail, sizeof(detail), "from cluster %016" PRIx64 " by uid %u %s: %s",
                    successor_id, (unsigned)getuid(), sr_audit_spool_now(now), reason);
     if (status == SR_OK) {
-        status = sr_audit_spool_add(config->data_dir, true, "node.unfence", detail, err);
+        SR_TRY(sr_audit_spool_add(config->data_dir, true, "node.unfence", detail, err));
     }
-    status = status == SR_OK ? sr_lineage_file_write(config->data_dir, &file, err) : status;
-    return status == SR_OK
-               ? sr_destination_restore_owner(config->data_dir, config->master_key_file, err)
-               : status;
+    SR_TRY(status == SR_OK ? sr_lineage_file_write(config->data_dir, &file, err) : status);
+    return sr_destination_restore_owner(config->data_dir, config->master_key_file, err);
 }
 
 static bool is_valid_reason(const char *reason)

@@ -51,14 +51,12 @@ static int listen_tcp(const char *text, struct proxy_listener *ret, struct sr_er
                           "%s is not a numeric loopback address with a port, or unix:PATH", text);
     }
     socklen_t size = sr_address_size(&storage);
-    int status = open_socket(address, size, text, &ret->fd, err);
-    if (status == SR_OK) {
-        char bound[SR_ADDRESS_TEXT_MAX];
-        (void)getsockname(ret->fd, address, &size);
-        sr_address_format(address, bound);
-        (void)snprintf(ret->url, sizeof(ret->url), "http://%s", bound);
-    }
-    return status;
+    SR_TRY(open_socket(address, size, text, &ret->fd, err));
+    char bound[SR_ADDRESS_TEXT_MAX];
+    (void)getsockname(ret->fd, address, &size);
+    sr_address_format(address, bound);
+    (void)snprintf(ret->url, sizeof(ret->url), "http://%s", bound);
+    return SR_OK;
 }
 
 /* Removes the socket of a proxy that has exited. */

@@ -85,10 +85,7 @@ int node_settings_load(struct sr_remote *remote, struct sr_err *err)
         return SR_OK;
     }
     remote->profile = ""; /* the current profile may be for another cluster */
-    int status = sr_config_load(remote->node_config, &config, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_config_load(remote->node_config, &config, err));
     if (is_unset(remote, SETTING_CA)) {
         remote->settings[SETTING_CA] = config->client.tls.ca;
     }

@@ -41,16 +41,16 @@ static int read_pem(const char *field, const char *path, struct sr_buf *out, str
 
 int pem_files_read(const struct pem_paths *paths, struct pem_files *ret, struct sr_err *err)
 {
-    int status = SR_OK;
-    for (size_t i = 0; i < PEM_COUNT && status == SR_OK; i++) {
+    for (size_t i = 0; i < PEM_COUNT; i++) {
         if (strstr(paths->of[i], "-----BEGIN") != NULL) { /* keep it out of error messages */
-            status =
-                sr_err_set(err, SR_INVALID, "%s: expected a file path, not PEM content", fields[i]);
-        } else if (paths->of[i][0] != 0) {
-            status = read_pem(fields[i], paths->of[i], &ret->of[i], err);
+            return sr_err_set(err, SR_INVALID, "%s: expected a file path, not PEM content",
+                              fields[i]);
+        }
+        if (paths->of[i][0] != 0) {
+            SR_TRY(read_pem(fields[i], paths->of[i], &ret->of[i], err));
         }
     }
-    return status;
+    return SR_OK;
 }
 
 void pem_files_close(struct pem_files *files)

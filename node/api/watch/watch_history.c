@@ -73,10 +73,7 @@ static int read_events(struct batch *batch, struct sr_event_iter *iter, struct s
     for (;;) {
         struct sr_watch_event event;
         struct sr_event_position before = sr_event_position(iter);
-        int status = sr_event_iter_next(iter, &work, &event, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_event_iter_next(iter, &work, &event, err));
         if (!watcher_wants(batch->watcher, &event)) {
             continue;
         }
@@ -89,10 +86,7 @@ static int read_events(struct batch *batch, struct sr_event_iter *iter, struct s
             }
             batch->revision = event.revision;
         }
-        status = add_event(batch, iter, before, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(add_event(batch, iter, before, err));
     }
 }
 

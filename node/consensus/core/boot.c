@@ -48,10 +48,9 @@ static int bootstrap(struct sr_core *core, const struct sr_core_options *options
     }
     sr_free(encoded.base);
     raft_configuration_close(&conf);
-    if (status == SR_OK) {
-        *state = (struct sr_raftlog_state){.term = 1, .first_index = 1, .last_index = 1};
-    }
-    return status;
+    SR_TRY(status);
+    *state = (struct sr_raftlog_state){.term = 1, .first_index = 1, .last_index = 1};
+    return SR_OK;
 }
 
 static int check_entry(const struct sr_raftlog_entry *entry, uint64_t term_before,
@@ -157,19 +156,16 @@ static int make_snapshot(struct sr_core *core, const struct sr_core_metadata *me
 
 static int load_metadata(struct sr_core *core, struct sr_err *err)
 {
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     struct sr_core_metadata metadata;
     int status = core->env.get_metadata(core->env.arg, &packed, err);
     if (status == SR_OK) {
         struct sr_bytes data = {.data = packed.data, .size = packed.size};
-        status = sr_core_metadata_unpack(data, &metadata, err);
-        if (status == SR_OK) {
-            status = make_snapshot(core, &metadata, err);
-        }
+        SR_TRY(sr_core_metadata_unpack(data, &metadata, err));
+        SR_TRY(make_snapshot(core, &metadata, err));
     } else if (status == SR_NOT_FOUND) {
         status = SR_OK;
     }
-    sr_buf_close(&packed);
     return status;
 }
 
@@ -224,27 +220,18 @@ int sr_core_boot_load(struct sr_core *core, const struct sr_core_options *option
                       struct sr_err *err)
 {
     struct sr_raftlog_state state = options->log_state;
-    int status = load_metadata(core, err);
+    SR_TRY(load_metadata(core, err));
     uint64_t metadata_index = core->snapshots.index;
-    if (status == SR_OK && !options->joins && state.last_index == 0 && metadata_index == 0 &&
+    if (!options->joins && state.last_index == 0 && metadata_index == 0 &&
         core->env.durable_index(core->env.arg) == 0) {
-        status = bootstrap(core, options, &state, err);
+        SR_TRY(bootstrap(core, options, &state, err));
     }
-    if (status == SR_OK) {
-        status = sr_log_check_bounds(&state, metadata_index, core->env.durable_index(core->env.arg),
-                                     err);
-    }
-    if (status == SR_OK) {
-        status = find_start(core, &state, metadata_index, &core->boot.start_index, err);
-    }
-    if (status == SR_OK) {
-        status = read_entries(core, &state, err);
-    }
-    if (status == SR_OK && sr_core_guard_enabled(core, SR_GUARD_SOLE_TERM)) {
-        status = start_term(core, &state, err);
-    }
-    if (status != SR_OK) {
-        return status;
+    SR_TRY(
+        sr_log_check_bounds(&state, metadata_index, core->env.durable_index(core->env.arg), err));
+    SR_TRY(find_start(core, &state, metadata_index, &core->boot.start_index, err));
+    SR_TRY(read_entries(core, &state, err));
+    if (sr_core_guard_enabled(core, SR_GUARD_SOLE_TERM)) {
+        SR_TRY(start_term(core, &state, err));
     }
     core->term = state.term;
     core->voted_for = state.voted_for;

@@ -56,8 +56,8 @@ int sr_log_check(struct sr_raftlog *log, const struct sr_raftlog_state *state, u
                  struct sr_err *err)
 {
     uint64_t index = 0;
-    int status = read_metadata_index(log, &index, err);
-    return status == SR_OK ? sr_log_check_bounds(state, index, durable, err) : status;
+    SR_TRY(read_metadata_index(log, &index, err));
+    return sr_log_check_bounds(state, index, durable, err);
 }
 
 int sr_log_is_beyond(struct sr_raftlog *log, const struct sr_raftlog_state *state,
@@ -73,7 +73,7 @@ int sr_log_is_beyond(struct sr_raftlog *log, const struct sr_raftlog_state *stat
 static int log_matches(struct sr_raftlog *log, const struct sr_raftlog_state *state,
                        const struct sr_store_point *point, bool *ret, struct sr_err *err)
 {
-    struct sr_buf scratch = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf scratch = {0};
     struct sr_raftlog_entry entry;
     *ret = false;
     if (state->first_index > point->index || state->last_index < point->index) {
@@ -81,19 +81,16 @@ static int log_matches(struct sr_raftlog *log, const struct sr_raftlog_state *st
         *ret = state->first_index == point->index + 1 && state->last_index >= point->index;
         return SR_OK;
     }
-    int status = sr_raftlog_read(log, point->index, &scratch, &entry, err);
-    if (status == SR_OK) {
-        *ret = entry.term == point->term;
-    }
-    sr_buf_close(&scratch);
-    return status;
+    SR_TRY(sr_raftlog_read(log, point->index, &scratch, &entry, err));
+    *ret = entry.term == point->term;
+    return SR_OK;
 }
 
 static int put_metadata(struct sr_raftlog *log, const struct sr_store_point *point,
                         struct sr_err *err)
 {
     uint8_t data[8]; /* as in fsm_snapshot */
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     struct sr_core_metadata metadata = {
         .index = point->index,
         .term = point->term,
@@ -103,13 +100,8 @@ static int put_metadata(struct sr_raftlog *log, const struct sr_store_point *poi
     };
     sr_put_u64(data, point->index);
     sr_core_metadata_pack(&metadata, &packed);
-    int status =
-        sr_core_metadata_unpack((struct sr_bytes){packed.data, packed.size}, &metadata, err);
-    if (status == SR_OK) {
-        status = sr_raftlog_put_metadata(log, packed.data, packed.size, err);
-    }
-    sr_buf_close(&packed);
-    return status;
+    SR_TRY(sr_core_metadata_unpack((struct sr_bytes){packed.data, packed.size}, &metadata, err));
+    return sr_raftlog_put_metadata(log, packed.data, packed.size, err);
 }
 
 int sr_log_start_after(struct sr_raftlog *log, const struct sr_raftlog_state *state,
@@ -117,28 +109,23 @@ int sr_log_start_after(struct sr_raftlog *log, const struct sr_raftlog_state *st
 {
     bool keep = false;
     uint64_t index = 0;
-    int status = SR_OK;
     if (point->index == 0 || point->term == 0 || point->configuration.size == 0) {
         return sr_err_set(err, SR_INVALID,
                           "the state at index %" PRIu64 " has no term or configuration",
                           point->index);
     }
     if (state->term < point->term) {
-        status = sr_raftlog_set_vote(log, point->term, 0, err);
+        SR_TRY(sr_raftlog_set_vote(log, point->term, 0, err));
     }
-    if (status == SR_OK) {
-        status = log_matches(log, state, point, &keep, err);
+    SR_TRY(log_matches(log, state, point, &keep, err));
+    if (!keep) {
+        SR_TRY(sr_raftlog_reset(log, point->index, err));
     }
-    if (status == SR_OK && !keep) {
-        status = sr_raftlog_reset(log, point->index, err);
+    SR_TRY(read_metadata_index(log, &index, err));
+    if (index < point->index) {
+        SR_TRY(put_metadata(log, point, err));
     }
-    if (status == SR_OK) {
-        status = read_metadata_index(log, &index, err);
-    }
-    if (status == SR_OK && index < point->index) {
-        status = put_metadata(log, point, err);
-    }
-    return status;
+    return SR_OK;
 }
 
 int sr_log_last_term(struct sr_raftlog *log, const struct sr_raftlog_state *state,

@@ -20,10 +20,7 @@ static int fetch_one(struct sr_core_task *task, struct sr_raftlog *log, uint64_t
                      struct sr_buf *scratch)
 {
     struct sr_raftlog_entry entry;
-    int status = sr_raftlog_read(log, index, scratch, &entry, &task->err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_raftlog_read(log, index, scratch, &entry, &task->err));
     task->entries[task->count++] = (struct sr_core_fetched){
         .term = entry.term, .type = entry.type, .size = (uint32_t)entry.data.size};
     sr_buf_append(&task->data, entry.data.data, entry.data.size);

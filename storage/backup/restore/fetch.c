@@ -172,21 +172,22 @@ static int on_data(void *arg, const void *data, size_t size, struct sr_err *err)
     const uint8_t *at = data;
     int status = check_stopping(fetch, err);
     fetch->fetched_bytes += size;
-    while (status == SR_OK && size > 0) {
+    SR_TRY(status);
+    while (size > 0) {
         uint64_t space = group_end(download, group_at(download->offset)) - download->offset;
         size_t part = size < space ? size : (size_t)space;
         if (download->offset == download->size) {
             static const uint8_t none[SR_MANIFEST_HASH_BYTES];
             return sr_manifest_check_object(download->manifest, download->size + 1, none, err);
         }
-        status = write_chunk(download, at, part, err);
+        SR_TRY(write_chunk(download, at, part, err));
         at += part;
         size -= part;
     }
-    if (status == SR_OK && fetch->progress != NULL) {
+    if (fetch->progress != NULL) {
         fetch->progress(fetch->arg, download->manifest, download->offset);
     }
-    return status;
+    return SR_OK;
 }
 
 /* The object ends before @offset. Find out how long it is. */
@@ -195,10 +196,7 @@ static int diagnose_short_object(const struct download *download, struct sr_err 
     static const uint8_t none[SR_MANIFEST_HASH_BYTES];
     const char *name = download->manifest->body->object;
     struct sr_target_object object;
-    int status = sr_target_head(download->fetch->target, name, &object, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_target_head(download->fetch->target, name, &object, err));
     return object.size < download->size
                ? sr_manifest_check_object(download->manifest, object.size, none, err)
                : sr_err_set(err, SR_AGAIN, "%s: it changed during the download", name);
@@ -269,12 +267,12 @@ static int fetch_into(struct download *download, const char *part, const char *p
     }
     if (download->offset < download->size) {
         sr_write_behind_begin(&download->write_behind, download->fd, download->offset, true);
-        status = download_rest(download, err);
+        SR_TRY(download_rest(download, err));
     }
-    if (status == SR_OK && rename(part, path) != 0) {
-        status = sr_err_errno(err, SR_IO, errno, "rename %s", part);
+    if (rename(part, path) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "rename %s", part);
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest, struct sr_err *err)
@@ -286,10 +284,7 @@ int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest,
                                 .retried_group = NO_GROUP};
     char path[PATH_MAX];
     char part[PATH_MAX + 8];
-    int status = sr_fetch_path(fetch, manifest, path, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_fetch_path(fetch, manifest, path, err));
     part_path(path, part);
     /* Check a complete file again, just like a partial one. */
     if (rename(path, part) != 0 && errno != ENOENT) {
@@ -297,7 +292,7 @@ int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest,
     }
     download.digest = EVP_MD_CTX_new();
     sr_check(download.digest != NULL);
-    status = fetch_into(&download, part, path, err);
+    int status = fetch_into(&download, part, path, err);
     EVP_MD_CTX_free(download.digest);
     if (download.fd >= 0) {
         close(download.fd);
@@ -321,10 +316,7 @@ int sr_fetch_space(const struct sr_fetch *fetch, const struct sr_manifest *const
     for (size_t i = 0; i < count; i++) {
         char path[PATH_MAX];
         char part[PATH_MAX + 8];
-        int status = sr_fetch_path(fetch, manifests[i], path, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_fetch_path(fetch, manifests[i], path, err));
         part_path(path, part);
         uint64_t present = size_of(path) + size_of(part);
         needed += present < manifests[i]->body->size ? manifests[i]->body->size - present : 0;

@@ -27,15 +27,12 @@ static int fetch_first_group(struct sr_target *target, const Strongroom__Manifes
 {
     uint8_t digest[SR_SHA256_BYTES];
     uint64_t size = body->size < SR_ARCHIVE_GROUP_BYTES ? body->size : SR_ARCHIVE_GROUP_BYTES;
-    int status = sr_target_get(target, body->object, 0, size, append, group, err);
-    if (status == SR_OK) {
-        status = sr_sha256((struct sr_bytes){group->data, group->size}, digest, err);
-    }
-    if (status == SR_OK &&
-        (body->n_groups == 0 || memcmp(digest, body->groups[0].data, sizeof(digest)) != 0)) {
+    SR_TRY(sr_target_get(target, body->object, 0, size, append, group, err));
+    SR_TRY(sr_sha256((struct sr_bytes){group->data, group->size}, digest, err));
+    if (body->n_groups == 0 || memcmp(digest, body->groups[0].data, sizeof(digest)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "edited: it does not match its manifest");
     }
-    return status;
+    return SR_OK;
 }
 
 static int get(void *group, void *data, size_t size, size_t *ret_size, struct sr_err *err)
@@ -51,17 +48,15 @@ static int copy_users(enum sr_archive_kind kind, struct sr_bytes chunk, struct s
 {
     struct sr_snapshot_header full = {0};
     struct sr_incremental_header incremental = {0};
-    int status = kind == SR_ARCHIVE_FULL ? sr_snapshot_header_unpack(chunk, &full, err)
-                                         : sr_incremental_header_unpack(chunk, &incremental, err);
+    SR_TRY(kind == SR_ARCHIVE_FULL ? sr_snapshot_header_unpack(chunk, &full, err)
+                                   : sr_incremental_header_unpack(chunk, &incremental, err));
     struct sr_bytes users = kind == SR_ARCHIVE_FULL ? full.system_records[SR_SYSTEM_USERS].packed
                                                     : incremental.users_record;
     struct sr_bytes policy = kind == SR_ARCHIVE_FULL ? full.system_records[SR_SYSTEM_POLICY].packed
                                                      : incremental.policy_record;
-    if (status == SR_OK) {
-        sr_buf_append(&out->users, users.data, users.size);
-        sr_buf_append(&out->policy, policy.data, policy.size);
-    }
-    return status;
+    sr_buf_append(&out->users, users.data, users.size);
+    sr_buf_append(&out->policy, policy.data, policy.size);
+    return SR_OK;
 }
 
 static int read_users(const struct sr_manifest *manifest, struct sr_reader group,

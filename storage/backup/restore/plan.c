@@ -44,18 +44,13 @@ static int open_full(struct sr_planner *planner, struct sr_err *err)
 {
     struct sr_plan *plan = planner->plan;
     plan->full = sr_calloc(planner->full_count + 1, sizeof(struct sr_manifest *));
-    int status = sr_plan_open_each(planner, planner->full, planner->full_count, add_full, err);
-    if (status == SR_OK) {
-        status = sr_plan_choose_signer(planner, plan->full, plan->full_count, err);
-    }
-    if (status == SR_OK) {
-        plan->full_count = sr_plan_filter_trusted(planner, plan->full, plan->full_count);
-    }
-    if (status == SR_OK && plan->full_count == 0) {
+    SR_TRY(sr_plan_open_each(planner, planner->full, planner->full_count, add_full, err));
+    SR_TRY(sr_plan_choose_signer(planner, plan->full, plan->full_count, err));
+    plan->full_count = sr_plan_filter_trusted(planner, plan->full, plan->full_count);
+    if (plan->full_count == 0) {
         return reject_all(planner, err);
     }
-    return status == SR_OK ? sr_plan_chain(planner, plan->full, plan->full_count, false, err)
-                           : status;
+    return sr_plan_chain(planner, plan->full, plan->full_count, false, err);
 }
 
 /* ---- Incremental backups ---- */
@@ -127,7 +122,6 @@ static int open_incrementals(struct sr_planner *planner, struct sr_err *err)
 {
     struct sr_plan *plan = planner->plan;
     size_t first = 0;
-    int status = SR_OK;
     plan->incrementals = sr_calloc(planner->incremental_count + 1, sizeof(struct sr_manifest *));
     /* The audit log grows without revisions. */
     int64_t covered = plan->revision - (sr_plan_base(plan)->body->audit_until > 0);
@@ -135,19 +129,16 @@ static int open_incrementals(struct sr_planner *planner, struct sr_err *err)
         first++;
     }
     if (!is_done(planner)) {
-        status = sr_plan_open_each(planner, planner->incrementals + first,
-                                   planner->incremental_count - first, add_incremental, err);
+        SR_TRY(sr_plan_open_each(planner, planner->incrementals + first,
+                                 planner->incremental_count - first, add_incremental, err));
     }
-    if (status == SR_OK && planner->unknown_signer.status != SR_OK) {
-        status =
-            sr_err_set(err, planner->unknown_signer.status, "%s", planner->unknown_signer.text);
+    if (planner->unknown_signer.status != SR_OK) {
+        return sr_err_set(err, planner->unknown_signer.status, "%s", planner->unknown_signer.text);
     }
-    if (status == SR_OK) {
-        sr_plan_resolve_links(planner);
-        plan->incremental_count =
-            sr_plan_filter_trusted(planner, plan->incrementals, plan->incremental_count);
-    }
-    return status;
+    sr_plan_resolve_links(planner);
+    plan->incremental_count =
+        sr_plan_filter_trusted(planner, plan->incrementals, plan->incremental_count);
+    return SR_OK;
 }
 
 /* Check the chain of the incremental backups after the full one. */
@@ -162,12 +153,11 @@ static int check_incrementals(struct sr_planner *planner, struct sr_err *err)
     if (count == 0) {
         return SR_OK;
     }
+    SR_AUTO_PTR(sr_free)
     struct sr_manifest **list = sr_memdup(plan->incrementals + first,
                                           count * sizeof(struct sr_manifest *)); /* it is sorted */
     bool has_older = planner->incrementals[0].revision <= plan->revision;
-    int status = sr_plan_chain(planner, list, count, has_older, err);
-    sr_free(list);
-    return status;
+    return sr_plan_chain(planner, list, count, has_older, err);
 }
 
 static void add_step(struct sr_planner *planner, size_t at)

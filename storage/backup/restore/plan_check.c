@@ -57,13 +57,14 @@ int sr_plan_find_newest(struct sr_planner *planner, struct sr_err *err)
     int status = open_newest(planner, last->body->until_revision - has_bound, &plan->opened, err);
     last = later_of(last, plan->opened);
     plan->newest = later_of(last, plan->full[plan->full_count - 1]);
-    if (status == SR_OK && last->body->until_revision >= plan->newest_revision) {
+    SR_TRY(status);
+    if (last->body->until_revision >= plan->newest_revision) {
         plan->newest_revision = last->body->until_revision;
         plan->newest_ms = sr_plan_time(last);
         (void)snprintf(plan->newest_keys, sizeof(plan->newest_keys), "%s",
                        last->body->subject_keys);
     }
-    return status;
+    return SR_OK;
 }
 
 bool sr_plan_reaches_bound(const struct sr_planner *planner)
@@ -188,8 +189,7 @@ int sr_plan_check(struct sr_planner *planner, struct sr_plan_gap gap, struct sr_
     if (gap.until == 0 && (options->revision != 0 || options->time_ms != 0)) {
         gap = gap_to_next_full(planner->plan);
     }
-    if (status == SR_OK) {
-        status = check_gap(planner, gap, err);
-    }
-    return status == SR_OK ? check_bound(planner, err) : status;
+    SR_TRY(status);
+    SR_TRY(check_gap(planner, gap, err));
+    return check_bound(planner, err);
 }

@@ -261,17 +261,14 @@ int sr_plan_list(struct sr_planner *planner, struct sr_err *err)
     if (planner->options->cluster_id != 0) {
         snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", planner->options->cluster_id);
     }
-    int status = sr_target_list(planner->target, prefix, add_name, planner, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_target_list(planner->target, prefix, add_name, planner, err));
     struct sr_object_parts *list = listed(planner, &count);
     if (count > 0) {
         qsort(list, count, sizeof(*list), by_cluster_and_kind);
     }
     count_clusters(planner);
     const struct sr_plan_cluster *cluster = NULL;
-    status = choose_cluster(planner, &cluster, err);
+    int status = choose_cluster(planner, &cluster, err);
     if (cluster != NULL) {
         planner->full_count = cluster->full_backups;
         planner->full = end_of(planner, cluster) - cluster->full_backups;

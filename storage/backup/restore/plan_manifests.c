@@ -263,10 +263,9 @@ int sr_plan_open_each(struct sr_planner *planner, const struct sr_object_parts *
                       sr_plan_visit_cb visit, struct sr_err *err)
 {
     bool done = false;
-    int status = SR_OK;
-    for (size_t at = 0, size; status == SR_OK && !done && at < count; at += size) {
+    for (size_t at = 0, size; !done && at < count; at += size) {
         size = batch_size(planner, list + at, count - at);
-        status = open_batch(planner, list + at, size, visit, &done, err);
+        SR_TRY(open_batch(planner, list + at, size, visit, &done, err));
     }
-    return status;
+    return SR_OK;
 }

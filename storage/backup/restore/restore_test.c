@@ -51,18 +51,18 @@ static int check_space(struct test_run *test_run, struct sr_err *err)
     const struct sr_plan *plan = test_run->plan;
     uint64_t needed_bytes = 0;
     uint64_t free_bytes = 0;
-    int status = sr_fetch_space(&test_run->fetch, plan->steps, plan->step_count, &needed_bytes,
-                                &free_bytes, err);
+    SR_TRY(sr_fetch_space(&test_run->fetch, plan->steps, plan->step_count, &needed_bytes,
+                          &free_bytes, err));
     uint64_t restored = (SPACE_FACTOR - 1) * needed_bytes;
     needed_bytes += restored > options->state_bytes ? restored : options->state_bytes;
     needed_bytes += options->disk_reserve_bytes;
-    if (status == SR_OK && free_bytes < needed_bytes) {
+    if (free_bytes < needed_bytes) {
         return sr_err_set(err, SR_NO_SPACE,
                           "%" PRIu64 " MiB are free for %s, but a restore test needs %" PRIu64
                           " MiB, including the reserve",
                           free_bytes >> 20, options->work, needed_bytes >> 20);
     }
-    return status;
+    return SR_OK;
 }
 
 static int make_dir(const char *path, struct sr_err *err)
@@ -217,7 +217,8 @@ static int make_plan(struct test_run *test_run, struct sr_err *err)
         (void)sr_clock_sleep(PAUSE_MS, test_run->options->stop);
         status = plan_once(test_run, err);
     }
-    return status == SR_OK ? check_base(test_run, err) : status;
+    SR_TRY(status);
+    return check_base(test_run, err);
 }
 
 /* ---- Fetch ---- */
@@ -232,11 +233,11 @@ static void on_fetch(void *arg, const struct sr_manifest *manifest, uint64_t byt
 
 static int fetch_archives(struct test_run *test_run, struct sr_err *err)
 {
-    int status = check_space(test_run, err);
-    for (size_t i = 0; status == SR_OK && i < test_run->plan->step_count; i++) {
-        status = sr_fetch_archive(&test_run->fetch, test_run->plan->steps[i], err);
+    SR_TRY(check_space(test_run, err));
+    for (size_t i = 0; i < test_run->plan->step_count; i++) {
+        SR_TRY(sr_fetch_archive(&test_run->fetch, test_run->plan->steps[i], err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* ---- Stage ---- */
@@ -275,10 +276,7 @@ static int restore(struct test_run *test_run, struct sr_err *err)
     struct sr_restore_test_result *result = test_run->result;
     const struct sr_manifest *last = sr_plan_last(test_run->plan);
     struct sr_stage_result stage_result = {0};
-    int status = stage(test_run, &stage_result, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(stage(test_run, &stage_result, err));
     if (!stage_result.state_hash_is_verified) {
         return sr_err_set(err, SR_CORRUPT, "the manifest of %s has no state hash to compare with",
                           last->body->object);
@@ -350,17 +348,10 @@ static int finish_test(struct test_run *test_run, int status, struct sr_err *err
 
 static int run_test(struct test_run *test_run, struct sr_err *err)
 {
-    int status = make_workdir(test_run, err);
-    if (status == SR_OK) {
-        status = make_plan(test_run, err);
-    }
-    if (status == SR_OK) {
-        status = fetch_archives(test_run, err);
-    }
-    if (status == SR_OK) {
-        status = restore(test_run, err);
-    }
-    return status;
+    SR_TRY(make_workdir(test_run, err));
+    SR_TRY(make_plan(test_run, err));
+    SR_TRY(fetch_archives(test_run, err));
+    return restore(test_run, err);
 }
 
 int sr_restore_test(const struct sr_restore_test_options *options,

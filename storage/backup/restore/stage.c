@@ -73,17 +73,14 @@ static int put_step(struct staging *staging, struct sr_err *err)
 {
     const struct sr_manifest *manifest = staging->stage->plan->steps[staging->number];
     char path[PATH_MAX];
-    int status = sr_fetch_path(staging->stage->fetch, manifest, path, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_fetch_path(staging->stage->fetch, manifest, path, err));
     staging->bytes = 0;
     staging->fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     if (staging->fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "open %s", path);
     }
     (void)posix_fadvise(staging->fd, 0, 0, POSIX_FADV_SEQUENTIAL);
-    status = put_archive(staging, manifest, err);
+    int status = put_archive(staging, manifest, err);
     close(staging->fd);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "%s", manifest->body->object);
 }
@@ -132,10 +129,9 @@ static int stage_archives(struct staging *staging, struct sr_stage_result *resul
         }
         status = put_step(staging, err);
     }
-    if (status == SR_OK) {
-        status = sr_staged_finish(staging->staged, &result->staged, err);
-    }
-    return status == SR_OK ? compare_hash(staging, result, err) : status;
+    SR_TRY(status);
+    SR_TRY(sr_staged_finish(staging->staged, &result->staged, err));
+    return compare_hash(staging, result, err);
 }
 
 int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_err *err)
@@ -160,8 +156,7 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     }
     sr_staged_close(staging.staged);
     sr_buf_wipe(&keys);
-    if (status == SR_OK) {
-        *ret = result;
-    }
-    return status;
+    SR_TRY(status);
+    *ret = result;
+    return SR_OK;
 }

@@ -166,12 +166,12 @@ int sr_staged_begin(struct sr_staged *staged, const struct sr_archive_header *he
 static int put_full(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
                     struct sr_err *err)
 {
-    int status = sr_snapshot_writer_put_hashed(staged->writer, chunk, err);
+    SR_TRY(sr_snapshot_writer_put_hashed(staged->writer, chunk, err));
 
-    if (status == SR_OK && chunk->data.data[0] == SR_SNAPSHOT_VERSIONS) {
-        status = sr_staged_sum(staged, chunk->data.data + 1, chunk->data.size - 1, err);
+    if (chunk->data.data[0] == SR_SNAPSHOT_VERSIONS) {
+        SR_TRY(sr_staged_sum(staged, chunk->data.data + 1, chunk->data.size - 1, err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* Put a chunk. It must be the next one of the archive. @is_hashed: an archive reader has computed
@@ -180,27 +180,21 @@ static int check_and_put(struct sr_staged *staged, const struct sr_snapshot_chun
                          bool is_hashed, struct sr_err *err)
 {
     struct sr_archive_check check = staged->check;
-    int status;
 
     if (chunk->number != check.info.chunks) {
         return sr_err_set(err, SR_CORRUPT, "chunk %llu: %llu was expected",
                           (unsigned long long)chunk->number, (unsigned long long)check.info.chunks);
     }
-    status = is_hashed ? sr_archive_check_hashed(&check, chunk, err)
-                       : sr_archive_check_chunk(&check, chunk->data, err);
-    if (status == SR_OK &&
-        memcmp(check.info.content, chunk->content, sizeof(chunk->content)) != 0) {
-        status = sr_err_set(err, SR_CORRUPT, "chunk %llu: checksum mismatch",
-                            (unsigned long long)chunk->number);
+    SR_TRY(is_hashed ? sr_archive_check_hashed(&check, chunk, err)
+                     : sr_archive_check_chunk(&check, chunk->data, err));
+    if (memcmp(check.info.content, chunk->content, sizeof(chunk->content)) != 0) {
+        return sr_err_set(err, SR_CORRUPT, "chunk %llu: checksum mismatch",
+                          (unsigned long long)chunk->number);
     }
-    if (status == SR_OK) {
-        status = staged->phase == SR_STAGED_FULL ? put_full(staged, chunk, err)
-                                                 : sr_staged_put_incremental(staged, chunk, err);
-    }
-    if (status == SR_OK) {
-        staged->check = check;
-    }
-    return status;
+    SR_TRY(staged->phase == SR_STAGED_FULL ? put_full(staged, chunk, err)
+                                           : sr_staged_put_incremental(staged, chunk, err));
+    staged->check = check;
+    return SR_OK;
 }
 
 static int put_chunk(struct sr_staged *staged, const struct sr_snapshot_chunk *chunk,
@@ -267,13 +261,10 @@ static int put_read_chunk(void *staged, const struct sr_snapshot_chunk *chunk, s
 int sr_staged_put_all(struct sr_staged *staged, struct sr_archive_reader *reader,
                       struct sr_err *err)
 {
-    int status = sr_staged_begin(staged, sr_archive_reader_header(reader), err);
+    SR_TRY(sr_staged_begin(staged, sr_archive_reader_header(reader), err));
 
-    if (status == SR_OK) {
-        status =
-            sr_pipeline_run(&(struct sr_pipeline){read_chunk, reader, put_read_chunk, staged}, err);
-    }
-    return status == SR_OK ? sr_staged_end(staged, err) : status;
+    SR_TRY(sr_pipeline_run(&(struct sr_pipeline){read_chunk, reader, put_read_chunk, staged}, err));
+    return sr_staged_end(staged, err);
 }
 
 int sr_staged_put_archive(struct sr_staged *staged, const struct sr_archive_source *source,
@@ -361,17 +352,15 @@ static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
                                                                 * space */
 
     build_final_header(staged, &header);
-    if (status == SR_OK && !staged->pinned) {
+    SR_TRY(status);
+    if (!staged->pinned) {
         status = sr_pin_begin(writer->store, &staged->pin, err);
         staged->pinned = status == SR_OK;
     }
-    if (status == SR_OK) {
-        status = sr_snapshot_writer_set_state(writer, &header, err);
-    }
-    if (status == SR_OK) {
-        status = sr_snapshot_writer_flush(writer, true, err);
-    }
-    return status == SR_OK ? sr_store_drain_index_buffer(writer->store, err) : status;
+    SR_TRY(status);
+    SR_TRY(sr_snapshot_writer_set_state(writer, &header, err));
+    SR_TRY(sr_snapshot_writer_flush(writer, true, err));
+    return sr_store_drain_index_buffer(writer->store, err);
 }
 
 /* The expiry of a larger lease would exceed the cost of one command (decision 0125). */
@@ -399,11 +388,7 @@ static int check_leases(struct sr_store *store, struct sr_err *err)
 
 static int finish_state(struct sr_staged *staged, struct sr_err *err)
 {
-    int status = flush_final_state(staged, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(flush_final_state(staged, err));
     sr_pin_end(staged->writer->store, &staged->pin);
     staged->pinned = false;
     return sr_snapshot_writer_verify(staged->writer, staged->versions, sr_staged_verify, staged,

@@ -28,16 +28,9 @@ static int end_link(struct sr_staged *staged, struct sr_err *err)
 /* Everything before @revision is complete, so it may be flushed. */
 static int begin_revision(struct sr_staged *staged, int64_t revision, struct sr_err *err)
 {
-    int status;
-
     sr_check(revision > staged->state.revision); /* is_staged has skipped the others */
-    status = end_link(staged, err);
-    if (status == SR_OK) {
-        status = sr_snapshot_writer_flush(staged->writer, false, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(end_link(staged, err));
+    SR_TRY(sr_snapshot_writer_flush(staged->writer, false, err));
     sr_statehash_begin(staged->hash, staged->state.hash, revision);
     staged->link_open = true;
     staged->added = true;
@@ -65,21 +58,15 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
                        struct sr_bytes packed, struct sr_err *err)
 {
     const struct sr_version *header = &version->version;
-    int status = SR_OK;
 
     if (header->mod_revision != staged->state.revision) {
-        status = begin_revision(staged, header->mod_revision, err);
+        SR_TRY(begin_revision(staged, header->mod_revision, err));
     }
-    if (status == SR_OK && sr_snapshot_writer_is_duplicate(staged->writer, version)) {
-        status = sr_err_set(err, SR_CORRUPT, "revision %lld changes a key twice",
-                            (long long)header->mod_revision);
+    if (sr_snapshot_writer_is_duplicate(staged->writer, version)) {
+        return sr_err_set(err, SR_CORRUPT, "revision %lld changes a key twice",
+                          (long long)header->mod_revision);
     }
-    if (status == SR_OK) {
-        status = sr_staged_sum(staged, packed.data, packed.size, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_staged_sum(staged, packed.data, packed.size, err));
     ensure_lease(staged->writer->store, header);
     sr_writer_add(staged->writer->store, version->key, version->value, header);
     sr_statehash_event(staged->hash, version->key, version->value, header);
@@ -110,13 +97,12 @@ static int put_versions(struct sr_staged *staged, struct sr_bytes data, struct s
 {
     struct sr_reader reader = sr_reader_of(data.data, data.size);
     struct sr_snapshot_version version = {0};
-    int status = SR_OK;
 
     (void)sr_read_u8(&reader); /* its kind */
-    while (status == SR_OK && sr_reader_left(&reader) > 0) {
+    while (sr_reader_left(&reader) > 0) {
         size_t start = reader.offset;
-        status = sr_snapshot_version_read(&reader, &version, err);
-        if (status != SR_OK || is_staged(staged, &version.version)) {
+        SR_TRY(sr_snapshot_version_read(&reader, &version, err));
+        if (is_staged(staged, &version.version)) {
             continue;
         }
         if (is_beyond_bound(&staged->options, &version.version)) {
@@ -125,10 +111,10 @@ static int put_versions(struct sr_staged *staged, struct sr_bytes data, struct s
         if (staged->stopped) {
             return SR_OK;
         }
-        status = add_version(staged, &version,
-                             (struct sr_bytes){data.data + start, reader.offset - start}, err);
+        SR_TRY(add_version(staged, &version,
+                           (struct sr_bytes){data.data + start, reader.offset - start}, err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* ---- Leases ---- */
@@ -138,19 +124,18 @@ static int put_leases(struct sr_staged *staged, struct sr_bytes data, struct sr_
 {
     struct sr_store *store = staged->writer->store;
     struct sr_reader reader = sr_reader_of(data.data, data.size);
-    int status = SR_OK;
 
     (void)sr_read_u8(&reader); /* its kind */
-    while (status == SR_OK && sr_reader_left(&reader) > 0) {
+    while (sr_reader_left(&reader) > 0) {
         struct sr_lease lease;
         struct sr_lease other;
-        status = sr_snapshot_lease_read(&reader, &lease, err);
-        if (status == SR_OK && !sr_lease_find(store, lease.id, &other)) {
+        SR_TRY(sr_snapshot_lease_read(&reader, &lease, err));
+        if (!sr_lease_find(store, lease.id, &other)) {
             lease.number = 0;
             sr_lease_add(store, &lease);
         }
     }
-    return status;
+    return SR_OK;
 }
 
 /* ---- Requests ---- */
@@ -166,10 +151,7 @@ static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct s
     }
     (void)sr_read_u8(&reader); /* its kind */
     while (status == SR_OK && sr_reader_left(&reader) > 0) {
-        status = sr_snapshot_request_read(&reader, &item, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_snapshot_request_read(&reader, &item, err));
         /* Requests that changed nothing may have completed at the last revision after the previous
          * backup. */
         if (item->revision >= staged->base && item->revision <= staged->state.revision) {
@@ -206,9 +188,9 @@ static int put_audit(struct sr_staged *staged, struct sr_bytes data, struct sr_e
     int status = sr_snapshot_writer_flush(staged->writer, false, err);
 
     (void)sr_read_u8(&reader); /* its kind */
-    return status == SR_OK && staged->imports_audit
-               ? sr_snapshot_writer_put_audit(staged->writer, &reader, err)
-               : status;
+    SR_TRY(status);
+    return staged->imports_audit ? sr_snapshot_writer_put_audit(staged->writer, &reader, err)
+                                 : SR_OK;
 }
 
 /* ---- Chunks ---- */
@@ -217,9 +199,9 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
                               struct sr_err *err)
 {
     struct sr_incremental_header header = {0};
-    int status = SR_OK;
 
     sr_check(staged->phase == SR_STAGED_INCREMENTAL);
+    int status = SR_OK;
     switch ((int)chunk->data.data[0]) {
     case SR_INCREMENTAL_HEADER:
         status = sr_incremental_header_unpack(chunk->data, &header, err);
@@ -231,16 +213,16 @@ int sr_staged_put_incremental(struct sr_staged *staged, const struct sr_snapshot
         sr_buf_append(&staged->next_policy, header.policy_record.data, header.policy_record.size);
         break;
     case SR_SNAPSHOT_AUDIT:
-        status = put_audit(staged, chunk->data, err);
+        SR_TRY(put_audit(staged, chunk->data, err));
         break;
     case SR_SNAPSHOT_LEASES:
-        status = put_leases(staged, chunk->data, err);
+        SR_TRY(put_leases(staged, chunk->data, err));
         break;
     case SR_SNAPSHOT_VERSIONS:
-        status = put_versions(staged, chunk->data, err);
+        SR_TRY(put_versions(staged, chunk->data, err));
         break;
     case SR_SNAPSHOT_REQUESTS:
-        status = put_requests(staged, chunk->data, err);
+        SR_TRY(put_requests(staged, chunk->data, err));
         break;
     default: /* a trailer, which was checked */
         break;
@@ -272,11 +254,7 @@ static void apply_end_state(struct sr_staged *staged)
 
 int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err)
 {
-    int status = end_link(staged, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(end_link(staged, err));
     if (staged->added && !staged->stopped) {
         apply_end_state(staged);
     }

@@ -41,22 +41,21 @@ static int import_keys(struct sweep *sweep, struct sr_bytes keys, struct sr_err 
     struct sr_reader reader = sr_reader_of(keys.data, keys.size);
     struct sr_bytes erasure_state = sr_read_bytes(&reader, sr_read_u32(&reader));
     uint8_t random[SR_KEY_BYTES];
-    int status = erasure_state.size == 0
-                     ? SR_OK
-                     : sr_system_record_import(store, SR_SYSTEM_ERASURE, erasure_state,
-                                               (struct sr_bytes){0}, err);
-    if (status != SR_OK || store->system_records[SR_SYSTEM_ERASURE] == NULL) {
-        return status;
+    SR_AUTO_WIPE(random);
+    if (erasure_state.size != 0) {
+        SR_TRY(sr_system_record_import(store, SR_SYSTEM_ERASURE, erasure_state,
+                                       (struct sr_bytes){0}, err));
+    }
+    if (store->system_records[SR_SYSTEM_ERASURE] == NULL) {
+        return SR_OK;
     }
     sr_subject_patterns_update(&sweep->patterns, store->system_records[SR_SYSTEM_ERASURE]);
     sr_random_bytes(random, sizeof(random));
-    status =
-        sr_subjects_unpack(store->subjects, sweep->patterns.key_epoch,
-                           erasure_state.size > 0 ? sr_read_bytes(&reader, sr_reader_left(&reader))
-                                                  : (struct sr_bytes){random, sizeof(random)},
-                           err);
-    sr_secret_wipe(random, sizeof(random));
-    return status;
+    return sr_subjects_unpack(store->subjects, sweep->patterns.key_epoch,
+                              erasure_state.size > 0
+                                  ? sr_read_bytes(&reader, sr_reader_left(&reader))
+                                  : (struct sr_bytes){random, sizeof(random)},
+                              err);
 }
 
 /* Returns what sr_subject_decrypt does. An unencrypted value is older than any erasure of its
@@ -76,8 +75,8 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
     }
     struct sr_subject subject = sr_subject_of(cipher, event->key, event->value);
     sr_buf_reserve(&sweep->plain, event->value.size);
-    int status = sr_subject_decrypt(cipher, event->key, event->value, sweep->plain.data, NULL);
-    return status == SR_OK && !sr_subjects_add(table, &subject) ? SR_KEY : status;
+    SR_TRY(sr_subject_decrypt(cipher, event->key, event->value, sweep->plain.data, NULL));
+    return !sr_subjects_add(table, &subject) ? SR_KEY : SR_OK;
 }
 
 static int visit_version(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
@@ -108,12 +107,10 @@ static int read_batch(struct sweep *sweep, struct sr_err *err)
     struct sr_work work = {.left = BATCH_EVENTS};
     struct sr_view *view = NULL;
     struct sr_events events;
-    int status = stopping != NULL && atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "canceled")
-                                                           : sr_view_open(sweep->store, &view, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(stopping != NULL && atomic_load(stopping) ? sr_err_set(err, SR_CLOSED, "canceled")
+                                                     : sr_view_open(sweep->store, &view, err));
     sr_events_open(&events, view, sweep->revision, sweep->sub, NULL);
+    int status = SR_OK;
     while (status == SR_OK) {
         status = sr_events_next(&events, &work, err);
         status = status == SR_OK ? visit_version(sweep, &events, err) : status;
@@ -140,8 +137,8 @@ static int delete_pending(struct sweep *sweep, struct sr_err *err)
     struct sr_change change = sr_change_begin(sweep->store, sweep->staged->hash);
     Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     struct sr_reply ignored = {0};
-    int status = SR_OK;
     change.view->shows_hidden = true; /* a subject may be in its second erasure */
+    int status = SR_OK;
     while (status == SR_OK && sr_reader_left(&reader) > 0) {
         request.key.len = sr_read_u16(&reader);
         request.key.data = sweep->to_delete.data + reader.offset;
@@ -151,34 +148,34 @@ static int delete_pending(struct sweep *sweep, struct sr_err *err)
     }
     change.view->shows_hidden = false;
     sr_buf_clear(&sweep->to_delete);
-    status = status == SR_OK ? sr_change_end(&change, err) : status;
-    status = status == SR_OK ? audit_deletion(sweep, "erased", &sweep->erased, err) : status;
-    status = status == SR_OK ? audit_deletion(sweep, "keyless", &sweep->keyless, err) : status;
-    return status == SR_OK ? sr_store_flush_offline(sweep->store, err) : status;
+    SR_TRY(status == SR_OK ? sr_change_end(&change, err) : status);
+    SR_TRY(audit_deletion(sweep, "erased", &sweep->erased, err));
+    SR_TRY(audit_deletion(sweep, "keyless", &sweep->keyless, err));
+    return sr_store_flush_offline(sweep->store, err);
 }
 
 static int sweep_versions(struct sweep *sweep, struct sr_err *err)
 {
-    int status = SR_OK;
-    for (bool more = true; status == SR_OK && more;) {
-        status = read_batch(sweep, err);
+    for (bool more = true; more;) {
+        int status = read_batch(sweep, err);
         more = status == SR_AGAIN;
         status = more ? SR_OK : status;
-        if (status == SR_OK && (!more || sweep->to_delete.size > SR_SNAPSHOT_CHUNK_FILL)) {
-            status = delete_pending(sweep, err);
+        SR_TRY(status);
+        if (!more || sweep->to_delete.size > SR_SNAPSHOT_CHUNK_FILL) {
+            SR_TRY(delete_pending(sweep, err));
         }
     }
-    if (status == SR_OK && sweep->staged->keyless > 0 && !sweep->staged->options.drops_keyless) {
+    if (sweep->staged->keyless > 0 && !sweep->staged->options.drops_keyless) {
         return sr_err_set(err, SR_CORRUPT,
                           "the subject keys do not decrypt %" PRIu64
                           " records, which were not erased",
                           sweep->staged->keyless);
     }
-    if (status == SR_OK && sweep->must_compact) {
+    if (sweep->must_compact) {
         sweep->store->apply.compact_revision = sweep->store->apply.revision;
-        status = sr_store_flush_offline(sweep->store, err);
+        SR_TRY(sr_store_flush_offline(sweep->store, err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* The old cluster's epoch key must reveal nothing about new subjects. */
@@ -191,14 +188,14 @@ static int begin_epoch(struct sweep *sweep, struct sr_err *err)
     struct sr_reply ignored = {0};
     enum sr_api_error error = SR_API_NONE;
     uint8_t random[SR_KEY_BYTES];
+    SR_AUTO_WIPE(random);
     sr_random_bytes(random, sizeof(random));
     configure.random = (ProtobufCBinaryData){sizeof(random), random};
-    int status = sr_erasure_apply(&change, &command, 0, &ignored, &error, err);
-    sr_secret_wipe(random, sizeof(random));
-    if (status == SR_OK && error != SR_API_NONE) {
-        status = sr_err_set(err, SR_CORRUPT, "%s", sr_api_error_text(error));
+    SR_TRY(sr_erasure_apply(&change, &command, 0, &ignored, &error, err));
+    if (error != SR_API_NONE) {
+        return sr_err_set(err, SR_CORRUPT, "%s", sr_api_error_text(error));
     }
-    return status == SR_OK ? sr_store_flush_offline(sweep->store, err) : status;
+    return sr_store_flush_offline(sweep->store, err);
 }
 
 int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
@@ -206,12 +203,11 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
     struct sr_store *store = staged->writer->store;
     struct sweep sweep = {.staged = staged, .store = store};
     store->entry_time_ms = staged->options.origin.time_ms;
-    int status = import_keys(&sweep, staged->options.subject_keys, err);
-    if (status != SR_OK ||
-        (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted)) {
-        return status;
+    SR_TRY(import_keys(&sweep, staged->options.subject_keys, err));
+    if (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted) {
+        return SR_OK;
     }
-    status = sr_pin_begin(store, &staged->pin, err);
+    int status = sr_pin_begin(store, &staged->pin, err);
     staged->pinned = status == SR_OK;
     if (status == SR_OK) { /* its entry precedes those of the deletions */
         status = sr_audit_record_origin(store, &staged->options.origin, err);
@@ -226,9 +222,7 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
     sr_buf_wipe(&sweep.to_delete);
     sr_buf_wipe(&sweep.erased);
     sr_buf_wipe(&sweep.keyless);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     sr_pin_end(store, &staged->pin);
     staged->pinned = false;
     return sr_snapshot_writer_reopen(staged->writer, 0, err); /* reads the keys back */

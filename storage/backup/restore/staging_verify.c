@@ -130,11 +130,8 @@ static int read_other_tables(struct sr_staged *staged, struct sr_err *err)
 {
     struct sr_snapshot_reader *reader = NULL;
     struct sr_snapshot_chunk chunk = {0};
-    int status = sr_snapshot_reader_open(staged->writer->store, &reader, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_snapshot_reader_open(staged->writer->store, &reader, err));
+    int status = SR_OK;
     while (status == SR_OK &&
            (chunk.data.size == 0 || chunk.data.data[0] != SR_SNAPSHOT_VERSIONS)) {
         status = check_stop(staged, err);
@@ -162,5 +159,6 @@ int sr_staged_verify(void *arg, struct sr_err *err)
         status = compare_sums(staged, &readback, err);
     }
     sr_buf_wipe(&readback.packed);
-    return status == SR_OK ? read_other_tables(staged, err) : status;
+    SR_TRY(status);
+    return read_other_tables(staged, err);
 }

@@ -55,12 +55,9 @@ int sr_object_get(struct sr_target *target, const char *name, const char *finger
                   const struct sr_archive_keyring *keyring, struct sr_buf *ret, struct sr_err *err)
 {
     sr_buf_wipe(ret);
-    int status = sr_target_get_bytes(target, name, OBJECT_BYTES_MAX, &ret->data, &ret->size, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_target_get_bytes(target, name, OBJECT_BYTES_MAX, &ret->data, &ret->size, err));
     ret->capacity = ret->size;
-    status = sr_object_open(name, fingerprint, keyring, ret, err);
+    int status = sr_object_open(name, fingerprint, keyring, ret, err);
     if (status != SR_OK) {
         sr_buf_wipe(ret);
         (void)sr_err_prefix(err, "%s", name);

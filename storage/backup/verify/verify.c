@@ -63,10 +63,7 @@ static int diagnose_short_object(const struct stream *stream, struct sr_err *err
 {
     const Strongroom__Manifest *body = stream->manifest->body;
     struct sr_target_object object;
-    int status = sr_target_head(stream->target, body->object, &object, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_target_head(stream->target, body->object, &object, err));
     return object.size < body->size
                ? sr_manifest_check_object(stream->manifest, object.size, no_hash, err)
                : sr_err_set(err, SR_AGAIN, "%s: it changed while it was read", body->object);
@@ -100,15 +97,15 @@ static int get_group(struct stream *stream, struct sr_err *err)
 static int check_group(const struct stream *stream, struct sr_err *err)
 {
     uint8_t sum[SR_SHA256_BYTES];
-    int status = sr_sha256((struct sr_bytes){stream->group, stream->filled}, sum, err);
-    if (status == SR_OK && memcmp(sum, stream->manifest->body->groups[stream->number].data,
-                                  SR_ARCHIVE_DIGEST_BYTES) != 0) {
+    SR_TRY(sr_sha256((struct sr_bytes){stream->group, stream->filled}, sum, err));
+    if (memcmp(sum, stream->manifest->body->groups[stream->number].data, SR_ARCHIVE_DIGEST_BYTES) !=
+        0) {
         return sr_err_set(err, SR_CORRUPT,
                           "edited: it does not match its manifest between bytes %" PRIu64
                           " and %" PRIu64 ", even after downloading them again",
                           stream->offset, stream->offset + stream->filled);
     }
-    return status;
+    return SR_OK;
 }
 
 /* Reads and checks the next group. On a mismatch it is read once more, because it may have been
@@ -120,9 +117,7 @@ static int next_group(struct stream *stream, struct sr_err *err)
     int status = SR_CORRUPT;
     for (int i = 0; i < 2 && status == SR_CORRUPT; i++) {
         status = get_group(stream, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(status);
         status = check_group(stream, err);
     }
     stream->number++;
@@ -176,7 +171,8 @@ static int read_records(struct stream *stream, const struct sr_recovery_private 
     if (stream->err.status != SR_OK) { /* the same message with or without a key */
         return sr_err_set(err, stream->err.status, "%s", stream->err.text);
     }
-    return status == SR_OK ? sr_manifest_check_info(stream->manifest, &info, err) : status;
+    SR_TRY(status);
+    return sr_manifest_check_info(stream->manifest, &info, err);
 }
 
 /* Compare the archive of @manifest with its digests, one group at a time in memory. With @key,

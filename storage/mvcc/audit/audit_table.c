@@ -48,12 +48,8 @@ static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_audit_blo
     uint8_t number[8];
     sr_put_u64(number, block->end.number);
     sr_buf_clear(encrypted);
-    int status =
-        sr_value_encrypt(lmdb, txn, SR_DOMAIN_AUDIT, (struct sr_bytes){number, sizeof(number)},
-                         block->bytes, encrypted, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_AUDIT, (struct sr_bytes){number, sizeof(number)},
+                            block->bytes, encrypted, err));
     int code = mdb_put(txn, lmdb->audit, &(MDB_val){sizeof(number), number},
                        &(MDB_val){encrypted->size, encrypted->data}, MDB_APPEND);
     return code == 0 ? SR_OK : sr_lmdb_failed(code, "write the audit log", err);
@@ -80,25 +76,22 @@ int sr_audit_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtabl
 {
     const struct sr_audit_span *span = &memtable->state.audit;
     struct sr_lmdb *lmdb = &store->lmdb;
-    struct sr_buf scratch = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf scratch = {0};
     if (span->head.number == 0) {
         return SR_OK;
     }
     sr_audit_span_pack(span, &scratch);
-    int status =
-        sr_meta_put_encrypted(lmdb, txn, NAME, (struct sr_bytes){scratch.data, scratch.size}, err);
-    if (status == SR_OK && !atomic_load(&lmdb->has_audit)) {
-        status = sr_lmdb_format_add(lmdb, txn, SR_STORE_AUDIT, err);
-        status = status == SR_OK ? sr_audit_table_open(lmdb, txn, MDB_CREATE, err) : status;
+    SR_TRY(
+        sr_meta_put_encrypted(lmdb, txn, NAME, (struct sr_bytes){scratch.data, scratch.size}, err));
+    if (!atomic_load(&lmdb->has_audit)) {
+        SR_TRY(sr_lmdb_format_add(lmdb, txn, SR_STORE_AUDIT, err));
+        SR_TRY(sr_audit_table_open(lmdb, txn, MDB_CREATE, err));
     }
-    for (const struct sr_audit_row *row = memtable->audit; status == SR_OK && row != NULL;
-         row = row->next) {
-        status = put_row(lmdb, txn, &row->block, &scratch, err);
+    for (const struct sr_audit_row *row = memtable->audit; row != NULL; row = row->next) {
+        SR_TRY(put_row(lmdb, txn, &row->block, &scratch, err));
     }
-    sr_buf_close(&scratch);
-    return status == SR_OK && may_remove && span->base.number > 0
-               ? remove_pruned(lmdb, txn, span->base.number, err)
-               : status;
+    return may_remove && span->base.number > 0 ? remove_pruned(lmdb, txn, span->base.number, err)
+                                               : SR_OK;
 }
 
 /* ---- Reading ---- */
@@ -227,19 +220,16 @@ int sr_audit_seek(struct sr_audit_cursor *cursor, uint64_t after, struct sr_err 
     }
     int status = find(cursor, after, &block, err);
     cursor->at = block.end;
-    return status == SR_OK && block.end.number > after ? sr_audit_seek(cursor, block.first - 1, err)
-                                                       : status;
+    SR_TRY(status);
+    return block.end.number > after ? sr_audit_seek(cursor, block.first - 1, err) : SR_OK;
 }
 
 int sr_audit_next(struct sr_audit_cursor *cursor, struct sr_audit_block *ret, struct sr_err *err)
 {
     const struct sr_audit_link *head = &cursor->span.head;
     sr_check(cursor->at.number < head->number);
-    int status = find(cursor, cursor->at.number + 1, ret, err);
-    if (status != SR_OK) {
-        return status;
-    }
-    status = sr_audit_link_advance(&cursor->at, ret, err);
+    SR_TRY(find(cursor, cursor->at.number + 1, ret, err));
+    int status = sr_audit_link_advance(&cursor->at, ret, err);
     if (status == SR_OK && cursor->at.number >= head->number &&
         !sr_audit_link_equal(&cursor->at, head)) {
         status =

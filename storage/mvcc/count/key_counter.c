@@ -129,15 +129,12 @@ static int count_keys(struct sr_key_counter *counter, struct sr_view *view, stru
     for (;;) {
         struct sr_bytes key;
         struct sr_version version;
-        int status = sr_scan_step(scan, work, &key, &version, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_scan_step(scan, work, &key, &version, err));
         counter->piece.stored++;
         if (sr_view_find_hidden(view, key) != NULL) {
             continue;
         }
-        status = sr_view_check_erased(view, key, &version, counter->revision, work, err);
+        int status = sr_view_check_erased(view, key, &version, counter->revision, work, err);
         if (status != SR_OK && status != SR_NOT_FOUND) {
             return status;
         }
@@ -156,13 +153,9 @@ static int scan_piece(struct sr_key_counter *counter, struct sr_view *view, stru
     size_t budget = work->left < counter->piece.work_left ? work->left : counter->piece.work_left;
     struct sr_work part = {.left = budget};
     struct sr_scan *scan = NULL;
-    int status = sr_scan_open(view, &interval, counter->revision, NULL, &scan, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_scan_open(view, &interval, counter->revision, NULL, &scan, err));
     view->shows_hidden = true;
-    status = count_keys(counter, view, scan, &part, count, err);
+    int status = count_keys(counter, view, scan, &part, count, err);
     view->shows_hidden = false;
     sr_work_spend(work, 1 + budget - part.left);
     counter->piece.work_left -= budget - part.left;
@@ -199,10 +192,7 @@ int sr_key_counter_step(struct sr_key_counter *counter, struct sr_view *view, st
             }
             begin_piece(counter, view);
         }
-        int status = scan_piece(counter, view, work, count, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(scan_piece(counter, view, work, count, err));
     }
     return SR_OK;
 }

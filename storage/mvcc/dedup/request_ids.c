@@ -290,27 +290,22 @@ static int write_clock(struct sr_store *store, MDB_txn *txn, const struct sr_req
 int sr_requests_write(struct sr_store *store, MDB_txn *txn, struct sr_dedup_entry *list,
                       const struct sr_request_clock *clock, bool may_remove, struct sr_err *err)
 {
-    struct sr_buf encrypted = {0};
-    int status = SR_OK;
-    for (struct sr_dedup_entry *item = list; item != NULL && status == SR_OK; item = item->next) {
+    SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
+    for (struct sr_dedup_entry *item = list; item != NULL; item = item->next) {
         uint8_t key_bytes[SR_REQUEST_KEY_BYTES];
         sr_check(item->next == NULL || item->next->number > item->number);
         sr_put_u64(key_bytes, item->number);
-        status = sr_request_record_encrypt(&store->lmdb, txn, item, &encrypted, err);
-        if (status != SR_OK) {
-            break;
-        }
+        SR_TRY(sr_request_record_encrypt(&store->lmdb, txn, item, &encrypted, err));
         MDB_val key = {sizeof(key_bytes), key_bytes};
         MDB_val value = {encrypted.size, encrypted.data};
         int code = sr_table_digest_put(&store->lmdb.digests, SR_DIGEST_REQUEST, txn,
                                        store->lmdb.request, key, value);
         if (code != 0) {
-            status = sr_lmdb_failed(code, "write deduplication entry", err);
+            SR_TRY(sr_lmdb_failed(code, "write deduplication entry", err));
         }
     }
-    sr_buf_close(&encrypted);
-    status = status == SR_OK ? write_clock(store, txn, clock, err) : status;
-    return status == SR_OK && may_remove ? remove_expired(store, txn, clock->first, err) : status;
+    SR_TRY(write_clock(store, txn, clock, err));
+    return may_remove ? remove_expired(store, txn, clock->first, err) : SR_OK;
 }
 
 void sr_requests_release(struct sr_dedup_entry *list)

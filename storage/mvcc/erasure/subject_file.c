@@ -55,6 +55,7 @@ static int crypt_frame(const struct sr_store *store, const struct sr_subject_fil
                        uint8_t *frame, bool encrypts, struct sr_err *err)
 {
     uint8_t key[SR_KEY_BYTES];
+    SR_AUTO_WIPE(key);
     uint8_t aad[16];
     uint8_t *chunk = frame + HEAD_BYTES;
     size_t size = sr_get_u32(frame);
@@ -63,16 +64,13 @@ static int crypt_frame(const struct sr_store *store, const struct sr_subject_fil
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? sr_err_set(err, SR_CORRUPT, "unknown data key") : status;
     }
-    struct sr_aead *aead = sr_aead_new(key);
-    sr_secret_wipe(key, sizeof(key));
+    SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = sr_aead_new(key);
     sr_put_u64(aad, file->number);
     sr_put_u64(aad + 8, file->bytes);
-    status = encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk,
-                                        size, chunk, err)
-                      : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk,
-                                        size, chunk, err);
-    sr_aead_free(aead);
-    return status;
+    return encrypts ? sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk,
+                                      size, chunk, err)
+                    : sr_aead_decrypt(aead, SR_DOMAIN_SUBJECT_FILE, 0, aad, sizeof(aad), chunk,
+                                      size, chunk, err);
 }
 
 /* ---- Reading ---- */
@@ -86,15 +84,12 @@ int sr_subject_file_find(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr
     if (status == SR_NOT_FOUND) {
         return SR_OK;
     }
-    if (status == SR_OK) {
-        status = sr_meta_get_decrypted(decryptor, txn, NAME, packed, sizeof(packed), err);
-    }
-    if (status == SR_OK) {
-        *ret = (struct sr_subject_file){.point = {sr_get_u32(packed), sr_get_u32(packed + 4)},
-                                        .number = sr_get_u64(packed + 8),
-                                        .bytes = sr_get_u64(packed + 16)};
-    }
-    return status;
+    SR_TRY(status);
+    SR_TRY(sr_meta_get_decrypted(decryptor, txn, NAME, packed, sizeof(packed), err));
+    *ret = (struct sr_subject_file){.point = {sr_get_u32(packed), sr_get_u32(packed + 4)},
+                                    .number = sr_get_u64(packed + 8),
+                                    .bytes = sr_get_u64(packed + 16)};
+    return SR_OK;
 }
 
 /* Reads @size bytes at @offset into @frame. */
@@ -137,16 +132,14 @@ int sr_subject_file_load(struct sr_store *store, MDB_txn *txn, struct sr_err *er
 {
     const struct sr_subject_file *file = &store->subject_file;
     int fd = -1;
-    int status = sr_subject_file_find(&store->decryptor, txn, &store->subject_file, err);
-    if (status != SR_OK || file->point.epoch == 0) {
-        return status;
+    SR_TRY(sr_subject_file_find(&store->decryptor, txn, &store->subject_file, err));
+    if (file->point.epoch == 0) {
+        return SR_OK;
     }
-    status = open_file(store, file->number, O_RDONLY, &fd, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(open_file(store, file->number, O_RDONLY, &fd, err));
     store->subject_file.started_ns = sr_clock_monotonic_ns();
     struct sr_subject_file read = {.point = file->point, .number = file->number};
+    int status = SR_OK;
     while (status == SR_OK && read.bytes < file->bytes) {
         status = read_frame(store, fd, &read, err);
     }
@@ -191,14 +184,9 @@ static int write_rows(struct sr_store *store, struct sr_subject_file *file, uint
 {
     bool is_new = file->bytes == 0;
     int fd = -1;
-    int status = sr_store_verify_file(store, err); /* another volume may be mounted there now */
-    if (status == SR_OK) {
-        status =
-            open_file(store, file->number, O_WRONLY | (is_new ? O_CREAT | O_TRUNC : 0), &fd, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_store_verify_file(store, err)); /* another volume may be mounted there now */
+    SR_TRY(open_file(store, file->number, O_WRONLY | (is_new ? O_CREAT | O_TRUNC : 0), &fd, err));
+    int status = SR_OK;
     do {
         status = write_frame(store, fd, file, first, err);
         first += SR_SUBJECT_CHUNK_ROWS;
@@ -207,7 +195,8 @@ static int write_rows(struct sr_store *store, struct sr_subject_file *file, uint
         status = sr_err_errno(err, SR_IO, errno, "sync");
     }
     close(fd);
-    return status == SR_OK && is_new ? sr_file_sync_dir(store->dir, err) : status;
+    SR_TRY(status);
+    return is_new ? sr_file_sync_dir(store->dir, err) : SR_OK;
 }
 
 static bool can_append(const struct sr_store *store, struct sr_subjects_point point)
@@ -247,10 +236,9 @@ int sr_subject_file_write(struct sr_store *store, MDB_txn *txn, struct sr_subjec
     sr_put_u32(packed + 4, point.rows);
     sr_put_u64(packed + 8, ret->number);
     sr_put_u64(packed + 16, ret->bytes);
-    status = sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_SUBJECTS, err);
-    return status == SR_OK ? sr_meta_put_encrypted(&store->lmdb, txn, NAME,
-                                                   (struct sr_bytes){packed, sizeof(packed)}, err)
-                           : status;
+    SR_TRY(sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_SUBJECTS, err));
+    return sr_meta_put_encrypted(&store->lmdb, txn, NAME, (struct sr_bytes){packed, sizeof(packed)},
+                                 err);
 }
 
 void sr_subject_file_committed(struct sr_store *store, const struct sr_subject_file *file)
@@ -282,7 +270,6 @@ int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err)
     sr_subjects_measure(store->subjects, &subjects, &bytes);
     sr_gauge_set(&store->metrics.subjects, (int64_t)subjects);
     sr_gauge_set(&store->metrics.subjects_bytes, (int64_t)bytes);
-    int status = SR_OK;
     if (file->point.epoch == 0 || file->old_files_removed || store->options.is_read_only) {
         return SR_OK;
     }
@@ -291,15 +278,13 @@ int sr_subject_file_cleanup(struct sr_store *store, struct sr_err *err)
     if (code != 0) {
         return sr_lmdb_failed(code, "sync", err);
     }
-    status = sr_store_verify_file(store, err); /* never destroy the keys of another database */
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_store_verify_file(store, err)); /* never destroy the keys of another database */
     DIR *dir = opendir(store->dir);
     if (dir == NULL) {
         return sr_err_errno(err, SR_IO, errno, "list %s", store->dir);
     }
     (void)snprintf(kept, sizeof(kept), NAME ".%" PRIu64, file->number);
+    int status = SR_OK;
     for (const struct dirent *entry; status == SR_OK && (entry = readdir(dir)) != NULL;) {
         if (strncmp(entry->d_name, NAME ".", strlen(NAME ".")) == 0 &&
             strcmp(entry->d_name, kept) != 0) {

@@ -69,8 +69,8 @@ static int read_decrypted(struct sr_view *view, struct sr_bytes key,
                           const struct sr_version *version, struct sr_buf *value,
                           struct sr_err *err)
 {
-    int status = sr_view_value(view, key, version, value, err);
-    return status == SR_OK && version->encrypted ? sr_view_decrypt(view, key, value, err) : status;
+    SR_TRY(sr_view_value(view, key, version, value, err));
+    return version->encrypted ? sr_view_decrypt(view, key, value, err) : SR_OK;
 }
 
 int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
@@ -79,14 +79,9 @@ int sr_view_plain_value(struct sr_view *view, struct sr_bytes key, const struct 
     if (version->plain_size == 0) {
         return read_decrypted(view, key, version, value, err);
     }
-    struct sr_buf frame = {0};
-    int status = read_decrypted(view, key, version, &frame, err);
-    if (status == SR_OK) {
-        status = sr_view_decompress(view, version, (struct sr_bytes){frame.data, frame.size}, value,
-                                    err);
-    }
-    sr_buf_wipe(&frame);
-    return status;
+    SR_AUTO(sr_buf_wipe) struct sr_buf frame = {0};
+    SR_TRY(read_decrypted(view, key, version, &frame, err));
+    return sr_view_decompress(view, version, (struct sr_bytes){frame.data, frame.size}, value, err);
 }
 
 int sr_view_response_value(struct sr_view *view, struct sr_bytes key,
@@ -97,19 +92,15 @@ int sr_view_response_value(struct sr_view *view, struct sr_bytes key,
     if (subjects == NULL || !version->encrypted) {
         return read_decrypted(view, key, version, value, err);
     }
-    int status = sr_view_value(view, key, version, value, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_view_value(view, key, version, value, err));
     struct sr_subject subject =
         sr_subject_of(sr_view_cipher(view), key, (struct sr_bytes){value->data, value->size});
-    status = sr_view_decrypt(view, key, value, err);
-    if (status == SR_OK &&
-        (subjects->size == 0 || memcmp(subjects->data + subjects->size - sizeof(subject), &subject,
-                                       sizeof(subject)) != 0)) {
+    SR_TRY(sr_view_decrypt(view, key, value, err));
+    if (subjects->size == 0 ||
+        memcmp(subjects->data + subjects->size - sizeof(subject), &subject, sizeof(subject)) != 0) {
         sr_buf_append(subjects, &subject, sizeof(subject));
     }
-    return status;
+    return SR_OK;
 }
 
 /* Whether a subject that @key may have was ever erased. */
@@ -136,12 +127,10 @@ int sr_view_check_erased(struct sr_view *view, struct sr_bytes key,
         return SR_OK; /* an erasure deletes the live versions */
     }
     sr_work_spend_value(work, version);
-    struct sr_buf value = {0};
-    int status = sr_view_value(view, key, version, &value, err);
-    if (status == SR_OK &&
-        sr_view_is_erased(view, key, (struct sr_bytes){value.data, value.size})) {
-        status = SR_NOT_FOUND;
+    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
+    SR_TRY(sr_view_value(view, key, version, &value, err));
+    if (sr_view_is_erased(view, key, (struct sr_bytes){value.data, value.size})) {
+        return SR_NOT_FOUND;
     }
-    sr_buf_close(&value);
-    return status;
+    return SR_OK;
 }

@@ -60,11 +60,8 @@ static int put_row(struct sr_lmdb *lmdb, MDB_txn *txn, int64_t lease, struct sr_
     uint8_t row[ROW_BYTES_MAX];
     sr_buf_clear(encrypted);
     size_t size = pack_row(lmdb, lease, name, encrypted, row);
-    int status = sr_value_encrypt(lmdb, txn, SR_DOMAIN_LEASE, (struct sr_bytes){row, size},
-                                  (struct sr_bytes){0}, encrypted, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_LEASE, (struct sr_bytes){row, size},
+                            (struct sr_bytes){0}, encrypted, err));
     MDB_val key = {size, row};
     MDB_val value = {encrypted->size, encrypted->data};
     int code =
@@ -213,11 +210,12 @@ int sr_lease_search_step(struct sr_lease_search *search, struct sr_view *view, s
     }
     int status = search->started ? SR_OK : search_memory(search, view, err);
     search->started = true;
-    if (status == SR_OK && view->has_leases) {
+    SR_TRY(status);
+    if (view->has_leases) {
         sr_lmdb_enter(&view->store->lmdb);
-        status = search_rows(search, view, max, err);
+        SR_TRY(search_rows(search, view, max, err));
     }
-    return status;
+    return SR_OK;
 }
 
 void sr_lease_search_close(struct sr_lease_search *search)

@@ -175,18 +175,14 @@ int sr_leases_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
     if (!atomic_load(&store->lmdb.has_leases)) {
         return SR_OK;
     }
-    struct sr_buf found = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf found = {0};
     uint64_t after = 0;
-    int status = SR_OK;
     do {
         sr_buf_clear(&found);
-        status = sr_leases_read(&store->decryptor, txn, &after, BATCH_LEASES, &found, err);
-        if (status == SR_OK) {
-            status = insert_all(store, &found, err);
-        }
-    } while (status == SR_OK && found.size == BATCH_LEASES * sizeof(struct sr_lease));
-    sr_buf_close(&found);
-    return status;
+        SR_TRY(sr_leases_read(&store->decryptor, txn, &after, BATCH_LEASES, &found, err));
+        SR_TRY(insert_all(store, &found, err));
+    } while (found.size == BATCH_LEASES * sizeof(struct sr_lease));
+    return SR_OK;
 }
 
 /* ---- Writing ---- */
@@ -197,8 +193,8 @@ static int create_tables(struct sr_store *store, MDB_txn *txn, struct sr_err *er
     if (atomic_load(&store->lmdb.has_leases)) {
         return SR_OK;
     }
-    int status = sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_LEASES, err);
-    return status == SR_OK ? sr_lmdb_open_leases(&store->lmdb, txn, MDB_CREATE, err) : status;
+    SR_TRY(sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_LEASES, err));
+    return sr_lmdb_open_leases(&store->lmdb, txn, MDB_CREATE, err);
 }
 
 static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_lease_change *change,
@@ -216,12 +212,9 @@ static int write_change(struct sr_store *store, MDB_txn *txn, const struct sr_le
     }
     sr_lease_pack(&change->lease, packed);
     sr_buf_clear(encrypted);
-    int status = sr_value_encrypt(&store->lmdb, txn, SR_DOMAIN_LEASE,
-                                  (struct sr_bytes){number, sizeof(number)},
-                                  (struct sr_bytes){packed, sizeof(packed)}, encrypted, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_value_encrypt(&store->lmdb, txn, SR_DOMAIN_LEASE,
+                            (struct sr_bytes){number, sizeof(number)},
+                            (struct sr_bytes){packed, sizeof(packed)}, encrypted, err));
     MDB_val value = {encrypted->size, encrypted->data};
     int code = sr_table_digest_put(&store->lmdb.digests, SR_DIGEST_LEASE, txn, store->lmdb.lease,
                                    key, value);
@@ -242,17 +235,16 @@ int sr_leases_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtab
     if (memtable->state.leases_granted == 0) {
         return SR_OK; /* so no key can be attached */
     }
-    struct sr_buf encrypted = {0};
-    int status = create_tables(store, txn, err);
-    for (const struct sr_lease_change *change = memtable->leases; change != NULL && status == SR_OK;
+    SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
+    SR_TRY(create_tables(store, txn, err));
+    for (const struct sr_lease_change *change = memtable->leases; change != NULL;
          change = change->next) {
-        status = write_change(store, txn, change, &encrypted, err);
+        SR_TRY(write_change(store, txn, change, &encrypted, err));
     }
-    sr_buf_close(&encrypted);
-    if (status == SR_OK && memtable->state.leases_granted != store->durable.leases_granted) {
-        status = write_count(store, txn, memtable->state.leases_granted, err);
+    if (memtable->state.leases_granted != store->durable.leases_granted) {
+        SR_TRY(write_count(store, txn, memtable->state.leases_granted, err));
     }
-    return status == SR_OK ? sr_attached_write(&store->lmdb, txn, memtable, err) : status;
+    return sr_attached_write(&store->lmdb, txn, memtable, err);
 }
 
 void sr_leases_written(struct sr_store *store)

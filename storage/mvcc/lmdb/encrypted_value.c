@@ -27,9 +27,7 @@ static int derive(const struct sr_lmdb *lmdb, uint32_t epoch, uint32_t data_key_
                           "epoch %u was encrypted with data key %u, which is not in the keyring",
                           (unsigned)epoch, (unsigned)data_key_id);
     }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(status);
     *ret = sr_aead_new(key);
     sr_secret_wipe(key, sizeof(key));
     return SR_OK;
@@ -71,16 +69,9 @@ static int session_begin(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
 {
     struct sr_session *session = &lmdb->session;
     struct sr_session fresh = {.data_key_id = sr_keyring_active_id(lmdb->keyring)};
-    int status = next_epoch(lmdb, txn, &fresh.epoch, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(next_epoch(lmdb, txn, &fresh.epoch, err));
     sr_random_bytes(fresh.salt, sizeof(fresh.salt));
-    status = derive(lmdb, fresh.epoch, fresh.data_key_id, fresh.salt, &fresh.aead, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(derive(lmdb, fresh.epoch, fresh.data_key_id, fresh.salt, &fresh.aead, err));
     sr_aead_free(session->aead);
     *session = fresh;
     return SR_OK;
@@ -114,17 +105,13 @@ int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct
     struct sr_session *session = &lmdb->session;
     uint64_t counter;
     uint8_t *encrypted;
-    int status = SR_OK;
 
     if (session->aead == NULL || sr_aead_needs_rekey(session->aead) ||
         session->data_key_id != sr_keyring_active_id(lmdb->keyring)) {
-        status = session_begin(lmdb, txn, err);
+        SR_TRY(session_begin(lmdb, txn, err));
     }
-    if (status == SR_OK && !session->committed && session->stored_in != txn) {
-        status = session_store(lmdb, txn, err);
-    }
-    if (status != SR_OK) {
-        return status;
+    if (!session->committed && session->stored_in != txn) {
+        SR_TRY(session_store(lmdb, txn, err));
     }
     if (!session->is_randomized) {
         sr_aead_randomize(session->aead);
@@ -135,8 +122,8 @@ int sr_value_encrypt(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t domain, struct
     encrypted = sr_buf_extend(out, plain.size + SR_ENCRYPTED_OVERHEAD_BYTES);
     sr_put_u32(encrypted, session->epoch);
     sr_put_u64(encrypted + 4, counter);
-    status = sr_aead_encrypt(session->aead, domain, counter, aad.data, aad.size, plain.data,
-                             plain.size, encrypted + SR_ENCRYPTED_PREFIX_BYTES, err);
+    int status = sr_aead_encrypt(session->aead, domain, counter, aad.data, aad.size, plain.data,
+                                 plain.size, encrypted + SR_ENCRYPTED_PREFIX_BYTES, err);
     if (status != SR_OK) {
         out->size -= plain.size + SR_ENCRYPTED_OVERHEAD_BYTES;
     }
@@ -178,14 +165,13 @@ static int decryptor_find(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t
     uint8_t key_bytes[EPOCH_KEY_BYTES];
     MDB_val key = {sizeof(key_bytes), key_bytes};
     MDB_val value;
-    int status;
 
     if (aead != NULL && decryptor->slots[slot].epoch == epoch) {
         *ret = aead;
         return SR_OK;
     }
     sr_put_u32(key_bytes, epoch);
-    status = mdb_get(txn, lmdb->epoch, &key, &value);
+    int status = mdb_get(txn, lmdb->epoch, &key, &value);
     if (status == MDB_NOTFOUND) {
         return sr_err_set(err, SR_CORRUPT, "unknown epoch %u", (unsigned)epoch);
     }
@@ -197,10 +183,7 @@ static int decryptor_find(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t
                           value.mv_size);
     }
     const uint8_t *bytes = value.mv_data;
-    status = derive(lmdb, epoch, sr_get_u32(bytes + SR_SALT_BYTES), bytes, &aead, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(derive(lmdb, epoch, sr_get_u32(bytes + SR_SALT_BYTES), bytes, &aead, err));
     sr_aead_free(decryptor->slots[slot].aead);
     decryptor->slots[slot].aead = aead;
     decryptor->slots[slot].epoch = epoch;
@@ -220,10 +203,7 @@ int sr_value_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, uint32_t doma
     }
     uint32_t epoch = sr_get_u32(encrypted.data);
     uint64_t counter = sr_get_u64(encrypted.data + 4);
-    int status = decryptor_find(decryptor, txn, epoch, &aead, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(decryptor_find(decryptor, txn, epoch, &aead, err));
     return sr_aead_decrypt(aead, domain, counter, aad.data, aad.size,
                            encrypted.data + SR_ENCRYPTED_PREFIX_BYTES,
                            encrypted.size - SR_ENCRYPTED_OVERHEAD_BYTES, out, err);

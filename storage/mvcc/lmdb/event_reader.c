@@ -98,13 +98,11 @@ static int join_chunks(struct sr_event_reader *reader, MDB_val key, MDB_val data
 static int read_name(struct sr_event_reader *reader, struct sr_event *ret, struct sr_err *err)
 {
     MDB_val stored = {reader->record.size, reader->record.data};
-    int status = sr_record_split(&stored, ret->version.mod_revision, &reader->fields, err);
+    SR_TRY(sr_record_split(&stored, ret->version.mod_revision, &reader->fields, err));
 
-    if (status == SR_OK) {
-        status = sr_name_decrypt(reader->decryptor->lmdb->codec, reader->fields.links,
+    int status = sr_name_decrypt(reader->decryptor->lmdb->codec, reader->fields.links,
                                  reader->fields.encrypted_name, &reader->key, err);
-        ret->key = (struct sr_bytes){reader->key.data, reader->key.size};
-    }
+    ret->key = (struct sr_bytes){reader->key.data, reader->key.size};
     return status;
 }
 
@@ -114,10 +112,9 @@ int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub
     uint8_t bytes[SR_LOG_KEY_BYTES];
     MDB_val key = {sizeof(bytes), bytes};
     MDB_val data;
-    int status;
 
     sr_log_key_pack(bytes, revision, sub, 0);
-    status = mdb_cursor_get(reader->cursor, &key, &data, MDB_SET_RANGE);
+    int status = mdb_cursor_get(reader->cursor, &key, &data, MDB_SET_RANGE);
     if (status == MDB_NOTFOUND) {
         return moves_before(reader, MDB_LAST, bytes) ? SR_NOT_FOUND : out_of_order(err);
     }
@@ -128,8 +125,8 @@ int sr_event_find(struct sr_event_reader *reader, int64_t revision, uint32_t sub
         return out_of_order(err);
     }
     sr_buf_clear(&reader->record);
-    status = join_chunks(reader, key, data, ret, err);
-    return status == SR_OK ? read_name(reader, ret, err) : status;
+    SR_TRY(join_chunks(reader, key, data, ret, err));
+    return read_name(reader, ret, err);
 }
 
 int sr_event_decrypt(struct sr_event_reader *reader, struct sr_event *event, struct sr_err *err)
@@ -142,9 +139,9 @@ int sr_event_decrypt(struct sr_event_reader *reader, struct sr_event *event, str
 int sr_event_read(struct sr_event_reader *reader, int64_t revision, uint32_t sub,
                   struct sr_event *ret, struct sr_err *err)
 {
-    int status = sr_event_find(reader, revision, sub, ret, err);
+    SR_TRY(sr_event_find(reader, revision, sub, ret, err));
 
-    return status == SR_OK ? sr_event_decrypt(reader, ret, err) : status;
+    return sr_event_decrypt(reader, ret, err);
 }
 
 void sr_event_reader_close(struct sr_event_reader *reader)

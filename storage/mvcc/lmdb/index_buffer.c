@@ -132,27 +132,21 @@ static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf 
     struct sr_idx_key idx_key;
     MDB_val key;
     MDB_val data;
-    int status;
 
     sr_buf_clear(scratch);
     idx_key.encrypted_name_size =
         sr_name_encrypt_links(lmdb->codec, sr_memtable_key(entry), scratch, idx_key.bytes);
     sr_idx_key_set_revision(&idx_key, revision);
-    status = sr_links_add(lmdb, cursor, (struct sr_bytes){scratch->data, scratch->size}, err);
-    if (status == SR_OK) {
-        status = sr_header_encrypt(lmdb, mdb_cursor_txn(cursor),
-                                   (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size},
-                                   &entry->version, scratch, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_links_add(lmdb, cursor, (struct sr_bytes){scratch->data, scratch->size}, err));
+    SR_TRY(sr_header_encrypt(lmdb, mdb_cursor_txn(cursor),
+                             (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size},
+                             &entry->version, scratch, err));
     key = sr_idx_key_val(&idx_key);
     data = (MDB_val){scratch->size, scratch->data};
     /* Each version is written once. If it is there already, the applied index cannot be trusted.
      * The exception is what an interrupted flush before a restart may have left. */
     unsigned flags = revision <= store->index_buffer.rebuilt ? 0 : MDB_NOOVERWRITE;
-    status = mdb_cursor_put(cursor, &key, &data, flags);
+    int status = mdb_cursor_put(cursor, &key, &data, flags);
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "write index", err);
 }
 

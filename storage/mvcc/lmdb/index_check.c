@@ -30,16 +30,16 @@ static int check_entry(void *arg, struct sr_bytes key, struct sr_bytes value, st
 {
     struct index *index = arg;
     struct sr_version version;
-    int status = sr_idx_entry_decrypt(&index->decryptor, index->txn, sr_lmdb_val(key),
-                                      sr_lmdb_val(value), &version, err);
+    SR_TRY(sr_idx_entry_decrypt(&index->decryptor, index->txn, sr_lmdb_val(key), sr_lmdb_val(value),
+                                &version, err));
 
-    if (status == SR_OK && version.mod_revision <= index->indexed) {
+    if (version.mod_revision <= index->indexed) {
         index->sum +=
             sr_table_digest_version(&index->lmdb->digests, version.mod_revision, version.sub);
-    } else if (status == SR_OK && version.mod_revision == SR_LINK_REVISION) {
+    } else if (version.mod_revision == SR_LINK_REVISION) {
         index->links += sr_table_digest_link(&index->lmdb->digests, sr_lmdb_val(key));
     }
-    return status;
+    return SR_OK;
 }
 
 /* Adds the versions that are not indexed yet. The log's digest has already verified their keys. */
@@ -75,27 +75,26 @@ static int verify_index(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *pa
     status = status == SR_OK ? sr_pages_check_table(path, "idx", &visitor, err) : status;
     status = status == SR_OK ? add_unindexed(&index, err) : status;
     sr_decryptor_close(&index.decryptor);
-    if (status == SR_OK && index.sum != lmdb->digests.sums[SR_DIGEST_LOG]) {
+    SR_TRY(status);
+    if (index.sum != lmdb->digests.sums[SR_DIGEST_LOG]) {
         return sr_err_set(err, SR_CORRUPT, "index and log do not have the same versions");
     }
-    if (status == SR_OK && index.links != lmdb->digests.sums[SR_DIGEST_LINKS]) {
+    if (index.links != lmdb->digests.sums[SR_DIGEST_LINKS]) {
         return sr_err_set(err, SR_CORRUPT, "index: a link was removed or added");
     }
-    return status;
+    return SR_OK;
 }
 
 static int verify_small_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_err *err)
 {
     const struct sr_table_digests *digests = &lmdb->digests;
-    int status = sr_table_digest_verify(digests, SR_DIGEST_REQUEST, txn, lmdb->request, err);
+    SR_TRY(sr_table_digest_verify(digests, SR_DIGEST_REQUEST, txn, lmdb->request, err));
 
-    if (status != SR_OK || !atomic_load(&lmdb->has_leases)) {
-        return status;
+    if (!atomic_load(&lmdb->has_leases)) {
+        return SR_OK;
     }
-    status = sr_table_digest_verify(digests, SR_DIGEST_LEASE, txn, lmdb->lease, err);
-    return status == SR_OK
-               ? sr_table_digest_verify(digests, SR_DIGEST_ATTACHED, txn, lmdb->attached, err)
-               : status;
+    SR_TRY(sr_table_digest_verify(digests, SR_DIGEST_LEASE, txn, lmdb->lease, err));
+    return sr_table_digest_verify(digests, SR_DIGEST_ATTACHED, txn, lmdb->attached, err);
 }
 
 int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, int64_t indexed,
@@ -107,10 +106,7 @@ int sr_verify_tables(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *dir, 
     if (snprintf(path, sizeof(path), "%s/data.mdb", dir) >= PATH_MAX) {
         return sr_err_set(err, SR_INVALID, "path is too long");
     }
-    int status = verify_small_tables(lmdb, txn, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(verify_small_tables(lmdb, txn, err));
     if (lmdb->fully_checked) {
         return verify_index(lmdb, txn, path, indexed, err);
     }

@@ -23,28 +23,22 @@ static int lookup_failed(int code, struct sr_err *err)
 static int put_link(struct sr_lmdb *lmdb, MDB_cursor *cursor, MDB_val key, struct sr_err *err)
 {
     static const struct sr_version version = {.mod_revision = SR_LINK_REVISION, .tombstone = true};
-    struct sr_buf header = {0};
-    int status =
-        sr_header_encrypt(lmdb, mdb_cursor_txn(cursor),
-                          (struct sr_bytes){key.mv_data, SR_LINK_BYTES}, &version, &header, err);
+    SR_AUTO(sr_buf_close) struct sr_buf header = {0};
+    SR_TRY(sr_header_encrypt(lmdb, mdb_cursor_txn(cursor),
+                             (struct sr_bytes){key.mv_data, SR_LINK_BYTES}, &version, &header,
+                             err));
 
-    if (status == SR_OK) {
-        MDB_val value = {header.size, header.data};
-        lmdb->digests.sums[SR_DIGEST_LINKS] += sr_table_digest_link(&lmdb->digests, key);
-        lmdb->digests.sums[SR_DIGEST_LINK_COUNT]++;
-        int code = mdb_cursor_put(cursor, &key, &value, MDB_NOOVERWRITE);
-        status = code == 0 ? SR_OK : sr_lmdb_failed(code, "write index", err);
-    }
-    sr_buf_close(&header);
-    return status;
+    MDB_val value = {header.size, header.data};
+    lmdb->digests.sums[SR_DIGEST_LINKS] += sr_table_digest_link(&lmdb->digests, key);
+    lmdb->digests.sums[SR_DIGEST_LINK_COUNT]++;
+    int code = mdb_cursor_put(cursor, &key, &value, MDB_NOOVERWRITE);
+    return code == 0 ? SR_OK : sr_lmdb_failed(code, "write index", err);
 }
 
 int sr_links_add(struct sr_lmdb *lmdb, MDB_cursor *cursor, struct sr_bytes links,
                  struct sr_err *err)
 {
-    int status = SR_OK;
-
-    for (size_t end = links.size; status == SR_OK && end > 0; end -= SR_LINK_BYTES) {
+    for (size_t end = links.size; end > 0; end -= SR_LINK_BYTES) {
         struct sr_idx_key row;
         MDB_val key = row_of(&row, links, end);
         MDB_val value;
@@ -52,9 +46,9 @@ int sr_links_add(struct sr_lmdb *lmdb, MDB_cursor *cursor, struct sr_bytes links
         if (code != MDB_NOTFOUND) {
             return code == 0 ? SR_OK : lookup_failed(code, err);
         }
-        status = put_link(lmdb, cursor, key, err);
+        SR_TRY(put_link(lmdb, cursor, key, err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* SR_OK if the group of @link has a row; SR_NOT_FOUND, without @err, if it is empty. */
@@ -72,10 +66,7 @@ static int find_group(struct sr_decryptor *decryptor, MDB_cursor *cursor, const 
     if (code != 0) {
         return code == MDB_NOTFOUND ? SR_NOT_FOUND : lookup_failed(code, err);
     }
-    int status = sr_idx_entry_decrypt(decryptor, mdb_cursor_txn(cursor), key, value, &version, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_idx_entry_decrypt(decryptor, mdb_cursor_txn(cursor), key, value, &version, err));
     return key.mv_size > SR_GROUP_BYTES && memcmp(key.mv_data, group.bytes, SR_GROUP_BYTES) == 0
                ? SR_OK
                : SR_NOT_FOUND;

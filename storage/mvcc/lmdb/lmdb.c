@@ -182,10 +182,11 @@ static int open_content(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
         status = sr_name_cipher_new(options->keyring, data_key_id, &lmdb->codec, err);
     }
     if (status == SR_NOT_FOUND) {
-        status =
-            sr_err_set(err, SR_KEY, "the data key that encrypts key names is not in the keyring");
+        return sr_err_set(err, SR_KEY,
+                          "the data key that encrypts key names is not in the keyring");
     }
-    return status == SR_OK ? open_idx(lmdb, txn, flags, err) : status;
+    SR_TRY(status);
+    return open_idx(lmdb, txn, flags, err);
 }
 
 /* LMDB syncs its file but not the containing directory. */

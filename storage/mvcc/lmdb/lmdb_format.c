@@ -28,20 +28,13 @@ static int put_format(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[F
                       struct sr_err *err)
 {
     uint8_t aad[sizeof(CHECK_AAD_PREFIX) + FORMAT_BYTES];
-    struct sr_buf encrypted = {0};
-    int status = sr_meta_put(lmdb, txn, "format", (struct sr_bytes){format, FORMAT_BYTES}, err);
+    SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
+    SR_TRY(sr_meta_put(lmdb, txn, "format", (struct sr_bytes){format, FORMAT_BYTES}, err));
 
-    if (status == SR_OK) {
-        status = sr_value_encrypt(lmdb, txn, SR_DOMAIN_META,
-                                  (struct sr_bytes){aad, check_aad(aad, format)},
-                                  (struct sr_bytes){0}, &encrypted, err);
-    }
-    if (status == SR_OK) {
-        status =
-            sr_meta_put(lmdb, txn, "check", (struct sr_bytes){encrypted.data, encrypted.size}, err);
-    }
-    sr_buf_close(&encrypted);
-    return status;
+    SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_META,
+                            (struct sr_bytes){aad, check_aad(aad, format)}, (struct sr_bytes){0},
+                            &encrypted, err));
+    return sr_meta_put(lmdb, txn, "check", (struct sr_bytes){encrypted.data, encrypted.size}, err);
 }
 
 int sr_lmdb_format_write(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_store_options *options,
@@ -64,11 +57,7 @@ int sr_lmdb_format_add(struct sr_lmdb *lmdb, MDB_txn *txn, uint32_t feature, str
 {
     uint8_t format[FORMAT_BYTES];
     MDB_val value;
-    int status = sr_meta_get(lmdb, txn, "format", &value, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_meta_get(lmdb, txn, "format", &value, err));
     if (value.mv_size != sizeof(format)) {
         return sr_err_set(err, SR_CORRUPT, "meta: format has %zu bytes", value.mv_size);
     }
@@ -88,11 +77,7 @@ static int check_format(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_stor
     struct sr_reader reader;
     uint32_t incompatible;
     uint32_t number;
-    int status = sr_meta_get(lmdb, txn, "format", &value, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_meta_get(lmdb, txn, "format", &value, err));
     if (value.mv_size < 8 || memcmp(value.mv_data, magic, sizeof(magic)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "meta: not a Strongroom database");
     }
@@ -131,18 +116,14 @@ static int check_key(struct sr_lmdb *lmdb, MDB_txn *txn, const uint8_t format[FO
     struct sr_decryptor decryptor;
     uint8_t nothing[1];
     MDB_val value;
-    int status = sr_meta_get(lmdb, txn, "check", &value, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_meta_get(lmdb, txn, "check", &value, err));
     if (value.mv_size != SR_ENCRYPTED_OVERHEAD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "meta: check has %zu bytes", value.mv_size);
     }
     sr_decryptor_init(&decryptor, lmdb);
-    status = sr_value_decrypt(&decryptor, txn, SR_DOMAIN_META,
-                              (struct sr_bytes){aad, check_aad(aad, format)},
-                              (struct sr_bytes){value.mv_data, value.mv_size}, nothing, err);
+    int status = sr_value_decrypt(&decryptor, txn, SR_DOMAIN_META,
+                                  (struct sr_bytes){aad, check_aad(aad, format)},
+                                  (struct sr_bytes){value.mv_data, value.mv_size}, nothing, err);
     sr_decryptor_close(&decryptor);
     if (status == SR_CORRUPT) {
         return sr_err_set(err, SR_KEY,
@@ -155,14 +136,10 @@ int sr_lmdb_format_check(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_sto
                          uint32_t *ret_features, uint32_t *ret_data_key_id, struct sr_err *err)
 {
     uint8_t format[FORMAT_BYTES];
-    int status = check_format(lmdb, txn, options, format, err);
+    SR_TRY(check_format(lmdb, txn, options, format, err));
 
-    if (status == SR_OK) {
-        status = check_key(lmdb, txn, format, err);
-    }
-    if (status == SR_OK) {
-        *ret_features = sr_get_u32(format + FORMAT_FEATURES_AT);
-        *ret_data_key_id = sr_get_u32(format + FORMAT_DATA_KEY_AT);
-    }
-    return status;
+    SR_TRY(check_key(lmdb, txn, format, err));
+    *ret_features = sr_get_u32(format + FORMAT_FEATURES_AT);
+    *ret_data_key_id = sr_get_u32(format + FORMAT_DATA_KEY_AT);
+    return SR_OK;
 }

@@ -29,16 +29,10 @@ int sr_meta_put(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name, struct sr_
 int sr_meta_put_encrypted(struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
                           struct sr_bytes plain, struct sr_err *err)
 {
-    struct sr_buf encrypted = {0};
-    int status =
-        sr_value_encrypt(lmdb, txn, SR_DOMAIN_META, sr_bytes_of(name), plain, &encrypted, err);
+    SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
+    SR_TRY(sr_value_encrypt(lmdb, txn, SR_DOMAIN_META, sr_bytes_of(name), plain, &encrypted, err));
 
-    if (status == SR_OK) {
-        status =
-            sr_meta_put(lmdb, txn, name, (struct sr_bytes){encrypted.data, encrypted.size}, err);
-    }
-    sr_buf_close(&encrypted);
-    return status;
+    return sr_meta_put(lmdb, txn, name, (struct sr_bytes){encrypted.data, encrypted.size}, err);
 }
 
 int sr_meta_plaintext_size(const struct sr_lmdb *lmdb, MDB_txn *txn, const char *name,
@@ -66,52 +60,42 @@ int sr_meta_get_decrypted(struct sr_decryptor *decryptor, MDB_txn *txn, const ch
                           uint8_t *out, size_t size, struct sr_err *err)
 {
     MDB_val encrypted;
-    int status = sr_meta_get(decryptor->lmdb, txn, name, &encrypted, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_meta_get(decryptor->lmdb, txn, name, &encrypted, err));
     if (encrypted.mv_size != size + SR_ENCRYPTED_OVERHEAD_BYTES) {
         return sr_err_set(err, SR_CORRUPT, "meta: %s is too short (%zu bytes)", name,
                           encrypted.mv_size);
     }
-    status = sr_value_decrypt(decryptor, txn, SR_DOMAIN_META, sr_bytes_of(name),
-                              (struct sr_bytes){encrypted.mv_data, encrypted.mv_size}, out, err);
+    int status =
+        sr_value_decrypt(decryptor, txn, SR_DOMAIN_META, sr_bytes_of(name),
+                         (struct sr_bytes){encrypted.mv_data, encrypted.mv_size}, out, err);
     return status == SR_OK ? SR_OK : sr_err_prefix(err, "meta: %s", name);
 }
 
 int sr_meta_put_state(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes packed,
                       struct sr_err *err)
 {
-    struct sr_buf plain = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf plain = {0};
     sr_buf_append(&plain, packed.data, packed.size);
     sr_buf_append(&plain, lmdb->digests.key, sizeof(lmdb->digests.key));
     for (size_t i = 0; i < SR_DIGEST_TABLES; i++) {
         sr_buf_append_u64(&plain, lmdb->digests.sums[i]);
     }
-    int status =
-        sr_meta_put_encrypted(lmdb, txn, "state", (struct sr_bytes){plain.data, plain.size}, err);
-    sr_buf_wipe(&plain);
-    return status;
+    return sr_meta_put_encrypted(lmdb, txn, "state", (struct sr_bytes){plain.data, plain.size},
+                                 err);
 }
 
 int sr_meta_get_state(struct sr_decryptor *decryptor, MDB_txn *txn, uint8_t *out, size_t size,
                       struct sr_table_digests *ret_digests, struct sr_err *err)
 {
-    struct sr_buf plain = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf plain = {0};
     size_t total = size + sizeof(ret_digests->key) + sizeof(ret_digests->sums);
-    int status =
-        sr_meta_get_decrypted(decryptor, txn, "state", sr_buf_extend(&plain, total), total, err);
-    if (status == SR_OK) {
-        struct sr_reader reader = sr_reader_of(plain.data, plain.size);
-        sr_read_copy(&reader, out, size);
-        sr_read_copy(&reader, ret_digests->key, sizeof(ret_digests->key));
-        for (size_t i = 0; i < SR_DIGEST_TABLES; i++) {
-            ret_digests->sums[i] = sr_read_u64(&reader);
-        }
-        status =
-            sr_table_digest_verify(ret_digests, SR_DIGEST_META, txn, decryptor->lmdb->meta, err);
+    SR_TRY(
+        sr_meta_get_decrypted(decryptor, txn, "state", sr_buf_extend(&plain, total), total, err));
+    struct sr_reader reader = sr_reader_of(plain.data, plain.size);
+    sr_read_copy(&reader, out, size);
+    sr_read_copy(&reader, ret_digests->key, sizeof(ret_digests->key));
+    for (size_t i = 0; i < SR_DIGEST_TABLES; i++) {
+        ret_digests->sums[i] = sr_read_u64(&reader);
     }
-    sr_buf_wipe(&plain);
-    return status;
+    return sr_table_digest_verify(ret_digests, SR_DIGEST_META, txn, decryptor->lmdb->meta, err);
 }

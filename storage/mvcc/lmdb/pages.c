@@ -125,10 +125,7 @@ static int visit_free(void *arg, struct sr_bytes key, struct sr_bytes value, str
         if (page >= above) {
             return sr_err_set(err, SR_CORRUPT, "pages are not in order");
         }
-        int status = sr_page_mark_used(file, page, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_page_mark_used(file, page, err));
         above = page;
     }
     return SR_OK;
@@ -156,7 +153,8 @@ int sr_page_file_find(struct sr_page_file *file, const char *name, struct sr_pag
     int status = walk_tables(&tables, err);
 
     *ret = tables.tree;
-    return status == SR_OK ? check_free(file, err) : status;
+    SR_TRY(status);
+    return check_free(file, err);
 }
 
 int sr_pages_check(const char *path, const char *unordered, bool *ret_empty, struct sr_err *err)

@@ -35,13 +35,13 @@ static int load_meta(struct sr_live_pages *live, const struct sr_lmdb *lmdb, str
 static int find_map(struct sr_live_pages *live, const struct sr_lmdb *lmdb, struct sr_err *err)
 {
     MDB_val value;
-    int status = sr_meta_get(lmdb, live->txn, "format", &value, err);
+    SR_TRY(sr_meta_get(lmdb, live->txn, "format", &value, err));
 
-    if (status == SR_OK && lmdb->page_bytes == (size_t)sysconf(_SC_PAGESIZE)) {
+    if (lmdb->page_bytes == (size_t)sysconf(_SC_PAGESIZE)) {
         uint8_t *page = (uint8_t *)value.mv_data - (uintptr_t)value.mv_data % lmdb->page_bytes;
         live->file.map = page - sr_page_u64(page) * lmdb->page_bytes;
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_live_pages_begin(struct sr_live_pages *live, const struct sr_lmdb *lmdb, const char *table,
@@ -56,11 +56,9 @@ int sr_live_pages_begin(struct sr_live_pages *live, const struct sr_lmdb *lmdb, 
     if (code != 0) {
         return sr_lmdb_failed(code, "begin read transaction", err);
     }
-    int status = load_meta(live, lmdb, err);
-    if (status == SR_OK) {
-        status = sr_page_file_find(&live->file, table, &live->tree, err);
-    }
-    return status == SR_OK ? find_map(live, lmdb, err) : status;
+    SR_TRY(load_meta(live, lmdb, err));
+    SR_TRY(sr_page_file_find(&live->file, table, &live->tree, err));
+    return find_map(live, lmdb, err);
 }
 
 /* Evicts the pages in contiguous runs. The kernel keeps mapped pages, so they are unmapped

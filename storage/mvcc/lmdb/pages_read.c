@@ -66,11 +66,7 @@ static int read_meta(const struct sr_page_file *file, uint64_t page, uint64_t of
 {
     uint8_t bytes[PAGE_HEADER + META_BYTES];
     const uint8_t *meta = bytes + PAGE_HEADER;
-    int status = read_at(file, offset, bytes, sizeof(bytes), err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(read_at(file, offset, bytes, sizeof(bytes), err));
     if (sr_page_u16(bytes + 10) != PAGE_META || sr_page_u64(bytes) != page ||
         sr_page_u32(meta) != META_MAGIC) {
         return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " is not a meta page", page);
@@ -135,17 +131,10 @@ static int use_meta(struct sr_page_file *file, const struct meta *newest, uint64
 static int open_metas(struct sr_page_file *file, uint64_t bytes, struct sr_err *err)
 {
     struct meta metas[METAS];
-    int status = read_meta(file, 0, 0, &metas[0], err);
+    SR_TRY(read_meta(file, 0, 0, &metas[0], err));
 
-    if (status == SR_OK) {
-        status = read_meta(file, 1, metas[0].page_size, &metas[1], err);
-    }
-    if (status == SR_OK) {
-        status = check_metas(metas, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(read_meta(file, 1, metas[0].page_size, &metas[1], err));
+    SR_TRY(check_metas(metas, err));
     return use_meta(file, &metas[metas[1].transaction > metas[0].transaction], bytes, err);
 }
 
@@ -154,11 +143,7 @@ int sr_page_file_load(struct sr_page_file *file, uint64_t transaction, struct sr
     uint64_t page = transaction % METAS;
     struct meta meta = {0};
     struct stat info;
-    int status = read_meta(file, page, page * file->page_size, &meta, err);
-
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(read_meta(file, page, page * file->page_size, &meta, err));
     if (meta.transaction != transaction || meta.page_size != file->page_size) {
         return sr_err_set(err, SR_CORRUPT,
                           "meta %" PRIu64 " does not match the committed transaction", page);
@@ -250,18 +235,16 @@ int sr_page_mark_used(struct sr_page_file *file, uint64_t page, struct sr_err *e
 
 int sr_page_read(struct sr_page_file *file, uint64_t page, uint8_t *out, struct sr_err *err)
 {
-    int status = sr_page_mark_used(file, page, err);
+    SR_TRY(sr_page_mark_used(file, page, err));
 
-    if (status == SR_OK) {
-        record_if_uncached(file, page);
-        file->read_bytes += file->page_size;
-        status = read_at(file, page * file->page_size, out, file->page_size, err);
+    record_if_uncached(file, page);
+    file->read_bytes += file->page_size;
+    SR_TRY(read_at(file, page * file->page_size, out, file->page_size, err));
+    if (sr_page_u64(out) != page) {
+        return sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " has the header of page %" PRIu64, page,
+                          sr_page_u64(out));
     }
-    if (status == SR_OK && sr_page_u64(out) != page) {
-        status = sr_err_set(err, SR_CORRUPT, "page %" PRIu64 " has the header of page %" PRIu64,
-                            page, sr_page_u64(out));
-    }
-    return status;
+    return SR_OK;
 }
 
 int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size, struct sr_buf *out,
@@ -270,14 +253,9 @@ int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size,
     uint8_t header[PAGE_HEADER];
     uint64_t least = (PAGE_HEADER + (uint64_t)size + file->page_size - 1) / file->page_size;
     uint64_t pages;
-    int status = sr_page_mark_used(file, page, err);
+    SR_TRY(sr_page_mark_used(file, page, err));
 
-    if (status == SR_OK) {
-        status = read_at(file, page * file->page_size, header, sizeof(header), err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(read_at(file, page * file->page_size, header, sizeof(header), err));
     pages = sr_page_u32(header + 12);
     if (sr_page_u64(header) != page || sr_page_u16(header + 10) != PAGE_OVERFLOW || pages < least ||
         pages > file->last_page) {
@@ -287,6 +265,7 @@ int sr_page_read_overflow(struct sr_page_file *file, uint64_t page, size_t size,
         return sr_err_set(err, SR_CORRUPT, "the overflow value at page %" PRIu64 " is truncated",
                           page);
     }
+    int status = SR_OK;
     for (uint64_t i = 1; status == SR_OK && i < pages; i++) {
         status = sr_page_mark_used(file, page + i, err);
     }

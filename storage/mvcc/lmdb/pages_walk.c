@@ -192,8 +192,9 @@ static int walk_entry(struct walk *walk, const struct node *node, struct sr_err 
     }
     status = check_order(walk, node->key, false, err);
     walk->seeking = walk->seeking && compare_to_start(walk, node->key) < 0;
-    if (status != SR_OK || walk->seeking || walk->stopped) {
-        return status;
+    SR_TRY(status);
+    if (walk->seeking || walk->stopped) {
+        return SR_OK;
     }
     if ((node->flags & NODE_BIG) != 0) {
         sr_buf_clear(&walk->big);
@@ -211,39 +212,35 @@ static int walk_entry(struct walk *walk, const struct node *node, struct sr_err 
 
 static int walk_leaf(struct walk *walk, const uint8_t *page, struct sr_err *err)
 {
-    int status = SR_OK;
-
     walk->leaf_pages++;
-    for (size_t i = 0; status == SR_OK && i < count_of(page); i++) {
+    for (size_t i = 0; i < count_of(page); i++) {
         struct node node;
         size_t size;
         sr_check(node_of(walk->file->page_size, page, i, &node, &size));
-        status = walk_entry(walk, &node, err);
+        SR_TRY(walk_entry(walk, &node, err));
     }
-    return status;
+    return SR_OK;
 }
 
 /* The key of the first node is not used: everything less than the second key belongs there. */
 static int walk_branch(struct walk *walk, const uint8_t *page, unsigned level, struct sr_err *err)
 {
-    int status = SR_OK;
-
     walk->branch_pages++;
     if (count_of(page) < 2) {
         return sr_err_set(err, SR_CORRUPT, "branch page has only one child");
     }
-    for (size_t i = 0; status == SR_OK && i < count_of(page); i++) {
+    for (size_t i = 0; i < count_of(page); i++) {
         struct node node;
         size_t size;
         sr_check(node_of(walk->file->page_size, page, i, &node, &size));
         if (i > 0) {
-            status = check_order(walk, node.key, true, err);
+            SR_TRY(check_order(walk, node.key, true, err));
         }
-        if (status == SR_OK && !walk->stopped && !is_before_start(walk, page, i)) {
-            status = walk_page(walk, node.child, level + 1, err);
+        if (!walk->stopped && !is_before_start(walk, page, i)) {
+            SR_TRY(walk_page(walk, node.child, level + 1, err));
         }
     }
-    return status;
+    return SR_OK;
 }
 
 static int walk_page(struct walk *walk, uint64_t number, unsigned level, struct sr_err *err)
@@ -258,7 +255,7 @@ static int walk_page(struct walk *walk, uint64_t number, unsigned level, struct 
         status = sr_err_set(err, SR_CORRUPT, "corrupt page structure");
     }
     if (status == SR_OK) {
-        status = leaf ? walk_leaf(walk, page, err) : walk_branch(walk, page, level, err);
+        SR_TRY(leaf ? walk_leaf(walk, page, err) : walk_branch(walk, page, level, err));
     } else {
         (void)sr_err_prefix(err, "page %" PRIu64, number);
     }

@@ -95,11 +95,9 @@ int sr_idx_entry_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, MDB_val k
 {
     struct sr_bytes name = {key.mv_data, 0};
     int64_t revision = 0;
-    int status = sr_idx_key_parse(&key, &name, &revision, err);
+    SR_TRY(sr_idx_key_parse(&key, &name, &revision, err));
 
-    return status == SR_OK
-               ? sr_header_decrypt(decryptor, txn, name, revision, &encrypted, ret_version, err)
-               : status;
+    return sr_header_decrypt(decryptor, txn, name, revision, &encrypted, ret_version, err);
 }
 
 /* ---- The log ---- */
@@ -206,10 +204,7 @@ int sr_record_links(MDB_cursor *cursor, const struct sr_version *version, struct
     for (size_t chunk = 0; chunk == 0 || links->size < size; chunk++) {
         MDB_val data;
         struct sr_bytes name;
-        int status = sr_record_find_chunk(cursor, version, chunk, &data, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_record_find_chunk(cursor, version, chunk, &data, err));
         struct sr_reader reader = sr_reader_of(data.mv_data, data.mv_size);
         size = chunk == 0 ? read_head(&reader, &name) : size;
         if (reader.failed || data.mv_size == 0) {
@@ -306,11 +301,8 @@ static int join_chunks(struct sr_decryptor *decryptor, MDB_cursor *cursor,
     sr_buf_clear(scratch);
     for (size_t chunk = 0; chunk == 0 || scratch->size < size; chunk++) {
         bool may_be_next = chunk > 0 || sr_read_ahead_is_sequential(&decryptor->log_ahead);
-        int status = may_be_next && is_next(cursor, version, chunk, ret)
-                         ? SR_OK
-                         : sr_record_find_chunk(cursor, version, chunk, ret, err);
-        if (status != SR_OK) {
-            return status;
+        if (!may_be_next || !is_next(cursor, version, chunk, ret)) {
+            SR_TRY(sr_record_find_chunk(cursor, version, chunk, ret, err));
         }
         sr_read_ahead(&decryptor->log_ahead, ret->mv_data, decryptor->lmdb->page_bytes);
         size = chunk == 0 ? sr_record_bytes(ret, encrypted_name_size, version) : size;
@@ -345,24 +337,18 @@ int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,
     struct sr_version found = *version;
     struct sr_record record = {0};
     MDB_val stored;
-    int status =
-        join_chunks(decryptor, cursor, encrypted_name.size, version, scratch, &stored, err);
+    SR_TRY(join_chunks(decryptor, cursor, encrypted_name.size, version, scratch, &stored, err));
 
-    if (status == SR_OK) {
-        status = sr_record_split(&stored, revision, &record, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_record_split(&stored, revision, &record, err));
     if (!sr_bytes_equal(record.encrypted_name, encrypted_name)) {
         return sr_err_set(err, SR_CORRUPT, "revision %lld: record belongs to a different key",
                           revision);
     }
-    status = sr_record_decrypt(decryptor, mdb_cursor_txn(cursor), &record, &found, value, err);
-    if (status == SR_OK && !headers_agree(&found, version)) {
+    SR_TRY(sr_record_decrypt(decryptor, mdb_cursor_txn(cursor), &record, &found, value, err));
+    if (!headers_agree(&found, version)) {
         value->size -= found.value_size;
         return sr_err_set(err, SR_CORRUPT, "record of revision %lld: index and log differ",
                           revision);
     }
-    return status;
+    return SR_OK;
 }

@@ -121,16 +121,16 @@ int sr_shares_write(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 
 int sr_shares_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
 {
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     size_t size = 0;
     int status = sr_meta_plaintext_size(&store->lmdb, txn, META_NAME, &size, err);
     if (status != SR_OK) {
         return status == SR_NOT_FOUND ? SR_OK : status;
     }
-    status = sr_meta_get_decrypted(&store->decryptor, txn, META_NAME, sr_buf_extend(&packed, size),
-                                   size, err);
+    SR_TRY(sr_meta_get_decrypted(&store->decryptor, txn, META_NAME, sr_buf_extend(&packed, size),
+                                 size, err));
     struct sr_reader reader = sr_reader_of(packed.data, packed.size);
-    while (status == SR_OK && (size = sr_read_u8(&reader)) > 0) {
+    while ((size = sr_read_u8(&reader)) > 0) {
         char name[UINT8_MAX + 1] = {0};
         sr_read_copy(&reader, name, size);
         struct sr_share *share = sr_shares_get(store->shares, name);
@@ -138,6 +138,5 @@ int sr_shares_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
             share->quotas[resource].used = (int64_t)sr_read_u64(&reader);
         }
     }
-    sr_buf_close(&packed);
-    return status;
+    return SR_OK;
 }

@@ -21,8 +21,8 @@ static int append(struct sr_store *store, const struct sr_audit_origin *origin,
                                               [SR_AUDIT_OUTCOME] = sr_bytes_of("ok"),
                                               [SR_AUDIT_DETAIL] = {detail->data, detail->size},
                                               [SR_AUDIT_KEYS] = keys}};
-    int status = sr_audit_add_entry(store, &entry, err);
-    return status == SR_OK ? sr_audit_end_block(store, err) : status;
+    SR_TRY(sr_audit_add_entry(store, &entry, err));
+    return sr_audit_end_block(store, err);
 }
 
 int sr_store_flush_offline(struct sr_store *store, struct sr_err *err)
@@ -68,7 +68,8 @@ int sr_audit_record_origin(struct sr_store *store, const struct sr_audit_origin 
                         (struct sr_bytes){description.keys.data, description.keys.size}, err);
     }
     sr_audit_description_close(&description);
-    return status == SR_OK ? sr_store_flush_offline(store, err) : status;
+    SR_TRY(status);
+    return sr_store_flush_offline(store, err);
 }
 
 int sr_audit_record_deletion(struct sr_store *store, const struct sr_audit_origin *origin,

@@ -327,8 +327,9 @@ static int apply_prune_record(struct sr_store *store, const Strongroom__V1__Audi
         is_valid = is_valid && !is_move && ends_moved(state, &prune_record.base);
     }
     audit->skip_entry = true;
-    if (status != SR_OK || !is_valid) {
-        return status;
+    SR_TRY(status);
+    if (!is_valid) {
+        return SR_OK;
     }
     sr_buf_append(&audit->description.detail, prune_record.detail, strlen(prune_record.detail));
     return is_move ? move(store, *state, requested, &prune_record, err)

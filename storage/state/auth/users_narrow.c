@@ -119,15 +119,15 @@ static Strongroom__AuthState *unpack(struct sr_arena *arena, struct sr_bytes pac
 int sr_users_narrow(struct sr_bytes old, struct sr_bytes newest, struct sr_buf *out,
                     struct sr_users_narrowed *ret, struct sr_err *err)
 {
-    struct sr_arena arena;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
     Strongroom__AuthState *state = unpack(&arena, old);
     const Strongroom__AuthState *later = unpack(&arena, newest);
-    int status = SR_OK;
     *ret = (struct sr_users_narrowed){0};
     if (state == NULL || later == NULL) {
-        status = sr_err_set(err, SR_CORRUPT, "auth state: malformed");
-    } else if (later->epoch <= state->epoch || !later->enabled) {
+        return sr_err_set(err, SR_CORRUPT, "auth state: malformed");
+    }
+    if (later->epoch <= state->epoch || !later->enabled) {
         sr_buf_append(out, old.data, old.size);
     } else if (!state->enabled) {
         sr_buf_append(out, newest.data, newest.size);
@@ -136,6 +136,6 @@ int sr_users_narrow(struct sr_bytes old, struct sr_bytes newest, struct sr_buf *
         (void)strongroom__auth_state__pack(
             state, sr_buf_extend(out, strongroom__auth_state__get_packed_size(state)));
     }
-    sr_arena_close(&arena);
+    int status = SR_OK;
     return status;
 }

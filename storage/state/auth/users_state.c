@@ -55,18 +55,16 @@ int sr_users_state_check(const struct sr_store *store, struct sr_system_record *
                          struct sr_err *err)
 {
     (void)store;
-    struct sr_arena arena;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
     const Strongroom__AuthState *record =
         unpack_record(&arena, &strongroom__auth_state__descriptor, system_record);
-    int status = SR_OK;
     if (record == NULL || !is_users_record(record)) {
-        status = sr_err_set(err, SR_CORRUPT, "auth state: malformed");
-    } else {
-        system_record->epoch = record->epoch;
-        system_record->cached[SR_USERS_ENABLED] = (unsigned)record->enabled;
+        return sr_err_set(err, SR_CORRUPT, "auth state: malformed");
     }
-    sr_arena_close(&arena);
+    system_record->epoch = record->epoch;
+    system_record->cached[SR_USERS_ENABLED] = (unsigned)record->enabled;
+    int status = SR_OK;
     return status;
 }
 
@@ -74,17 +72,15 @@ int sr_sessions_state_check(const struct sr_store *store, struct sr_system_recor
                             struct sr_err *err)
 {
     (void)store;
-    struct sr_arena arena;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
     const Strongroom__SessionState *record =
         unpack_record(&arena, &strongroom__session_state__descriptor, system_record);
-    int status = SR_OK;
     if (record == NULL || !is_sessions_record(record)) {
-        status = sr_err_set(err, SR_CORRUPT, "session state: malformed");
-    } else {
-        system_record->epoch = record->epoch;
+        return sr_err_set(err, SR_CORRUPT, "session state: malformed");
     }
-    sr_arena_close(&arena);
+    system_record->epoch = record->epoch;
+    int status = SR_OK;
     return status;
 }
 
@@ -112,7 +108,6 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
         arena, &strongroom__session_state__descriptor, store->system_records[SR_SYSTEM_SESSIONS]);
     bool users_changed = false;
     bool sessions_changed = false;
-    int status = SR_OK;
     sr_check(users != NULL && sessions != NULL); /* validated when they were installed */
     *ret_error = sr_users_execute(arena, users, command, &users_changed);
     if (*ret_error == SR_API_NONE && users_changed &&
@@ -126,22 +121,20 @@ static int apply_both(struct sr_store *store, struct sr_statehash *hash, struct 
     if (*ret_error == SR_API_NONE && users_changed) {
         struct sr_system_record *next = pack(&users->base, users->epoch);
         next->cached[SR_USERS_ENABLED] = (unsigned)users->enabled;
-        status = sr_system_record_install(store, hash, SR_SYSTEM_USERS, next, err);
+        SR_TRY(sr_system_record_install(store, hash, SR_SYSTEM_USERS, next, err));
     }
-    if (status == SR_OK && *ret_error == SR_API_NONE && sessions_changed) {
-        status = sr_system_record_install(store, hash, SR_SYSTEM_SESSIONS,
-                                          pack(&sessions->base, sessions->epoch), err);
+    if (*ret_error == SR_API_NONE && sessions_changed) {
+        SR_TRY(sr_system_record_install(store, hash, SR_SYSTEM_SESSIONS,
+                                        pack(&sessions->base, sessions->epoch), err));
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_users_apply(struct sr_store *store, struct sr_statehash *hash,
                    const Strongroom__AuthChange *command, uint64_t wall_ms,
                    enum sr_api_error *ret_error, struct sr_err *err)
 {
-    struct sr_arena arena;
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
-    int status = apply_both(store, hash, &arena, command, wall_ms, ret_error, err);
-    sr_arena_close(&arena);
-    return status;
+    return apply_both(store, hash, &arena, command, wall_ms, ret_error, err);
 }

@@ -23,11 +23,10 @@
 static int secret_digest(struct sr_bytes packed, uint8_t ret[SR_SHA256_BYTES], struct sr_err *err)
 {
     uint8_t message[sizeof(HASH_LABEL) + SR_BACKUP_SECRET_BYTES];
+    SR_AUTO_WIPE(message);
     memcpy(message, HASH_LABEL, sizeof(HASH_LABEL));
     memcpy(message + sizeof(HASH_LABEL), packed.data, SR_BACKUP_SECRET_BYTES);
-    int status = sr_sha256((struct sr_bytes){message, sizeof(message)}, ret, err);
-    sr_secret_wipe(message, sizeof(message));
-    return status;
+    return sr_sha256((struct sr_bytes){message, sizeof(message)}, ret, err);
 }
 
 static Strongroom__BackupCatalog *unpack_catalog(const struct sr_system_record *system_record)
@@ -41,11 +40,11 @@ static int check_secret(const Strongroom__BackupCatalog *catalog,
                         const struct sr_system_record_secret *secret, struct sr_err *err)
 {
     uint8_t digest[SR_SHA256_BYTES];
-    int status = secret_digest((struct sr_bytes){secret->bytes, secret->size}, digest, err);
-    if (status == SR_OK && memcmp(digest, catalog->secret_sha256.data, sizeof(digest)) != 0) {
+    SR_TRY(secret_digest((struct sr_bytes){secret->bytes, secret->size}, digest, err));
+    if (memcmp(digest, catalog->secret_sha256.data, sizeof(digest)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "backup secret does not match the backup catalog");
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_record *system_record,
@@ -99,21 +98,16 @@ static int create_catalog(struct sr_store *store, struct sr_statehash *hash, str
     struct sr_backup_secret *secret = NULL;
     struct sr_buf out = {0};
     uint8_t digest[SR_SHA256_BYTES];
-    int status = secret_digest(packed, digest, err);
-    if (status == SR_OK) {
-        status = sr_backup_secret_unpack(packed.data, &secret, err);
-    }
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(secret_digest(packed, digest, err));
+    SR_TRY(sr_backup_secret_unpack(packed.data, &secret, err));
     catalog.epoch = 1;
     catalog.public_key = (ProtobufCBinaryData){SR_SIGNING_BYTES, secret->public_key};
     catalog.wrapping_key_id = (ProtobufCBinaryData){SR_KEY_ID_BYTES, secret->wrapping_key_id};
     catalog.secret_sha256 = (ProtobufCBinaryData){sizeof(digest), digest};
     size_t size = strongroom__backup_catalog__get_packed_size(&catalog);
     (void)strongroom__backup_catalog__pack(&catalog, sr_buf_extend(&out, size));
-    status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
-                             sr_system_record_secret_new(packed), err);
+    int status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
+                                 sr_system_record_secret_new(packed), err);
     sr_backup_secret_free(secret);
     sr_buf_close(&out);
     return status;

@@ -53,11 +53,8 @@ int sr_backup_is_revision_lost(struct sr_store *store, int64_t revision, bool *r
                                struct sr_err *err)
 {
     struct sr_view *view = NULL;
-    int status = sr_view_open(store, &view, err);
-    if (status == SR_OK) {
-        *ret =
-            revision > view->state.revision || sr_timeline_skips(&view->state.timeline, revision);
-        sr_view_close(view);
-    }
-    return status;
+    SR_TRY(sr_view_open(store, &view, err));
+    *ret = revision > view->state.revision || sr_timeline_skips(&view->state.timeline, revision);
+    sr_view_close(view);
+    return SR_OK;
 }

@@ -99,13 +99,11 @@ static int run_consistency_check(struct sr_store *store, struct sr_statehash *ha
                 (struct sr_bytes){system_record->packed, system_record->size});
         }
     }
-    int status = sr_statehash_end(hash, check.hash, err);
-    if (status == SR_OK) {
-        pthread_mutex_lock(&store->mutex);
-        store->check = check;
-        pthread_mutex_unlock(&store->mutex);
-    }
-    return status;
+    SR_TRY(sr_statehash_end(hash, check.hash, err));
+    pthread_mutex_lock(&store->mutex);
+    store->check = check;
+    pthread_mutex_unlock(&store->mutex);
+    return SR_OK;
 }
 
 int sr_membership_install(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,
@@ -167,9 +165,10 @@ int sr_cluster_apply(struct sr_store *store, struct sr_statehash *hash,
                      enum sr_api_error *ret_error, struct sr_err *err)
 {
     bool is_check = command->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK;
-    int status = is_check ? run_consistency_check(store, hash, err) : SR_OK;
-    return status == SR_OK ? update_membership(store, hash, command, reply, ret_error, err)
-                           : status;
+    if (is_check) {
+        SR_TRY(run_consistency_check(store, hash, err));
+    }
+    return update_membership(store, hash, command, reply, ret_error, err);
 }
 
 /* Whether @command adds to the state. As in etcd, a grant counts as a put. */

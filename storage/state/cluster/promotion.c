@@ -172,16 +172,12 @@ static int promote(struct sr_store *store, struct sr_statehash *hash,
                    const Strongroom__Membership *before, const Strongroom__Membership *next,
                    struct sr_err *err)
 {
-    struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     skip_revisions(&store->apply, before->lineage, next->lineage);
     (void)strongroom__membership__pack(
         next, sr_buf_extend(&packed, strongroom__membership__get_packed_size(next)));
-    int status =
-        sr_membership_install(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
-    sr_buf_close(&packed);
-    return status == SR_OK
-               ? sr_backup_apply_promotion(store, hash, sr_lineage_last(next->lineage), err)
-               : status;
+    SR_TRY(sr_membership_install(store, hash, (struct sr_bytes){packed.data, packed.size}, err));
+    return sr_backup_apply_promotion(store, hash, sr_lineage_last(next->lineage), err);
 }
 
 int sr_promotion_apply(struct sr_store *store, struct sr_statehash *hash,

@@ -228,7 +228,8 @@ static int emit_events(struct step *step, Strongroom__HiddenSubject *hidden, str
     state->hidden_epoch = ++state->key_epoch;
     sr_subjects_advance(step->builder->store->subjects, step->command->random.data);
     reply_with(step, RESPONSE_HIDDEN, &hidden->base);
-    return status == SR_OK ? sr_change_end(&step->change, err) : status;
+    SR_TRY(status);
+    return sr_change_end(&step->change, err);
 }
 
 static int check_limits(struct step *step, struct sr_err *err)
@@ -261,9 +262,9 @@ static int hide(struct step *step, struct sr_err *err)
         reply_with(step, RESPONSE_HIDDEN, &step->hidden->base);
         return SR_OK;
     }
-    int status = check_limits(step, err);
-    if (status != SR_OK || step->error != SR_API_NONE) {
-        return status;
+    SR_TRY(check_limits(step, err));
+    if (step->error != SR_API_NONE) {
+        return SR_OK;
     }
     strongroom__hidden_subject__init(request);
     request->subject = step->command->subject;
@@ -294,7 +295,8 @@ static int delete_records(struct step *step, Strongroom__ErasureEntry *entry, st
     }
     entry->records = step->change.events - index_entries;
     entry->revision = sr_change_revision(&step->change);
-    return status == SR_OK ? sr_change_end(&step->change, err) : status;
+    SR_TRY(status);
+    return sr_change_end(&step->change, err);
 }
 
 /* Remove the values that the subject's key does not protect, and record that backups have them. */
@@ -338,9 +340,9 @@ static int destroy(struct step *step, struct sr_err *err)
     struct erasure_builder *builder = step->builder;
     Strongroom__ErasureState *state = &builder->state;
     Strongroom__ErasureEntry *entry = &builder->entry;
-    int status = charge(step, false, err);
-    if (status != SR_OK || step->error != SR_API_NONE) {
-        return status;
+    SR_TRY(charge(step, false, err));
+    if (step->error != SR_API_NONE) {
+        return SR_OK;
     }
     struct sr_subject subject =
         sr_subject_named(sr_view_cipher(step->change.view), step->keys.begin);
@@ -348,12 +350,9 @@ static int destroy(struct step *step, struct sr_err *err)
     entry->number = ++state->erasures;
     entry->subject = step->command->subject;
     entry->time_ms = step->wall_ms;
-    status = find_legacy(&step->change, state, &step->keys, entry, err);
-    status = status == SR_OK ? delete_records(step, entry, err) : status;
-    status = status == SR_OK ? remove_legacy(step, entry, err) : status;
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(find_legacy(&step->change, state, &step->keys, entry, err));
+    SR_TRY(delete_records(step, entry, err));
+    SR_TRY(remove_legacy(step, entry, err));
     if (step->hidden != NULL) {
         remove_hidden(step);
     } else {
@@ -382,9 +381,9 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
     if (hidden == NULL) {
         step->error = SR_API_SUBJECT_NOT_HIDDEN;
     } else if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
-        int status = charge(step, true, err);
-        if (status != SR_OK || step->error != SR_API_NONE) {
-            return status;
+        SR_TRY(charge(step, true, err));
+        if (step->error != SR_API_NONE) {
+            return SR_OK;
         }
         remove_hidden(step);
         return emit_events(step, hidden, err);

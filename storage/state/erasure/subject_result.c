@@ -71,10 +71,7 @@ static int encrypt_result(struct sr_store *store, struct sr_bytes result,
     uint8_t key[SR_KEY_BYTES];
     uint8_t salt[SR_SALT_BYTES];
     struct sr_subject subject;
-    int status = sr_sha256(result, salt, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_sha256(result, salt, err));
     sr_buf_append_u8(out, 0);
     sr_buf_append_u16(out, (uint16_t)(subjects->size / sizeof(subject)));
     for (size_t at = 0; at < subjects->size; at += sizeof(subject)) {
@@ -86,11 +83,9 @@ static int encrypt_result(struct sr_store *store, struct sr_bytes result,
     sr_check(join_keys(store, &reader, key)); /* these keys have just decrypted the values */
     sr_subject_derive(key, SR_DERIVE_SALT, (struct sr_bytes){salt, sizeof(salt)}, salt);
     sr_buf_append(out, salt, sizeof(salt));
-    struct sr_aead *aead = aead_of(key, salt);
-    status = sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_RESULT, 0, NULL, 0, result.data, result.size,
-                             sr_buf_extend(out, result.size + SR_AEAD_TAG_BYTES), err);
-    sr_aead_free(aead);
-    return status;
+    SR_AUTO_PTR(sr_aead_free) struct sr_aead *aead = aead_of(key, salt);
+    return sr_aead_encrypt(aead, SR_DOMAIN_SUBJECT_RESULT, 0, NULL, 0, result.data, result.size,
+                           sr_buf_extend(out, result.size + SR_AEAD_TAG_BYTES), err);
 }
 
 int sr_subject_result_store(struct sr_store *store, const struct sr_request_name *name,

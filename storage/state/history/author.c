@@ -37,8 +37,8 @@ static int read_block(struct sr_audit_cursor *cursor, uint64_t after, struct mat
     int status = sr_audit_seek(cursor, after, err);
 
     match->is_found = false;
-    status = status == SR_OK ? sr_audit_next(cursor, ret, err) : status;
-    return status == SR_OK ? sr_audit_block_each(ret, visit, match, err) : status;
+    SR_TRY(status == SR_OK ? sr_audit_next(cursor, ret, err) : status);
+    return sr_audit_block_each(ret, visit, match, err);
 }
 
 /* Afterward, match->entry is valid until the cursor moves. */
@@ -50,10 +50,7 @@ static int bisect(struct sr_audit_cursor *cursor, struct match *match, struct sr
     struct sr_audit_block block;
 
     while (low < high) {
-        int status = read_block(cursor, low + (high - low) / 2, match, &block, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(read_block(cursor, low + (high - low) / 2, match, &block, err));
         sr_work_spend(work, 1 + block.bytes.size / 1024);
         if (match->is_found) {
             high = block.first - 1;

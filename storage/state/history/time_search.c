@@ -51,15 +51,15 @@ int sr_time_search_step(struct sr_time_search *search, struct sr_view *view, siz
                         struct sr_err *err)
 {
     struct sr_work work = {.left = work_max};
-    int status = SR_OK;
 
     if (search->time_ms >= view->state.timeline.commit_ms) {
         search->revision = view->state.revision;
         return SR_OK;
     }
     if (search->revision == 0 || search->revision < view->state.compact_revision) {
-        status = start(search, view, &work, err);
+        SR_TRY(start(search, view, &work, err));
     }
+    int status = SR_OK;
     while (status == SR_OK && search->later - search->revision > 1) {
         int64_t middle = search->revision + (search->later - search->revision) / 2;
         struct sr_version found;

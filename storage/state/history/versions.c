@@ -92,10 +92,8 @@ static int check_deletion(struct page *page, struct sr_bytes key,
     if (tombstone->mod_revision <= sr_view_compact_revision(view)) {
         return SR_NOT_FOUND;
     }
-    int status = sr_view_get_any(view, key, tombstone->mod_revision - 1, &deleted, err);
-    return status == SR_OK
-               ? sr_view_check_erased(view, key, &deleted, deleted.mod_revision, &page->work, err)
-               : status;
+    SR_TRY(sr_view_get_any(view, key, tombstone->mod_revision - 1, &deleted, err));
+    return sr_view_check_erased(view, key, &deleted, deleted.mod_revision, &page->work, err);
 }
 
 /* Lists the versions of @key up to @revision. SR_AGAIN: the page is full. */

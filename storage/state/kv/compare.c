@@ -167,8 +167,8 @@ static int compare_holds(const Etcdserverpb__Compare *compare, struct sr_compare
     if (is_by_value(compare)) {
         sr_work_spend_value(work, &version);
     }
-    return status == SR_OK ? holds_for(compare, view, interval.begin, &version, ret_holds, err)
-                           : status;
+    SR_TRY(status);
+    return holds_for(compare, view, interval.begin, &version, ret_holds, err);
 }
 
 int sr_compares_step(struct sr_compares *at, const Etcdserverpb__TxnRequest *txn,
@@ -177,10 +177,7 @@ int sr_compares_step(struct sr_compares *at, const Etcdserverpb__TxnRequest *txn
 {
     bool hold = true;
     while (at->done < txn->n_compare && hold) {
-        int status = compare_holds(txn->compare[at->done], at, view, revision, work, &hold, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(compare_holds(txn->compare[at->done], at, view, revision, work, &hold, err));
         at->done++;
         at->any = false;
         sr_buf_clear(&at->last);

@@ -116,10 +116,9 @@ static int examine(struct sr_cost *cost, const struct sr_interval *keys, int64_t
     }
     /* The work of a scan of the past differs between members, but this bounds it. */
     struct sr_work uncharged = {.left = SIZE_MAX};
-    int status = measure(cost->view, keys, INT64_MAX, &cost->work, NULL, err);
-    return status == SR_OK && cost->work.left > 0
-               ? measure(cost->view, keys, revision, &uncharged, extent, err)
-               : status;
+    SR_TRY(measure(cost->view, keys, INT64_MAX, &cost->work, NULL, err));
+    return cost->work.left > 0 ? measure(cost->view, keys, revision, &uncharged, extent, err)
+                               : SR_OK;
 }
 
 /* ---- Operations ---- */
@@ -128,12 +127,12 @@ static int examine(struct sr_cost *cost, const struct sr_interval *keys, int64_t
 static int attach(struct sr_cost *cost, struct sr_bytes key, int64_t id, struct sr_err *err)
 {
     struct sr_lease_summary *lease = NULL;
-    int status = sr_lease_summarize(cost->view, id, &lease, err);
-    if (status != SR_OK || lease == NULL) {
-        return status;
+    SR_TRY(sr_lease_summarize(cost->view, id, &lease, err));
+    if (lease == NULL) {
+        return SR_OK;
     }
     struct sr_version old = {0};
-    status = sr_range_get(cost->view, key, INT64_MAX, &old, err);
+    int status = sr_range_get(cost->view, key, INT64_MAX, &old, err);
     if (old.lease != id) {
         cost->attached += sr_key_weight(key);
         cost->is_lease_full |= lease->weight + cost->attached > SR_LEASE_WEIGHT_MAX;
@@ -145,14 +144,14 @@ int sr_cost_put(struct sr_cost *cost, const Etcdserverpb__PutRequest *request, s
 {
     const struct sr_interval key = {.begin = sr_bytes_from(request->key)};
     struct extent old = {0};
-    int status = SR_OK;
     sr_work_spend(&cost->work, PUT * sr_key_weight(key.begin));
+    int status = SR_OK;
     if (request->prev_kv || request->ignore_value) {
         status = measure(cost->view, &key, INT64_MAX, &cost->work, &old, err);
         sr_cost_bytes(cost, old.value_bytes * (request->prev_kv && request->ignore_value ? 2 : 1));
     }
-    return status == SR_OK && request->lease != 0 ? attach(cost, key.begin, request->lease, err)
-                                                  : status;
+    SR_TRY(status);
+    return request->lease != 0 ? attach(cost, key.begin, request->lease, err) : SR_OK;
 }
 
 void sr_cost_note_put(struct sr_cost *cost, struct sr_bytes key, size_t plain_size)

@@ -366,12 +366,8 @@ static int fill(struct sr_range *range, struct sr_view *view, struct sr_work *wo
         if (status == SR_NOT_FOUND) {
             return sr_err_set(err, SR_CORRUPT, "range: a scanned key is missing");
         }
-        if (status == SR_OK) {
-            status = pack_one(range, view, key, &version, work, ret_error, err);
-        }
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(status);
+        SR_TRY(pack_one(range, view, key, &version, work, ret_error, err));
     }
     return SR_AGAIN;
 }
@@ -388,20 +384,20 @@ int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_wo
                       enum sr_api_error *ret_error, struct sr_err *err)
 {
     sr_check(work->left > 0 && range->phase != PHASE_DONE && range->chunk.size == 0);
-    int status = range->phase == PHASE_START ? start(range, view, ret_error, err) : SR_OK;
-    if (status == SR_OK && range->phase == PHASE_SCAN) {
-        status = scan(range, view, work, ret_error, err);
+    if (range->phase == PHASE_START) {
+        SR_TRY(start(range, view, ret_error, err));
     }
-    if (status == SR_OK && range->phase == PHASE_COUNT) {
-        status = count_rest(range, view, work, err);
+    if (range->phase == PHASE_SCAN) {
+        SR_TRY(scan(range, view, work, ret_error, err));
     }
-    if (status == SR_OK && range->phase == PHASE_FILL) {
-        status = fill(range, view, work, ret_error, err);
+    if (range->phase == PHASE_COUNT) {
+        SR_TRY(count_rest(range, view, work, err));
     }
-    if (status == SR_OK) {
-        finish_range(range);
+    if (range->phase == PHASE_FILL) {
+        SR_TRY(fill(range, view, work, ret_error, err));
     }
-    return status;
+    finish_range(range);
+    return SR_OK;
 }
 
 int sr_range_step(struct sr_range *range, struct sr_view *view, size_t work_max,

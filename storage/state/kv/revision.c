@@ -107,7 +107,7 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
 {
     struct sr_bytes key = sr_bytes_from(request->key);
     struct sr_bytes value = sr_bytes_from(request->value);
-    struct sr_buf kept = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf kept = {0};
     struct sr_version old = {0};
     int status = sr_range_get(change->view, key, INT64_MAX, &old, err);
     bool exists = status == SR_OK;
@@ -115,34 +115,32 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
         old = (struct sr_version){0};
         status = SR_OK;
     }
-    if (status == SR_OK && exists && request->prev_kv) {
-        status =
-            reply_previous(change, SR_RESPONSE_BYTES(PUT_RESPONSE_PREV_KV), key, &old, reply, err);
+    SR_TRY(status);
+    if (exists && request->prev_kv) {
+        SR_TRY(
+            reply_previous(change, SR_RESPONSE_BYTES(PUT_RESPONSE_PREV_KV), key, &old, reply, err));
     }
-    if (status == SR_OK && exists && request->ignore_value) {
-        status = sr_view_value(change->view, key, &old, &kept, err);
+    if (exists && request->ignore_value) {
+        SR_TRY(sr_view_value(change->view, key, &old, &kept, err));
         value = (struct sr_bytes){kept.data, kept.size};
     }
-    if (status == SR_OK) {
-        struct sr_version version = {.create_revision = old.create_revision,
-                                     .version = old.version + 1,
-                                     .lease = request->ignore_lease ? old.lease : request->lease};
-        if (request->ignore_value) {
-            version.encrypted = old.encrypted;
-            version.plain_size = old.plain_size;
-        } else {
-            version.encrypted = sr_subject_register_put(change, key, value);
-            version.plain_size =
-                change->plain_sizes == NULL ? 0 : sr_plain_sizes_next(change->plain_sizes, request);
-        }
-        add_event(change, key, value, version, old.lease);
-        if (exists) {
-            note_obsolete(change, key, old.value_size);
-        }
-        sr_count(&change->store->metrics.puts, 1);
+    struct sr_version version = {.create_revision = old.create_revision,
+                                 .version = old.version + 1,
+                                 .lease = request->ignore_lease ? old.lease : request->lease};
+    if (request->ignore_value) {
+        version.encrypted = old.encrypted;
+        version.plain_size = old.plain_size;
+    } else {
+        version.encrypted = sr_subject_register_put(change, key, value);
+        version.plain_size =
+            change->plain_sizes == NULL ? 0 : sr_plain_sizes_next(change->plain_sizes, request);
     }
-    sr_buf_close(&kept);
-    return status;
+    add_event(change, key, value, version, old.lease);
+    if (exists) {
+        note_obsolete(change, key, old.value_size);
+    }
+    sr_count(&change->store->metrics.puts, 1);
+    return SR_OK;
 }
 
 /* Keys found by a delete, packed one after the other. */
@@ -209,13 +207,12 @@ static int delete_one(struct sr_change *change, struct sr_bytes key,
                       const struct sr_version *version, bool prev_kv, struct sr_reply *reply,
                       struct sr_err *err)
 {
-    int status = prev_kv ? reply_previous(change, SR_RESPONSE_BYTES(DELETE_RESPONSE_PREV_KVS), key,
-                                          version, reply, err)
-                         : SR_OK;
-    if (status == SR_OK) {
-        add_tombstone(change, key, version);
+    if (prev_kv) {
+        SR_TRY(reply_previous(change, SR_RESPONSE_BYTES(DELETE_RESPONSE_PREV_KVS), key, version,
+                              reply, err));
     }
-    return status;
+    add_tombstone(change, key, version);
+    return SR_OK;
 }
 
 int sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys, size_t count,
@@ -224,10 +221,7 @@ int sr_change_delete_keys(struct sr_change *change, const struct sr_bytes *keys,
     for (size_t i = 0; i < count; i++) {
         sr_check(i == 0 || sr_bytes_compare(keys[i - 1], keys[i]) < 0);
         struct sr_version old;
-        int status = sr_view_get_any(change->view, keys[i], INT64_MAX, &old, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(sr_view_get_any(change->view, keys[i], INT64_MAX, &old, err));
         add_tombstone(change, keys[i], &old);
         if (change->touched != NULL) {
             sr_audit_keys_add(change->touched, SR_AUDIT_DELETE, keys[i], (struct sr_bytes){0});
@@ -285,22 +279,23 @@ int sr_change_delete_range(struct sr_change *change,
     struct sr_interval interval = {.begin = sr_bytes_from(request->key),
                                    .end = sr_bytes_from(request->range_end)};
     uint32_t before = change->events;
-    int status = SR_OK;
     if (interval.end.size == 0) {
         struct sr_version version;
-        status = sr_range_get(change->view, interval.begin, INT64_MAX, &version, err);
+        int status = sr_range_get(change->view, interval.begin, INT64_MAX, &version, err);
         if (status == SR_OK) {
             status = delete_one(change, interval.begin, &version, request->prev_kv, reply, err);
         }
-        status = status == SR_NOT_FOUND ? SR_OK : status;
+        if (status != SR_NOT_FOUND) {
+            SR_TRY(status);
+        }
     } else if (!sr_interval_is_empty(&interval)) {
-        status = delete_interval(change, &interval, request->prev_kv, reply, err);
+        SR_TRY(delete_interval(change, &interval, request->prev_kv, reply, err));
     }
-    if (status == SR_OK && sr_reply_is_open(reply)) {
+    if (sr_reply_is_open(reply)) {
         sr_response_number(&reply->buf, SR_RESPONSE_NUMBER(DELETE_RESPONSE_DELETED),
                            change->events - before);
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_change_delete_interval(struct sr_change *change, const struct sr_interval *keys,
@@ -322,11 +317,9 @@ int sr_change_delete_index_entry(struct sr_change *change, struct sr_bytes key, 
     }
     Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
     struct sr_reply unwanted = {0};
-    struct sr_buf entry = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf entry = {0};
     sr_buf_append(&entry, head.data, head.size);
     sr_buf_append(&entry, record.data, record.size);
     request.key = (ProtobufCBinaryData){entry.size, entry.data};
-    int status = sr_change_delete_range(change, &request, &unwanted, err);
-    sr_buf_close(&entry);
-    return status;
+    return sr_change_delete_range(change, &request, &unwanted, err);
 }

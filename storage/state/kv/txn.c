@@ -42,9 +42,7 @@ static int check_put(struct run *run, const Etcdserverpb__PutRequest *put,
             *ret_error = SR_API_KEY_NOT_FOUND;
             return SR_OK;
         }
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(status);
     }
     struct sr_lease lease;
     if (put->lease != 0 && !sr_lease_find(run->change->store, put->lease, &lease)) {
@@ -71,18 +69,17 @@ static int check_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
     struct sr_txn_branch branch = sr_txn_branch_of(txn, sr_txn_path_next(&run->path));
     for (size_t i = 0; i < branch.count; i++) {
         const Etcdserverpb__RequestOp *op = branch.ops[i];
-        int status = SR_OK;
         if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            status = check_all(run, op->request_txn, kind, ret_error, err);
+            SR_TRY(check_all(run, op->request_txn, kind, ret_error, err));
         } else if (op->request_case != kind) {
             continue;
         } else if (kind == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-            status = check_put(run, op->request_put, ret_error, err);
+            SR_TRY(check_put(run, op->request_put, ret_error, err));
         } else {
             check_range(run, op->request_range, ret_error);
         }
-        if (status != SR_OK || *ret_error != SR_API_NONE) {
-            return status;
+        if (*ret_error != SR_API_NONE) {
+            return SR_OK;
         }
     }
     return SR_OK;
@@ -98,9 +95,9 @@ static int charge_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
     for (size_t i = 0; status == SR_OK && cost->work.left > 0 && i < branch.count; i++) {
         const Etcdserverpb__RequestOp *op = branch.ops[i];
         if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            status = charge_all(run, op->request_txn, sizes, err);
+            SR_TRY(charge_all(run, op->request_txn, sizes, err));
         } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE) {
-            status = sr_cost_range(cost, op->request_range, err);
+            SR_TRY(sr_cost_range(cost, op->request_range, err));
         } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
             const Etcdserverpb__PutRequest *put = op->request_put;
             size_t size = sr_plain_sizes_next(sizes, put);
@@ -110,7 +107,7 @@ static int charge_all(struct run *run, const Etcdserverpb__TxnRequest *txn,
             const Etcdserverpb__DeleteRangeRequest *request = op->request_delete_range;
             const struct sr_interval keys = {sr_bytes_from(request->key),
                                              sr_bytes_from(request->range_end)};
-            status = sr_cost_delete(cost, &keys, request->prev_kv, err);
+            SR_TRY(sr_cost_delete(cost, &keys, request->prev_kv, err));
         }
     }
     return status;
@@ -191,20 +188,19 @@ static int execute(struct run *run, const Etcdserverpb__TxnRequest *txn, struct 
 static int execute_op(struct run *run, const Etcdserverpb__RequestOp *op, struct sr_err *err)
 {
     size_t content = 0;
-    int status = SR_OK;
     switch (op->request_case) {
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
         content = begin_response(run, OP_RANGE);
         add_header(run);
-        status = execute_range(run, op->request_range, err);
+        SR_TRY(execute_range(run, op->request_range, err));
         break;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
         content = begin_response(run, OP_PUT);
-        status = execute_change(run, op, err);
+        SR_TRY(execute_change(run, op, err));
         break;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         content = begin_response(run, OP_DELETE_RANGE);
-        status = execute_change(run, op, err);
+        SR_TRY(execute_change(run, op, err));
         break;
     default:
         sr_check(op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN);
@@ -213,13 +209,11 @@ static int execute_op(struct run *run, const Etcdserverpb__RequestOp *op, struct
             sr_response_end(&run->reply->buf,
                             sr_response_begin(&run->reply->buf, SR_RESPONSE_BYTES(TXN_HEADER)));
         }
-        status = execute(run, op->request_txn, err);
+        SR_TRY(execute(run, op->request_txn, err));
         break;
     }
-    if (status == SR_OK) {
-        end_response(run, content);
-    }
-    return status;
+    end_response(run, content);
+    return SR_OK;
 }
 
 static int execute(struct run *run, const Etcdserverpb__TxnRequest *txn, struct sr_err *err)
@@ -231,10 +225,7 @@ static int execute(struct run *run, const Etcdserverpb__TxnRequest *txn, struct 
     }
     for (size_t i = 0; i < branch.count; i++) {
         size_t response = begin_response(run, TXN_RESPONSES);
-        int status = execute_op(run, branch.ops[i], err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(execute_op(run, branch.ops[i], err));
         end_response(run, response);
     }
     return SR_OK;

@@ -34,22 +34,18 @@ static int decide(const struct decision *at, const Etcdserverpb__TxnRequest *txn
     struct sr_txn_path *path = at->path;
     if (path->offset == path->taken.size) {
         bool hold = false;
-        int status =
-            sr_compares_step(&path->compares, txn, at->view, at->revision, at->work, &hold, err);
-        if (status != SR_OK) {
-            return status;
-        }
+        SR_TRY(
+            sr_compares_step(&path->compares, txn, at->view, at->revision, at->work, &hold, err));
         sr_compares_close(&path->compares);
         sr_buf_append_u8(&path->taken, hold);
     }
     struct sr_txn_branch branch = sr_txn_branch_of(txn, sr_txn_path_next(path));
-    int status = SR_OK;
-    for (size_t i = 0; status == SR_OK && i < branch.count; i++) {
+    for (size_t i = 0; i < branch.count; i++) {
         if (branch.ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            status = decide(at, branch.ops[i]->request_txn, err);
+            SR_TRY(decide(at, branch.ops[i]->request_txn, err));
         }
     }
-    return status;
+    return SR_OK;
 }
 
 int sr_txn_path_decide(struct sr_txn_path *path, const Etcdserverpb__TxnRequest *txn,

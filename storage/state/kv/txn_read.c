@@ -94,10 +94,7 @@ static int start_or_restart(struct sr_txn_read *read, struct sr_view *view,
 static int decide(struct sr_txn_read *read, struct sr_view *view, struct sr_work *work,
                   enum sr_api_error *ret_error, struct sr_err *err)
 {
-    int status = sr_txn_path_decide(&read->path, read->request, view, read->revision, work, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_TRY(sr_txn_path_decide(&read->path, read->request, view, read->revision, work, err));
     read->path.offset = 0;
     bool succeeded = sr_txn_path_next(&read->path);
     read->branch = sr_txn_branch_of(read->request, succeeded);
@@ -140,12 +137,9 @@ static int read_ranges(struct sr_txn_read *read, struct sr_view *view, struct sr
         if (read->range == NULL) {
             begin_range(read);
         }
-        int status = sr_range_continue(read->range, view, work, ret_error, err);
-        if (status == SR_OK && read->body.size > SR_RESPONSE_BYTES_MAX) {
-            status = reject_read(SR_API_RESPONSE_TOO_LARGE, ret_error, err);
-        }
-        if (status != SR_OK) {
-            return status;
+        SR_TRY(sr_range_continue(read->range, view, work, ret_error, err));
+        if (read->body.size > SR_RESPONSE_BYTES_MAX) {
+            return reject_read(SR_API_RESPONSE_TOO_LARGE, ret_error, err);
         }
         sr_range_free(read->range);
         read->range = NULL;
@@ -167,7 +161,8 @@ int sr_txn_read_step(struct sr_txn_read *read, struct sr_view *view, size_t work
     }
     status = status == SR_OK ? read_ranges(read, view, &work, ret_error, err) : status;
     sr_view_guard(view, NULL);
-    return status == SR_OK && read->guard.is_disturbed ? SR_AGAIN : status;
+    SR_TRY(status);
+    return read->guard.is_disturbed ? SR_AGAIN : SR_OK;
 }
 
 void sr_txn_read_pack(struct sr_txn_read *read, struct sr_buf *body)

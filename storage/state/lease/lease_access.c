@@ -88,11 +88,11 @@ static int check_lease(struct access_check *check, int64_t id, struct sr_err *er
 {
     struct sr_cost *cost = check->cost;
     struct sr_lease_summary *lease = NULL;
-    int status = check->is_denied || cost->work.left == 0
-                     ? SR_OK
-                     : sr_lease_summarize(cost->view, id, &lease, err);
-    if (status != SR_OK || lease == NULL) {
-        return status;
+    if (!check->is_denied && cost->work.left != 0) {
+        SR_TRY(sr_lease_summarize(cost->view, id, &lease, err));
+    }
+    if (lease == NULL) {
+        return SR_OK;
     }
     if (may_write_all(check->access, check->caller)) {
         lease->writer = 0; /* it may attach a key that the last writer may not write */
@@ -110,12 +110,14 @@ static int check_lease(struct access_check *check, int64_t id, struct sr_err *er
     if (cost->work.left == 0) {
         return SR_OK;
     }
-    status = lease->writer == writer ? SR_OK : check_keys(check, id, err);
-    if (status == SR_OK && !check->is_denied) {
+    if (lease->writer != writer) {
+        SR_TRY(check_keys(check, id, err));
+    }
+    if (!check->is_denied) {
         lease->writer = writer;
         lease->writer_index = index;
     }
-    return status;
+    return SR_OK;
 }
 
 static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnRequest *txn,
@@ -124,22 +126,21 @@ static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnR
 static int check_ops(struct access_check *access_check, Etcdserverpb__RequestOp *const *ops,
                      size_t count, struct sr_err *err)
 {
-    int status = SR_OK;
-    for (size_t i = 0; status == SR_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-            status = check_lease(access_check, ops[i]->request_put->lease, err);
+            SR_TRY(check_lease(access_check, ops[i]->request_put->lease, err));
         } else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
-            status = check_txn(access_check, ops[i]->request_txn, err);
+            SR_TRY(check_txn(access_check, ops[i]->request_txn, err));
         }
     }
-    return status;
+    return SR_OK;
 }
 
 static int check_txn(struct access_check *access_check, const Etcdserverpb__TxnRequest *txn,
                      struct sr_err *err)
 {
-    int status = check_ops(access_check, txn->success, txn->n_success, err);
-    return status == SR_OK ? check_ops(access_check, txn->failure, txn->n_failure, err) : status;
+    SR_TRY(check_ops(access_check, txn->success, txn->n_success, err));
+    return check_ops(access_check, txn->failure, txn->n_failure, err);
 }
 
 int sr_lease_access(struct sr_cost *cost, struct sr_access *access,

@@ -56,11 +56,10 @@ int sr_renewal_check_step(struct sr_renewal_check *check, struct sr_view *view,
     }
     sr_buf_wipe(&names->packed);
     names->count = 0;
-    if (status == SR_OK) {
-        sr_lease_set_renewer(view->store, check->search.lease, caller->user,
-                             sr_access_auth_state(access)->epoch, check->index);
-    }
-    return status;
+    SR_TRY(status);
+    sr_lease_set_renewer(view->store, check->search.lease, caller->user,
+                         sr_access_auth_state(access)->epoch, check->index);
+    return SR_OK;
 }
 
 static void note_put(struct sr_store *store, const char *user, uint64_t epoch,

@@ -222,7 +222,8 @@ static int carry_out(struct step *step, const Strongroom__V1__PendingAction *act
     }
     int status = replace_policy(step);
     describe_action(step, operation, action);
-    return status == SR_OK ? describe_version(step, operation) : status;
+    SR_TRY(status);
+    return describe_version(step, operation);
 }
 
 /* ---- Commands ---- */

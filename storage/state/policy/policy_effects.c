@@ -78,8 +78,8 @@ static int set_audit(struct sr_store *store, Strongroom__Command part, const str
     part.operation_case = STRONGROOM__COMMAND__OPERATION_AUDIT;
     part.audit = &change;
     sr_audit_before(store);
-    int status = sr_audit_execute(store, &change, &error, err);
-    return status == SR_OK ? sr_audit_after(store, &part, error, err) : status;
+    SR_TRY(sr_audit_execute(store, &change, &error, err));
+    return sr_audit_after(store, &part, error, err);
 }
 
 static int add_patterns(struct sr_change *change, Strongroom__Command part,
@@ -110,9 +110,8 @@ static int add_patterns(struct sr_change *change, Strongroom__Command part,
     part.erasure = &erasure;
     sr_audit_before(store);
     /* Only an initial policy can conflict with the state. Nodes then reject the matching writes. */
-    int status =
-        sr_erasure_apply(change, &erasure, part.wall_ms, &(struct sr_reply){0}, &error, err);
-    return status == SR_OK ? sr_audit_after(store, &part, error, err) : status;
+    SR_TRY(sr_erasure_apply(change, &erasure, part.wall_ms, &(struct sr_reply){0}, &error, err));
+    return sr_audit_after(store, &part, error, err);
 }
 
 static int set_login_rules(struct sr_store *store, Strongroom__Command part,
@@ -129,9 +128,8 @@ static int set_login_rules(struct sr_store *store, Strongroom__Command part,
     sr_audit_before(store);
     /* The policy's own entry has the rules. This one marks the start of authentication. */
     audit->skip_entry = audit->is_authenticated || !rules.required;
-    int status =
-        sr_users_apply(store, store->apply_context->hash, &change, part.wall_ms, &error, err);
-    return status == SR_OK ? sr_audit_after(store, &part, error, err) : status;
+    SR_TRY(sr_users_apply(store, store->apply_context->hash, &change, part.wall_ms, &error, err));
+    return sr_audit_after(store, &part, error, err);
 }
 
 int sr_policy_apply_effects(struct sr_change *change, const Strongroom__Command *command,
