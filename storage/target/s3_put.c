@@ -66,7 +66,7 @@ static int record_etag(struct sr_s3_put *put, struct sr_s3_part *part, struct sr
         return sr_err_set(err, SR_FORMAT, "the response for part %u has no valid ETag",
                           part->number);
     }
-    snprintf(sent->etag, sizeof(sent->etag), "%s", etag);
+    snprintf(sent->etag, sizeof(sent->etag), "%.*s", (int)sizeof(sent->etag) - 1, etag);
     snprintf(sent->sha256, sizeof(sent->sha256), "%s", part->request.body_sha256);
     return SR_OK;
 }
