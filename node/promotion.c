@@ -231,15 +231,11 @@ bool sr_node_on_successor(void *arg, uint64_t member, const Strongroom__Lineage 
     struct sr_err err = {0};
     unsigned suppressed = 0;
     Strongroom__V1__LineageFile *file = sr_node_lineage_file(node);
-    Strongroom__Membership *membership = NULL;
-    if (sr_store_membership(node->store, &membership, &err) == SR_OK) {
-        verification.reported = sr_statement_of_promotion(
-            SR_STATEMENT_DECISION, sr_lineage_successor(lineage, cluster_id));
-        verification.confirmation = confirm(node, membership, member, &verification.reported);
-        node->successor =
-            sr_verified_successor(&verifier, file, membership, lineage, cluster_id, &err);
-        strongroom__membership__free_unpacked(membership, NULL);
-    }
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    verification.reported =
+        sr_statement_of_promotion(SR_STATEMENT_DECISION, sr_lineage_successor(lineage, cluster_id));
+    verification.confirmation = confirm(node, membership, member, &verification.reported);
+    node->successor = sr_verified_successor(&verifier, file, membership, lineage, cluster_id, &err);
     sr_lineage_file_free(file);
     if (node->successor == NULL && verification.has_failed) {
         node->unverified_successor_ns = sr_clock_monotonic_ns();

@@ -56,8 +56,7 @@ int sr_removal_check(const struct sr_config *config, const struct sr_datadir *di
                      struct sr_store *store, struct sr_err *err)
 {
     struct survey survey = {.config = config, .dir = dir};
-    Strongroom__Membership *membership = NULL;
-    SR_TRY(sr_store_membership(store, &membership, err));
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
     for (size_t i = 0; i < membership->n_members; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
         query(&survey, member->id, member->name, member->peer_address);
@@ -68,7 +67,6 @@ int sr_removal_check(const struct sr_config *config, const struct sr_datadir *di
     }
     bool is_removed =
         sr_cluster_has_removed(membership, dir->member_id) || survey.reports > survey.others / 2;
-    strongroom__membership__free_unpacked(membership, NULL);
     return is_removed ? sr_err_set(err, SR_REMOVED, "this member was removed from the cluster")
                       : SR_OK;
 }

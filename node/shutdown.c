@@ -35,11 +35,10 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
     struct sr_consensus_info info;
     uint64_t age_ms = 0;
     size_t count = sr_consensus_progress(consensus, progress, &age_ms);
-    Strongroom__Membership *membership = NULL;
-    struct sr_err err = {0};
-    if (count == 0 || sr_store_membership(store, &membership, &err) != SR_OK) {
+    if (count == 0) {
         return check; /* no data to validate the rules against */
     }
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
     sr_consensus_info(consensus, &info);
     sr_restart_lock_health(membership, progress, count, self, members);
     /* The only member has no better way to stop. */
@@ -50,7 +49,6 @@ static struct stop_check check_stop(const struct sr_config *config, uint64_t sel
     }
     check.should_wait = check.rule == SR_RULE_QUORUM && info.leader != 0 &&
                         sr_restart_lock_holder(membership, self) != NULL;
-    strongroom__membership__free_unpacked(membership, NULL);
     return check;
 }
 
@@ -95,14 +93,8 @@ void sr_shutdown_failed(struct sr_rpc *rpc, const struct sr_err *failure)
 
 static bool is_removed(struct sr_store *store, uint64_t self)
 {
-    Strongroom__Membership *membership = NULL;
-    struct sr_err err = {0};
-    if (sr_store_membership(store, &membership, &err) != SR_OK) {
-        return false;
-    }
-    bool removed = sr_cluster_has_removed(membership, self);
-    strongroom__membership__free_unpacked(membership, NULL);
-    return removed;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
+    return sr_cluster_has_removed(membership, self);
 }
 
 void sr_shutdown_record_failure(struct sr_datadir *dir, struct sr_store *store,

@@ -16,7 +16,7 @@ static struct sr_tls_bundle *kept[SR_PORT_COUNT]; /* from one node to the next *
 /* Gives the ports the revocations in the node's state. Returns whether they have changed. */
 static bool load_revocations(struct sr_node *node)
 {
-    Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
     bool has_changed = false;
     for (enum sr_port i = 0; state->epoch != node->revocations_epoch && i < SR_PORT_COUNT; i++) {
         struct sr_tls_port *port = sr_certificates_port(node->certificates, i);
@@ -28,7 +28,6 @@ static bool load_revocations(struct sr_node *node)
                state->n_revoked);
     }
     node->revocations_epoch = state->epoch;
-    sr_policy_state_free(state);
     return has_changed;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Validates the syntax of names, addresses, URLs, and members, without resolving hosts. Also names
- * alarms.
+ * Validates the syntax of names, addresses, URLs, and members, without resolving hosts. Also finds
+ * members, and names alarms.
  */
 #include "proto/member.h"
 
@@ -102,6 +102,17 @@ bool sr_is_member(const Strongroom__MemberInfo *member, bool vacant)
         }
     }
     return true;
+}
+
+const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *membership,
+                                                uint64_t id)
+{
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->id == id) {
+            return membership->members[i];
+        }
+    }
+    return NULL;
 }
 
 const char *sr_alarm_name(int alarm)

@@ -33,6 +33,10 @@ const char *sr_peer_url_address(const char *text);
  * as in a member slot that no node has claimed yet. A standby has a region, and is not a voter. */
 bool sr_is_member(const Strongroom__MemberInfo *member, bool vacant);
 
+/* Returns the member with @id, which belongs to @membership, or NULL. */
+const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *membership,
+                                                uint64_t id);
+
 /* "NOSPACE" or "CORRUPT", as in etcd; "UNKNOWN" for an alarm that this version does not know. */
 const char *sr_alarm_name(int alarm);
 

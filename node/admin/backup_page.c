@@ -15,28 +15,24 @@
 
 struct view {
     struct sr_backup_scheduler_view view;
-    Strongroom__BackupCatalog *catalog;
+    const Strongroom__BackupCatalog *catalog;
     uint64_t cluster_id;
 };
 
-/* Returns false if backups are not configured or there is no catalog. Always call close_view. */
+/* Returns false if backups are not configured. Always call close_view. */
 static bool open_view(const struct sr_admin_options *node, struct view *ret)
 {
     *ret = (struct view){.cluster_id = node->cluster_id};
     if (node->backup_status != NULL) {
         node->backup_status(node->arg, &ret->view);
     }
-    if (ret->view.count > 0 && sr_store_catalog(node->store, &ret->catalog, NULL) != SR_OK) {
-        ret->catalog = NULL;
-    }
+    ret->catalog = ret->view.count > 0 ? sr_store_catalog(node->store) : NULL;
     return ret->catalog != NULL;
 }
 
 static void close_view(struct view *backup)
 {
-    if (backup->catalog != NULL) {
-        strongroom__backup_catalog__free_unpacked(backup->catalog, NULL);
-    }
+    sr_shared_unref(backup->catalog);
 }
 
 struct counts {

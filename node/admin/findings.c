@@ -14,6 +14,7 @@
 #include "node/admin/members_view.h"
 #include "node/cluster/member_health.h"
 #include "node/net/tls_revoked.h"
+#include "proto/member.h"
 #include "proto/rpc.pb-c.h"
 #include "storage/state/policy/policy_state.h"
 
@@ -122,10 +123,9 @@ static void add_if(struct sr_findings *findings, bool is_found, const struct sr_
 static const char *name_of(const Strongroom__Membership *membership, uint64_t id,
                            char out[NAME_BYTES])
 {
-    for (size_t i = 0; i < membership->n_members; i++) {
-        if (membership->members[i]->id == id && membership->members[i]->name[0] != 0) {
-            return membership->members[i]->name;
-        }
+    const Strongroom__MemberInfo *member = sr_cluster_member(membership, id);
+    if (member != NULL && member->name[0] != 0) {
+        return member->name;
     }
     (void)snprintf(out, NAME_BYTES, "%" PRIx64, id);
     return id == 0 ? "all members" : out;
@@ -241,7 +241,7 @@ static void check_quorum(const struct sr_admin_options *node, const struct sr_ad
 /* Omits erasures, which are routine and can be many. */
 static void check_pending(const struct sr_admin_options *node, struct sr_findings *findings)
 {
-    Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
     for (size_t i = 0; i < state->n_pending; i++) {
         char id[NAME_BYTES];
         (void)snprintf(id, sizeof(id), "%" PRIu64, state->pending[i]->id);
@@ -249,7 +249,6 @@ static void check_pending(const struct sr_admin_options *node, struct sr_finding
                         state->pending[i]->n_clusters > 0 ? "delete data of another cluster"
                                                           : "weaken the policy");
     }
-    sr_policy_state_free(state);
 }
 
 /* ---- This node ---- */
@@ -328,9 +327,7 @@ void sr_findings_collect(const struct sr_admin_options *node, struct sr_findings
     findings->items =
         sr_arena_alloc(findings->arena, FINDINGS_MAX * sizeof(Strongroom__V1__Finding *));
     check_quorum(node, &view, findings);
-    if (view.membership != NULL) {
-        check_members(node, &view, findings);
-    }
+    check_members(node, &view, findings);
     check_pending(node, findings);
     check_node(node, findings);
     if (view.info.leader != 0 && !view.info.is_detached) {

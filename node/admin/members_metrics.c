@@ -64,7 +64,7 @@ static void put_column(const struct sr_admin_members *view, const char *name, co
 {
     const Strongroom__Membership *membership = view->membership;
     sr_exposition_header(page, name, help, SR_FAMILY_GAUGE);
-    for (size_t i = 0; membership != NULL && i < membership->n_members; i++) {
+    for (size_t i = 0; i < membership->n_members; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
         const struct sr_member_progress *progress = sr_admin_progress(view, member->id);
         if (progress == NULL || value_of(view, progress, column) < 0) {
@@ -88,7 +88,7 @@ static void put_standby_lags(const struct sr_admin_members *view, struct sr_buf 
     sr_exposition_header(page, "standby_lag_seconds",
                          "Age of the oldest committed write that this standby lacks.",
                          SR_FAMILY_GAUGE);
-    for (size_t i = 0; membership != NULL && i < membership->n_members; i++) {
+    for (size_t i = 0; i < membership->n_members; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
         const struct sr_member_progress *progress = sr_admin_progress(view, member->id);
         if (member->standby && progress != NULL &&
@@ -107,7 +107,7 @@ static void put_alarms(const struct sr_admin_members *view, struct sr_buf *page)
 {
     const Strongroom__Membership *membership = view->membership;
     sr_exposition_header(page, "alarm", "1 for each active alarm.", SR_FAMILY_GAUGE);
-    for (size_t i = 0; membership != NULL && i < membership->n_alarms; i++) {
+    for (size_t i = 0; i < membership->n_alarms; i++) {
         struct sr_buf labels = {0};
         char id[17];
         (void)snprintf(id, sizeof(id), "%016llx",

@@ -16,15 +16,12 @@ void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_m
 {
     *ret = (struct sr_admin_members){0};
     sr_consensus_info(node->consensus, &ret->info);
-    if (sr_store_membership(node->store, &ret->membership, NULL) != SR_OK) {
-        ret->membership = NULL;
-    }
-    ret->is_standby =
-        ret->membership != NULL && sr_cluster_is_standby(ret->membership, node->member_id);
+    ret->membership = sr_store_membership(node->store);
+    ret->is_standby = sr_cluster_is_standby(ret->membership, node->member_id);
     ret->progress_count =
         sr_consensus_progress(node->consensus, ret->progress, &ret->progress_age_ms);
-    ret->has_zones = ret->membership != NULL && ret->membership->epoch > 0 &&
-                     ret->progress_count > 0 && ret->membership->n_members <= SR_MEMBERS_MAX &&
+    ret->has_zones = ret->membership->epoch > 0 && ret->progress_count > 0 &&
+                     ret->membership->n_members <= SR_MEMBERS_MAX &&
                      ret->progress_age_ms <= SR_PROGRESS_AGE_MS_MAX;
     if (ret->has_zones) {
         struct sr_zone_member zones[SR_MEMBERS_MAX];
@@ -35,9 +32,7 @@ void sr_admin_members_get(const struct sr_admin_options *node, struct sr_admin_m
 
 void sr_admin_members_free(struct sr_admin_members *view)
 {
-    if (view->membership != NULL) {
-        strongroom__membership__free_unpacked(view->membership, NULL);
-    }
+    sr_shared_unref(view->membership);
 }
 
 const struct sr_member_progress *sr_admin_progress(const struct sr_admin_members *view,
@@ -58,7 +53,7 @@ bool sr_admin_is_current_voter(const struct sr_admin_options *node)
     const struct sr_member_progress *own = sr_admin_progress(&view, node->member_id);
     bool is_current = own != NULL && view.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX &&
                       own->role == SR_ROLE_VOTER && own->caught_up && !own->rolled_back &&
-                      (view.membership == NULL || view.membership->restarting != node->member_id);
+                      view.membership->restarting != node->member_id;
     sr_admin_members_free(&view);
     return is_current;
 }

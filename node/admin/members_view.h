@@ -13,7 +13,7 @@
 
 struct sr_admin_members {
     struct sr_consensus_info info;
-    Strongroom__Membership *membership; /* NULL if it could not be read */
+    const Strongroom__Membership *membership; /* a reference */
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t progress_count;
     uint64_t progress_age_ms; /* UINT64_MAX: no report yet */

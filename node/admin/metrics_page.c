@@ -240,7 +240,7 @@ static const struct sr_family store_families[] = {
 static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
 {
     static const char pending[] = "pending_actions";
-    Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
     long long adoptions = 0;
     for (size_t i = 0; i < state->n_pending; i++) {
         adoptions += state->pending[i]->n_clusters > 0;
@@ -256,7 +256,6 @@ static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
     sr_exposition_integer(page, pending, "kind=\"adoption\"", adoptions);
     sr_exposition_integer(page, pending, "kind=\"erasure\"",
                           sr_gauge_read(&sr_store_metrics(node->store)->hidden_subjects));
-    sr_policy_state_free(state);
 }
 
 static void put_store(const struct sr_admin_options *node, struct sr_buf *page)

@@ -364,13 +364,11 @@ static void delete_expired(struct sr_audit_mover *mover, unsigned index,
 void sr_audit_mover_step(struct sr_audit_mover *mover)
 {
     const struct sr_backup_context *context = mover->context;
-    Strongroom__BackupCatalog *catalog = NULL;
-    struct sr_err err = {0};
-    if (sr_store_audit_epoch(context->store) == 0 ||
-        sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
+    if (sr_store_audit_epoch(context->store) == 0) {
         return;
     }
-    Strongroom__V1__AuditState *state = sr_store_audit(context->store);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(context->store);
+    SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(context->store);
     bool is_active = context->env.rank(context->env.arg) != SR_RANK_NONE;
     if (is_active && state->policy->enabled) {
         move_if_due(mover, catalog);
@@ -382,6 +380,4 @@ void sr_audit_mover_step(struct sr_audit_mover *mover)
         sr_segment_check_step(&mover->targets[i].check, context, catalog,
                               context->config->targets[i].name, mover->targets[i].target);
     }
-    sr_audit_state_free(state);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }

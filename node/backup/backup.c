@@ -198,11 +198,7 @@ static int sign(struct sr_backup *backup, struct sr_manifest_builder *builder,
                 const struct sr_backup_secret *secret, struct sr_buf *ret_file, struct sr_err *err)
 {
     const struct sr_backup_context *context = backup->context;
-    Strongroom__BackupCatalog *catalog = NULL;
-    int status = sr_store_catalog(context->store, &catalog, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(context->store);
     sr_signers_fill(builder, catalog, secret->public_key);
     Strongroom__Manifest manifest = builder->manifest;
     ProtobufCBinaryData renamed[SR_BACKUP_RENAMED_MAX];
@@ -218,10 +214,8 @@ static int sign(struct sr_backup *backup, struct sr_manifest_builder *builder,
             predecessors[manifest.n_predecessors++] = related->cluster_id;
         }
     }
-    status =
-        sr_manifest_sign(&manifest, secret->signing_seed, ret_file, backup->manifest_sha256, err);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
-    return status;
+    return sr_manifest_sign(&manifest, secret->signing_seed, ret_file, backup->manifest_sha256,
+                            err);
 }
 
 static int upload_manifest(struct sr_backup *backup, const struct sr_archive_digests *digests,

@@ -42,13 +42,10 @@ static void flush(void *arg, uint64_t index)
     sr_consensus_flush(backups->consensus, index);
 }
 
-static bool may_be_rehearsal(struct sr_store *store)
+static bool is_rehearsal(struct sr_store *store)
 {
-    Strongroom__Membership *membership = NULL;
-    bool may_be =
-        sr_store_membership(store, &membership, NULL) != SR_OK || membership->rehearsal != NULL;
-    strongroom__membership__free_unpacked(membership, NULL);
-    return may_be;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
+    return membership->rehearsal != NULL;
 }
 
 static enum sr_backup_rank rank(void *arg)
@@ -58,7 +55,7 @@ static enum sr_backup_rank rank(void *arg)
     sr_consensus_info(backups->consensus, &info);
     if (info.role != SR_ROLE_VOTER || info.leader == 0 ||
         !sr_backup_is_current(backups->store, backups->dir->current_cluster_id) ||
-        may_be_rehearsal(backups->store)) {
+        is_rehearsal(backups->store)) {
         return SR_RANK_NONE;
     }
     /* A single voter has no follower to defer to. */
@@ -68,16 +65,8 @@ static enum sr_backup_rank rank(void *arg)
 static bool is_member(void *arg, uint64_t member)
 {
     const struct sr_backups *backups = arg;
-    Strongroom__Membership *membership = NULL;
-    if (sr_store_membership(backups->store, &membership, NULL) != SR_OK) {
-        return true;
-    }
-    bool found = membership->epoch == 0;
-    for (size_t i = 0; i < membership->n_members && !found; i++) {
-        found = membership->members[i]->id == member;
-    }
-    strongroom__membership__free_unpacked(membership, NULL);
-    return found;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(backups->store);
+    return membership->epoch == 0 || sr_cluster_member(membership, member) != NULL;
 }
 
 static enum sr_api_error propose_backup(void *arg, const Strongroom__BackupChange *change)

@@ -121,24 +121,11 @@ static bool claim(struct sr_backup_job *job, const Strongroom__BackupClaim *befo
 
 /* ---- A round ---- */
 
-static Strongroom__BackupCatalog *load_catalog(const struct sr_backup_job *job)
-{
-    struct sr_err err = {0};
-    Strongroom__BackupCatalog *catalog = NULL;
-    if (sr_store_catalog_epoch(job->context->store) == 0 ||
-        sr_store_catalog(job->context->store, &catalog, &err) != SR_OK) {
-        return NULL;
-    }
-    return catalog;
-}
-
-/* Returns this job's claim in the catalog, or NULL. The caller always frees *ret. */
+/* Returns this job's claim in @catalog, or NULL. */
 static const Strongroom__BackupClaim *held_claim(const struct sr_backup_job *job,
-                                                 Strongroom__BackupCatalog **ret)
+                                                 const Strongroom__BackupCatalog *catalog)
 {
-    *ret = load_catalog(job);
-    const Strongroom__BackupClaim *held =
-        *ret == NULL ? NULL : sr_backup_claim(*ret, job->config->name, job->kind);
+    const Strongroom__BackupClaim *held = sr_backup_claim(catalog, job->config->name, job->kind);
     return holds_claim(job, held) ? held : NULL;
 }
 
@@ -146,8 +133,8 @@ static const Strongroom__BackupClaim *held_claim(const struct sr_backup_job *job
 static bool select_claimed_prefix(struct sr_backup_job *job)
 {
     struct sr_err err = {0};
-    Strongroom__BackupCatalog *catalog = NULL;
-    const Strongroom__BackupClaim *held = held_claim(job, &catalog);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(job->context->store);
+    const Strongroom__BackupClaim *held = held_claim(job, catalog);
     int status = SR_NOT_FOUND;
     if (held != NULL) {
         atomic_store(&job->claim_lost, false);
@@ -157,21 +144,19 @@ static bool select_claimed_prefix(struct sr_backup_job *job)
     if (held != NULL && status != SR_OK) {
         job_fail(job, held, &err);
     }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return status == SR_OK;
 }
 
 static void back_up_claimed(struct sr_backup_job *job)
 {
-    Strongroom__BackupCatalog *catalog = NULL;
     if (!select_claimed_prefix(job)) {
         return;
     }
-    const Strongroom__BackupClaim *held = held_claim(job, &catalog);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(job->context->store);
+    const Strongroom__BackupClaim *held = held_claim(job, catalog);
     if (held != NULL) {
         job_run(job, catalog, held);
     }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 static void check_catalog(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
@@ -203,12 +188,10 @@ void sr_backup_job_step(struct sr_backup_job *job)
     if (job->kind == SR_ARCHIVE_INCREMENTAL) {
         sr_key_uploader_step(&job->keys);
     }
-    Strongroom__BackupCatalog *catalog = load_catalog(job);
-    if (catalog == NULL) {
-        return;
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(job->context->store);
+    if (catalog->epoch > 0) {
+        check_catalog(job, catalog);
     }
-    check_catalog(job, catalog);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 /* Whether the backup is making progress. A job can hang in an uninterruptible system call, for

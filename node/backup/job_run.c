@@ -63,14 +63,8 @@ static enum job_outcome outcome_in(const struct sr_backup_job *job, const struct
 static enum job_outcome job_outcome_of(const struct sr_backup_job *job,
                                        const struct sr_backup *backup)
 {
-    struct sr_err err = {0};
-    Strongroom__BackupCatalog *catalog = NULL;
-    if (sr_store_catalog(job->context->store, &catalog, &err) != SR_OK) {
-        return JOB_OUTCOME_UNKNOWN;
-    }
-    enum job_outcome outcome = outcome_in(job, backup, catalog);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
-    return outcome;
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(job->context->store);
+    return outcome_in(job, backup, catalog);
 }
 
 static bool is_final_error(enum sr_api_error error)

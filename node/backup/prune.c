@@ -394,11 +394,7 @@ static void prune_all(struct prune *prune)
 void sr_backup_job_prune(struct sr_backup_job *job)
 {
     const struct sr_backup_context *context = job->context;
-    struct sr_err err = {0};
-    Strongroom__BackupCatalog *catalog = NULL;
-    if (sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
-        return;
-    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(context->store);
     struct sr_time_range now = sr_checked_clock(sr_clock_wall_ms());
     struct prune prune = {.job = job,
                           .catalog = catalog,
@@ -408,5 +404,4 @@ void sr_backup_job_prune(struct sr_backup_job *job)
     prune.list = sr_zalloc((catalog->n_entry + 1) * sizeof(*prune.list));
     prune_all(&prune);
     sr_free(prune.list);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }

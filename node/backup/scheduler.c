@@ -103,17 +103,14 @@ static int64_t needed_after(const struct sr_backup_scheduler *scheduler,
 static void update_state(struct sr_backup_scheduler *scheduler)
 {
     const struct sr_backup_context *context = &scheduler->context;
-    struct sr_err err = {0};
-    Strongroom__BackupCatalog *catalog = NULL;
-    if (sr_store_catalog_epoch(context->store) == 0 ||
-        sr_store_catalog(context->store, &catalog, &err) != SR_OK) {
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(context->store);
+    if (catalog->epoch == 0) {
         return;
     }
     sr_store_keep_after(context->store, needed_after(scheduler, catalog));
     for (unsigned i = 0; i < scheduler->job_count; i++) {
         sr_backup_job_measure(&scheduler->jobs[i], catalog);
     }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 static void *run_renewer(void *arg)

@@ -13,11 +13,8 @@
 /* Returns the last entry that every target has. Pruning later ones would leave a gap in backups. */
 static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr_store *store)
 {
-    Strongroom__BackupCatalog *state = NULL;
     uint64_t until = UINT64_MAX;
-    if (sr_store_catalog(store, &state, NULL) != SR_OK) {
-        return 0;
-    }
+    SR_SHARED const Strongroom__BackupCatalog *state = sr_store_catalog(store);
     /* The catalog also lists targets that were removed from the policy. */
     for (size_t i = 0; i < state->n_chain + (config == NULL ? 0 : config->targets_count); i++) {
         const char *name =
@@ -26,22 +23,19 @@ static uint64_t backed_up_until(const struct sr_config_backup *config, struct sr
             state, name, config == NULL || config->incremental_interval_ms > 0);
         until = backed_up < until ? backed_up : until;
     }
-    strongroom__backup_catalog__free_unpacked(state, NULL);
     return until;
 }
 
 static bool is_single_member(struct sr_store *store)
 {
-    Strongroom__Membership *state = NULL;
-    bool is_single = sr_store_membership(store, &state, NULL) == SR_OK && state->n_members == 1;
-    strongroom__membership__free_unpacked(state, NULL);
-    return is_single;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
+    return membership->n_members == 1;
 }
 
 void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct sr_store *store,
                           struct sr_proposer *proposer)
 {
-    Strongroom__V1__AuditState *state = sr_store_audit(store);
+    SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(store);
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__V1__AuditPrune prune = STRONGROOM__V1__AUDIT_PRUNE__INIT;
     struct sr_buf prune_record = {0};
@@ -65,5 +59,4 @@ void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct 
         (void)sr_proposer_audit_change(proposer, &change, config->name, TIMEOUT_MS);
     }
     sr_buf_close(&prune_record);
-    sr_audit_state_free(state);
 }

@@ -95,15 +95,13 @@ static enum sr_api_error propose_rotation(const struct sr_controller_options *op
 /* Logs the new fingerprint, because operators may have recorded the old one. */
 static void log_rotation(struct sr_store *store)
 {
-    Strongroom__BackupCatalog *catalog = NULL;
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
-    if (sr_store_catalog(store, &catalog, NULL) == SR_OK &&
-        catalog->public_key.len == SR_SIGNING_BYTES) {
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(store);
+    if (catalog->public_key.len == SR_SIGNING_BYTES) {
         sr_fingerprint(catalog->public_key.data, fingerprint);
         sr_log(SR_LOG_WARN, "controller", "rotated the backup secret; record the new fingerprint",
                "fingerprint=%s", fingerprint);
     }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 /* Rotates the secret if it predates the last removal, or a promotion, which need not remove any
@@ -111,17 +109,13 @@ static void log_rotation(struct sr_store *store)
 static bool rotate_if_needed(const struct sr_controller_options *options,
                              const Strongroom__Membership *membership)
 {
-    Strongroom__BackupCatalog *catalog = NULL;
     Strongroom__BackupRotateSecret wanted = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
     uint64_t last = membership->n_removed == 0 ? 0 : membership->removed[membership->n_removed - 1];
-    if (sr_store_catalog(options->store, &catalog, NULL) != SR_OK) {
-        return false;
-    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(options->store);
     wanted.removed = catalog->rotated_for == last ? 0 : last;
     wanted.replaces_key = wanted.removed == 0 ? catalog->public_key : wanted.replaces_key;
     bool is_needed = wanted.removed != 0 || catalog->awaits_rotation;
     enum sr_api_error error = is_needed ? propose_rotation(options, &wanted) : SR_API_NONE;
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     if (error != SR_API_NONE) {
         log_result(error, "", "failed to rotate the backup secret after a member was removed");
     } else if (is_needed) {
@@ -157,11 +151,8 @@ static void confirm_key(struct sr_backup_secret_task *state,
                         const struct sr_controller_options *options,
                         const Strongroom__Membership *membership)
 {
-    Strongroom__BackupCatalog *catalog = NULL;
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    if (sr_store_catalog(options->store, &catalog, NULL) != SR_OK) {
-        return;
-    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(options->store);
     if (state->key_id != sr_get_u64(catalog->public_key.data)) {
         state->key_id = sr_get_u64(catalog->public_key.data);
         state->key_index = sr_store_applied_index(options->store);
@@ -172,7 +163,6 @@ static void confirm_key(struct sr_backup_secret_task *state,
         change.confirm_key = catalog->public_key;
         (void)options->env.backup(options->env.arg, &change); /* the next round retries */
     }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 /* ---- Controller task ---- */

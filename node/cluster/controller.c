@@ -43,17 +43,6 @@ static const struct sr_controller_env *env_of(const struct sr_controller *contro
     return &controller->options.env;
 }
 
-static const Strongroom__MemberInfo *find_member(const Strongroom__Membership *membership,
-                                                 uint64_t id)
-{
-    for (size_t i = 0; i < membership->n_members; i++) {
-        if (membership->members[i]->id == id) {
-            return membership->members[i];
-        }
-    }
-    return NULL;
-}
-
 /* ---- Feature level ---- */
 
 static unsigned feature_level_of(const struct sr_controller *controller, uint64_t member)
@@ -141,8 +130,8 @@ static void publish_member(struct sr_controller *controller, uint64_t now_ms,
                            const Strongroom__Membership *membership)
 {
     const Strongroom__MemberInfo *configured =
-        find_member(controller->options.initial_members, controller->options.self);
-    const Strongroom__MemberInfo *stored = find_member(membership, controller->options.self);
+        sr_cluster_member(controller->options.initial_members, controller->options.self);
+    const Strongroom__MemberInfo *stored = sr_cluster_member(membership, controller->options.self);
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     if (configured == NULL || stored == NULL) {
         return; /* not a member, or its addition is not applied yet */
@@ -172,7 +161,7 @@ static void record_serving(struct sr_controller *controller, uint64_t now_ms)
 static void record_dismissal(struct sr_controller *controller, uint64_t now_ms,
                              const Strongroom__Membership *membership)
 {
-    const Strongroom__MemberInfo *self = find_member(membership, controller->options.self);
+    const Strongroom__MemberInfo *self = sr_cluster_member(membership, controller->options.self);
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_DISMISS;
     change.dismiss = controller->options.dismissed_id;
@@ -223,7 +212,7 @@ static void update_space_alarm(struct sr_controller *controller, uint64_t now_ms
     bool is_stable = is_full == controller->was_disk_full;
     controller->was_disk_full = is_full;
     if (!is_stable || now_ms < controller->alarm_after_ms ||
-        find_member(membership, controller->options.self) == NULL ||
+        sr_cluster_member(membership, controller->options.self) == NULL ||
         is_full ==
             has_alarm(membership, controller->options.self, ETCDSERVERPB__ALARM_TYPE__NOSPACE)) {
         return;
@@ -272,7 +261,7 @@ static size_t collect_members(const struct sr_controller *controller,
         return 0;
     }
     for (size_t i = 0; i < progress_count; i++) {
-        const Strongroom__MemberInfo *member = find_member(membership, progress[i].id);
+        const Strongroom__MemberInfo *member = sr_cluster_member(membership, progress[i].id);
         if (member != NULL) {
             out[count++] =
                 (struct sr_zone_member){.id = member->id,
@@ -333,15 +322,10 @@ static void update_quarantine(struct sr_controller *controller)
 bool sr_controller_tick(struct sr_controller *controller)
 {
     const struct sr_controller_env *env = env_of(controller);
-    Strongroom__Membership *membership = NULL;
-    struct sr_err err = {0};
     uint64_t now_ms = sr_clock_monotonic_ms() + 1; /* above 0 */
     bool is_leader = env->is_leader(env->arg);
-    if (sr_store_membership(controller->options.store, &membership, &err) != SR_OK) {
-        sr_log(SR_LOG_ERROR, "controller", "failed to read the cluster membership", "reason=\"%s\"",
-               err.text);
-        return false;
-    }
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_store_membership(controller->options.store);
     atomic_store(&controller->feature_level, lowest_feature_level(controller, membership));
     update_quarantine(controller);
     reconcile_membership(controller, now_ms, is_leader, membership);
@@ -353,9 +337,7 @@ bool sr_controller_tick(struct sr_controller *controller)
     }
     sr_history_tick(&controller->compactor, &controller->options, now_ms, is_leader);
     apply_zone_preference(controller, now_ms, is_leader, membership);
-    bool has_membership = membership->epoch > 0;
-    strongroom__membership__free_unpacked(membership, NULL);
-    return has_membership;
+    return membership->epoch > 0;
 }
 
 struct sr_controller *sr_controller_new(const struct sr_controller_options *options)

@@ -171,7 +171,7 @@ void sr_erasure_task_tick(struct sr_erasure_task *task,
     if (info.leader == 0) {
         return;
     }
-    Strongroom__ErasureState *state = sr_store_erasure(node->store);
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(node->store);
     if (sr_erasure_is_inherited(node->store, state)) {
         inherit(node);
     } else {
@@ -185,5 +185,4 @@ void sr_erasure_task_tick(struct sr_erasure_task *task,
             expire(node, state);
         }
     }
-    sr_erasure_free(state);
 }

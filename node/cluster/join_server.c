@@ -169,26 +169,22 @@ static void reject_request(struct sr_join_server *server, struct sr_bulk *bulk, 
 static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, uint64_t member)
 {
     struct sr_err err = {0};
-    Strongroom__Membership *membership = NULL;
-    Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
-    if (sr_store_membership(server->store, &membership, &err) == SR_OK) {
-        for (size_t i = 0; i < membership->n_members; i++) {
-            membership->members[i]->token_hash.len =
-                0; /* the memory is still freed with the membership */
-        }
-        reply.cluster_id = server->cluster_id;
-        reply.member_id = member;
-        reply.membership = membership;
-        if (send_reply(bulk, &reply, &err) == SR_OK) {
-            sr_log(SR_LOG_INFO, "join", "join request accepted", "member=%016" PRIx64 " address=%s",
-                   member, sr_bulk_address(bulk));
-        }
+    SR_SHARED const Strongroom__Membership *current = sr_store_membership(server->store);
+    SR_SHARED Strongroom__Membership *membership = sr_shared_copy(&current->base);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        membership->members[i]->token_hash.len = 0; /* the memory is still freed with the copy */
     }
-    if (err.status != SR_OK) {
+    Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
+    reply.cluster_id = server->cluster_id;
+    reply.member_id = member;
+    reply.membership = membership;
+    if (send_reply(bulk, &reply, &err) == SR_OK) {
+        sr_log(SR_LOG_INFO, "join", "join request accepted", "member=%016" PRIx64 " address=%s",
+               member, sr_bulk_address(bulk));
+    } else {
         sr_log(SR_LOG_WARN, "join", "failed to send the join reply",
                "member=%016" PRIx64 " reason=\"%s\"", member, err.text);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
@@ -219,12 +215,9 @@ static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
 static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
 {
     struct sr_err err = {0};
-    Strongroom__Membership *membership = NULL;
     const char *name = request->message->name;
-    if (sr_store_membership(request->server->store, &membership, &err) != SR_OK) {
-        reject_request(request->server, request->bulk, name, true, err.text);
-        return SR_API_STORE_FAILED;
-    }
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_store_membership(request->server->store);
     enum sr_api_error error = SR_API_MEMBER_NOT_FOUND;
     Strongroom__MemberInfo *slots[2 * SR_MEMBERS_MAX];
     Strongroom__Membership all = sr_join_slots(membership, sr_clock_wall_ms(), slots);
@@ -238,7 +231,6 @@ static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
         *ret_member = slots[at]->id;
         error = claim_slot(request, membership->epoch, slots[at]);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
     return error;
 }
 

@@ -9,12 +9,8 @@
 
 static const char *zone_of(const Strongroom__Membership *membership, uint64_t id)
 {
-    for (size_t i = 0; i < membership->n_members; i++) {
-        if (membership->members[i]->id == id) {
-            return membership->members[i]->zone;
-        }
-    }
-    return ""; /* being removed */
+    const Strongroom__MemberInfo *member = sr_cluster_member(membership, id);
+    return member != NULL ? member->zone : ""; /* it is being removed */
 }
 
 static void count_voters(const Strongroom__Membership *membership,
@@ -38,15 +34,11 @@ void sr_cluster_overview(struct sr_store *store, const struct sr_controller *con
                          const struct sr_member_progress *progress, size_t progress_count,
                          uint64_t age_ms, struct sr_cluster_overview *ret)
 {
-    Strongroom__Membership *membership = NULL;
-    struct sr_err err = {0};
     *ret = (struct sr_cluster_overview){.zones_survivable = -1,
                                         .feature_level = sr_controller_feature_level(controller)};
     sr_controller_counts(controller, &ret->controller);
     ret->quarantined = (sr_store_alarms(store) & SR_ALARM_CORRUPT_HERE) != 0;
-    if (sr_store_membership(store, &membership, &err) != SR_OK) {
-        return;
-    }
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
     ret->epoch = membership->epoch;
     ret->members = membership->n_members;
     for (size_t i = 0; i < membership->n_alarms; i++) {
@@ -60,5 +52,4 @@ void sr_cluster_overview(struct sr_store *store, const struct sr_controller *con
     if (membership->epoch > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX) {
         count_voters(membership, progress, progress_count, ret);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
 }

@@ -383,19 +383,17 @@ void sr_consensus_membership_close(struct sr_consensus *consensus)
 
 void sr_consensus_membership_send(struct sr_consensus *consensus, uint64_t member)
 {
-    Strongroom__Membership *membership = NULL;
-    struct sr_err err;
-    if (consensus->membership.epoch == 0 || consensus->peers == NULL ||
-        sr_store_membership(consensus->options.store, &membership, &err) != SR_OK) {
+    if (consensus->membership.epoch == 0 || consensus->peers == NULL) {
         return;
     }
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_store_membership(consensus->options.store);
     Strongroom__Members message = STRONGROOM__MEMBERS__INIT;
-    message.membership = membership;
+    message.membership = sr_unconst(membership);
     Strongroom__Envelope envelope = STRONGROOM__ENVELOPE__INIT;
     envelope.message_case = STRONGROOM__ENVELOPE__MESSAGE_MEMBERS;
     envelope.members = &message;
     sr_peers_send(consensus->peers, member, &envelope, NULL, 0);
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static void broadcast(struct sr_consensus *consensus)
@@ -495,16 +493,11 @@ void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t mem
 
 void sr_consensus_membership_sync(struct sr_consensus *consensus)
 {
-    struct sr_err err = {0};
     if (sr_store_membership_epoch(consensus->options.store) != consensus->membership.epoch) {
-        Strongroom__Membership *membership = NULL;
-        if (sr_store_membership(consensus->options.store, &membership, &err) != SR_OK) {
-            sr_consensus_fail(consensus, &err);
-            return;
-        }
+        SR_SHARED const Strongroom__Membership *membership =
+            sr_store_membership(consensus->options.store);
         relink(consensus, membership);
         broadcast(consensus);
-        strongroom__membership__free_unpacked(membership, NULL);
     }
     if (consensus->membership.leaving_count > 0 ||
         consensus->membership.rejected_count < consensus->membership.removed_count) {

@@ -49,15 +49,12 @@ int sr_recover_create(struct sr_config *config, struct sr_recovery_source *sourc
                       const struct sr_destination *dest, struct sr_recovered *ret,
                       struct sr_err *err)
 {
-    Strongroom__Membership *previous = NULL;
     struct sr_create create = {.dir = {.lock_fd = -1}};
     struct sr_store_point point = {0};
-    int status = sr_store_membership(source->store, &previous, err);
-    if (status == SR_OK) {
-        status = sr_create_begin(&create, config, dest,
+    SR_SHARED const Strongroom__Membership *previous = sr_store_membership(source->store);
+    int status = sr_create_begin(&create, config, dest,
                                  (struct sr_create_source){source->cluster_id, previous}, err);
-        create.skips_revisions = true;
-    }
+    create.skips_revisions = true;
     if (status == SR_OK) {
         status = make_state(&create, source, err);
     }
@@ -69,8 +66,5 @@ int sr_recover_create(struct sr_config *config, struct sr_recovery_source *sourc
                                  .index = point.index,
                                  .revision = point.revision};
     sr_create_close(&create);
-    if (previous != NULL) {
-        strongroom__membership__free_unpacked(previous, NULL);
-    }
     return status;
 }

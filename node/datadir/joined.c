@@ -14,21 +14,11 @@
 #include "proto/lineage.h"
 #include "proto/member.h"
 
-static const Strongroom__MemberInfo *find_member(const Strongroom__JoinReply *joined, uint64_t id)
-{
-    for (size_t i = 0; i < joined->membership->n_members; i++) {
-        if (joined->membership->members[i]->id == id) {
-            return joined->membership->members[i];
-        }
-    }
-    return NULL;
-}
-
 int sr_joined_check(const Strongroom__JoinReply *joined, struct sr_err *err)
 {
     if (joined == NULL || joined->cluster_id == 0 || joined->member_id == 0 ||
         joined->membership == NULL || joined->membership->n_members > SR_MEMBERS_MAX ||
-        find_member(joined, joined->member_id) == NULL ||
+        sr_cluster_member(joined->membership, joined->member_id) == NULL ||
         !sr_lineage_is_valid(joined->membership->lineage)) {
         return sr_err_set(err, SR_INVALID, "join response has no identity");
     }
@@ -90,10 +80,11 @@ int sr_joined_apply(struct sr_config *config, const Strongroom__JoinReply *joine
                     struct sr_err *err)
 {
     const struct sr_config_member *own = sr_config_self(config);
-    if (strcmp(find_member(joined, joined->member_id)->name, config->name) != 0) {
+    if (strcmp(sr_cluster_member(joined->membership, joined->member_id)->name, config->name) != 0) {
         return sr_err_set(err, SR_REJECTED,
                           "data_dir %s has joined its cluster as member \"%.64s\", not as \"%s\"",
-                          config->data_dir, find_member(joined, joined->member_id)->name,
+                          config->data_dir,
+                          sr_cluster_member(joined->membership, joined->member_id)->name,
                           config->name);
     }
     size_t count = joined->membership->n_members;
@@ -108,7 +99,7 @@ int sr_joined_apply(struct sr_config *config, const Strongroom__JoinReply *joine
     }
     members[0] = *own; /* from the configuration: its addresses may have changed since */
     members[0].id = joined->member_id;
-    members[0].standby = find_member(joined, joined->member_id)->standby;
+    members[0].standby = sr_cluster_member(joined->membership, joined->member_id)->standby;
     sr_config_set_members(config, members, (unsigned)(kept + 1));
     config->cluster.id = joined->cluster_id;
     config->cluster.joined = true;

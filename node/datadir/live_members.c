@@ -94,15 +94,11 @@ static size_t probe_address(struct probed *probed, const char *address,
 static size_t probe_members(struct probed *probed, const struct sr_recovery_source *source,
                             void (*report)(const char *text))
 {
-    Strongroom__Membership *membership = NULL;
     size_t signs = 0;
-    if (sr_store_membership(source->store, &membership, NULL) != SR_OK) {
-        return 0;
-    }
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(source->store);
     for (size_t i = 0; i < membership->n_members; i++) {
         signs += probe_address(probed, membership->members[i]->peer_address, report);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
     return signs;
 }
 

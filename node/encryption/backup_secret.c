@@ -16,9 +16,8 @@ static int propose(struct sr_rotation *rotation, const Strongroom__BackupChange 
 
 int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *err)
 {
-    Strongroom__BackupCatalog *catalog = NULL;
-    int status = sr_store_catalog(rotation->options.store, &catalog, err);
-    if (status == SR_OK && catalog->epoch > 0 && catalog->secret_created_ms == 0) {
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(rotation->options.store);
+    if (catalog->epoch > 0 && catalog->secret_created_ms == 0) {
         Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
         change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_SET_SECRET_TIME;
         change.set_secret_time = sr_clock_wall_ms();
@@ -29,10 +28,9 @@ int sr_backup_secret_backfill_time(struct sr_rotation *rotation, struct sr_err *
                 change.set_secret_time = entry->started_ms;
             }
         }
-        status = propose(rotation, &change, rotation->config->name, err);
+        return propose(rotation, &change, rotation->config->name, err);
     }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
-    return status;
+    return SR_OK;
 }
 
 static int propose_new_secret(struct sr_rotation *rotation,
@@ -55,16 +53,14 @@ static int propose_new_secret(struct sr_rotation *rotation,
 
 int sr_backup_secret_rotate(struct sr_rotation *rotation, const char *actor, struct sr_err *err)
 {
-    Strongroom__BackupCatalog *catalog = NULL;
     int status = sr_rotation_check_membership(rotation, err);
-    status = status == SR_OK ? sr_store_catalog(rotation->options.store, &catalog, err) : status;
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(rotation->options.store);
     if (status == SR_OK) {
         status = catalog->epoch > 0
                      ? propose_new_secret(rotation, catalog, actor, err)
                      : sr_err_set(err, SR_REJECTED,
                                   "there is no backup secret: the cluster makes no backups");
     }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     SR_TRY(status);
     sr_log(SR_LOG_WARN, "encryption", "backup secret rotated",
            "actor=\"%s\" hint=\"record the fingerprint that strongroom key list shows\"", actor);

@@ -66,8 +66,8 @@ static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
 
 static void list_backup_secrets(struct sr_rotation *rotation, struct sr_key_list *list)
 {
-    Strongroom__BackupCatalog *catalog = NULL;
-    if (sr_store_catalog(rotation->options.store, &catalog, NULL) == SR_OK && catalog->epoch > 0) {
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(rotation->options.store);
+    if (catalog->epoch > 0) {
         struct sr_key_info *key =
             add_key(list, SR_BACKUP_SECRET_KEY, "cluster",
                     &(struct sr_key_metadata){.since_ms = catalog->secret_created_ms});
@@ -82,7 +82,6 @@ static void list_backup_secrets(struct sr_rotation *rotation, struct sr_key_list
             sr_fingerprint(catalog->retired_keys[i]->public_key.data, key->fingerprint);
         }
     }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 struct sr_key_list *sr_rotation_list(struct sr_rotation *rotation)

@@ -64,43 +64,38 @@ static int check_safe_to_restart(struct sr_rotation *rotation,
     return SR_OK;
 }
 
-/* Get the membership, which the caller frees, and record when its epoch was first seen. */
-static int read_membership(struct sr_rotation *rotation, Strongroom__Membership **ret,
-                           struct sr_err *err)
+/* Returns a reference to the membership, and records when its epoch was first seen. */
+static const Strongroom__Membership *read_membership(struct sr_rotation *rotation)
 {
-    SR_TRY(sr_store_membership(rotation->options.store, ret, err));
-    if ((*ret)->epoch != rotation->lock_epoch) {
-        rotation->lock_epoch = (*ret)->epoch;
+    const Strongroom__Membership *membership = sr_store_membership(rotation->options.store);
+    if (membership->epoch != rotation->lock_epoch) {
+        rotation->lock_epoch = membership->epoch;
         rotation->lock_since_ms = sr_clock_monotonic_ms();
     }
-    return SR_OK;
+    return membership;
 }
 
 /* SR_OK: this node may stop, according to the membership at rotation->lock_epoch. A standby needs
  * no lock, since no quorum depends on it. */
 static int check_restart(struct sr_rotation *rotation, bool *ret_needs_lock, struct sr_err *err)
 {
-    Strongroom__Membership *membership = NULL;
-    SR_TRY(read_membership(rotation, &membership, err));
+    SR_SHARED const Strongroom__Membership *membership = read_membership(rotation);
     struct sr_consensus_info info;
     sr_consensus_info(rotation->options.consensus, &info);
     uint64_t self = rotation->options.dir->member_id;
     *ret_needs_lock = !sr_cluster_is_standby(membership, self) || info.role == SR_ROLE_VOTER;
     const Strongroom__MemberInfo *holder =
         *ret_needs_lock ? sr_restart_lock_holder(membership, self) : NULL;
-    int status = SR_OK;
     if (atomic_load(rotation->options.stopping)) {
-        status = sr_rotation_outcome(SR_API_STOPPED, err);
-    } else if (holder != NULL &&
-               sr_clock_monotonic_ms() - rotation->lock_since_ms < LOCK_HOLD_MS_MAX) {
-        status = sr_err_set(err, SR_AGAIN, "%s holds the restart lock", holder->name);
-    } else {
-        status = sr_rotation_check_membership(rotation, err) == SR_OK
-                     ? check_safe_to_restart(rotation, membership, err)
-                     : SR_AGAIN;
+        return sr_rotation_outcome(SR_API_STOPPED, err);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
-    return status;
+    if (holder != NULL && sr_clock_monotonic_ms() - rotation->lock_since_ms < LOCK_HOLD_MS_MAX) {
+        return sr_err_set(err, SR_AGAIN, "%s holds the restart lock", holder->name);
+    }
+    if (sr_rotation_check_membership(rotation, err) != SR_OK) {
+        return SR_AGAIN;
+    }
+    return check_safe_to_restart(rotation, membership, err);
 }
 
 int sr_rotation_request_restart(struct sr_rotation *rotation, bool acquire, struct sr_err *err)
@@ -132,11 +127,8 @@ static bool is_caught_up(const struct sr_rotation *rotation)
 
 void sr_rotation_release_lock(struct sr_rotation *rotation)
 {
-    Strongroom__Membership *membership = NULL;
     struct sr_err err;
-    if (read_membership(rotation, &membership, &err) != SR_OK) {
-        return;
-    }
+    SR_SHARED const Strongroom__Membership *membership = read_membership(rotation);
     uint64_t now_ms = sr_clock_monotonic_ms();
     rotation->has_restart_lock = membership->restarting == rotation->options.dir->member_id;
     if (rotation->has_restart_lock && !atomic_load(rotation->options.stopping) &&
@@ -145,5 +137,4 @@ void sr_rotation_release_lock(struct sr_rotation *rotation)
         now_ms >= rotation->lock_since_ms + LOCK_HOLD_MS_MIN) {
         (void)propose(rotation, membership->epoch, 0, &err); /* retried in the next round */
     }
-    strongroom__membership__free_unpacked(membership, NULL);
 }

@@ -121,17 +121,15 @@ static int complete(const struct sr_failover_storage *storage, const Strongroom_
 {
     Strongroom__Promotion *promotion = sr_lineage_last(lineage);
     Strongroom__Promotion stored = *promotion;
-    Strongroom__Membership *membership = NULL;
     uint64_t others[SR_MEMBERS_MAX];
     struct sr_store_point point;
     SR_TRY(sr_entries_replay(storage->store, storage->log, promotion->last_index, true, err));
-    SR_TRY(sr_store_membership(storage->store, &membership, err));
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(storage->store);
     sr_store_point(storage->store, &point);
     sr_buf_close(&point.configuration);
     sr_promotion_complete(promotion, membership, point.revision, point.commit_ms, others);
     *ret = sr_lineage_copy(lineage);
     *promotion = stored;
-    strongroom__membership__free_unpacked(membership, NULL);
     return SR_OK;
 }
 

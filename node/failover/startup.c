@@ -32,14 +32,11 @@ static int enter_cluster(struct sr_datadir *dir, Strongroom__Lineage *lineage, c
 /* The state is authenticated, so it overrides a file that is older or was removed. */
 static int restore_file(struct sr_datadir *dir, struct sr_store *store, struct sr_err *err)
 {
-    Strongroom__Membership *membership = NULL;
-    SR_TRY(sr_store_membership(store, &membership, err));
-    int status = SR_OK;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
     if (sr_lineage_term(membership->lineage) > sr_lineage_term(dir->lineage->lineage)) {
-        status = enter_cluster(dir, membership->lineage, "restoring the lineage file", err);
+        return enter_cluster(dir, membership->lineage, "restoring the lineage file", err);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
-    return status;
+    return SR_OK;
 }
 
 /* A source has been detached since the decision, so its log has grown only by the new entries. */

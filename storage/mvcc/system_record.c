@@ -26,6 +26,14 @@ struct sr_system_record *sr_system_record_new(struct sr_bytes packed,
     return record;
 }
 
+const void *sr_system_record_unpack(struct sr_system_record *record,
+                                    const ProtobufCMessageDescriptor *descriptor)
+{
+    sr_check(record->message == NULL);
+    record->message = sr_shared_unpack(descriptor, (struct sr_bytes){record->packed, record->size});
+    return record->message;
+}
+
 struct sr_system_record *sr_system_record_ref(struct sr_system_record *record)
 {
     if (record != NULL) {
@@ -40,6 +48,7 @@ void sr_system_record_unref(struct sr_system_record *record)
     if (record != NULL &&
         atomic_fetch_sub_explicit(&record->references, 1, memory_order_acq_rel) == 1) {
         sr_system_record_secret_unref(record->secret);
+        sr_shared_unref(record->message);
         sr_free(record->hidden);
         sr_free(record);
     }
@@ -204,6 +213,7 @@ int sr_system_record_install(struct sr_store *store, struct sr_statehash *hash,
     sr_check(next->epoch >
              (before == NULL ? 0 : before->epoch)); /* lets readers detect the change */
     sr_check((next->secret != NULL) == (store->record_types[id].secret_name != NULL));
+    sr_check((next->message != NULL) == (store->record_types[id].descriptor != NULL));
     replace(&store->system_records[id], next);
     sr_statehash_begin(hash, store->apply.hash, store->apply.revision);
     sr_statehash_system_record(hash, store->record_types[id].event,
@@ -234,6 +244,40 @@ struct sr_system_record *sr_system_record_published(struct sr_store *store,
     struct sr_system_record *record = sr_system_record_ref(store->published_records[id]);
     pthread_mutex_unlock(&store->mutex);
     return record;
+}
+
+static const void *message_of(const struct sr_system_record_type *type,
+                              const struct sr_system_record *record)
+{
+    const void *message = record != NULL ? sr_shared_ref(record->message)
+                                         : sr_shared_unpack(type->descriptor, type->initial);
+    sr_check(message != NULL);
+    return message;
+}
+
+const void *sr_system_record_message_locked(const struct sr_store *store,
+                                            enum sr_system_record_id id)
+{
+    return message_of(&store->record_types[id], store->published_records[id]);
+}
+
+const void *sr_system_record_message(struct sr_store *store, enum sr_system_record_id id)
+{
+    pthread_mutex_lock(&store->mutex);
+    const void *message = sr_system_record_message_locked(store, id);
+    pthread_mutex_unlock(&store->mutex);
+    return message;
+}
+
+const void *sr_system_record_current(const struct sr_store *store, enum sr_system_record_id id)
+{
+    return message_of(&store->record_types[id], store->system_records[id]);
+}
+
+void *sr_system_record_copy(const struct sr_store *store, enum sr_system_record_id id)
+{
+    SR_SHARED const ProtobufCMessage *current = sr_system_record_current(store, id);
+    return sr_shared_copy(current);
 }
 
 void sr_system_records_ref(struct sr_system_record *const from[SR_SYSTEM_RECORDS],

@@ -25,6 +25,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "proto/shared.h"
 
 struct sr_decryptor;
 struct sr_hidden;
@@ -59,6 +60,7 @@ struct sr_system_record {
     unsigned cached[SR_SYSTEM_CACHED_FIELDS];
     struct sr_system_record_secret *secret; /* a reference; NULL: there is none */
     struct sr_hidden *hidden; /* of the erasure state (hidden.h); owned; may be NULL */
+    const void *message;      /* shared (proto/shared.h); NULL if the type has no descriptor */
     size_t size;
     uint8_t packed[];
 };
@@ -67,11 +69,14 @@ struct sr_system_record_type {
     const char *name;        /* of its value in `meta` */
     const char *secret_name; /* likewise; NULL: it has no secret */
     size_t secret_bytes;
-    uint32_t snapshot_flag; /* incompatible flag of snapshots that have it; 0: all do */
-    bool is_cluster_local;  /* excluded from backups */
-    uint8_t event;          /* the kind byte of its events in the state hash */
-    /* Validates @record, which comes from disk, a snapshot, or a command, and sets its epoch and
-     * cached fields. SR_CORRUPT if it is invalid or does not match its secret. */
+    /* The type of its message. NULL: it is not kept unpacked. */
+    const ProtobufCMessageDescriptor *descriptor;
+    struct sr_bytes initial; /* the packed message that stands in until the first version */
+    uint32_t snapshot_flag;  /* incompatible flag of snapshots that have it; 0: all do */
+    bool is_cluster_local;   /* excluded from backups */
+    uint8_t event;           /* the kind byte of its events in the state hash */
+    /* Validates @record, which comes from disk, a snapshot, or a command, and sets its message,
+     * epoch, and cached fields. SR_CORRUPT if it is invalid or does not match its secret. */
     int (*check)(const struct sr_store *store, struct sr_system_record *record, struct sr_err *err);
     /* Optional. Called at the end of opening a store that has this record. */
     void (*loaded)(struct sr_store *store, const struct sr_system_record *record);
@@ -85,6 +90,9 @@ struct sr_system_record_type {
  * NULL). The epoch and cached fields are 0. */
 struct sr_system_record *sr_system_record_new(struct sr_bytes packed,
                                               struct sr_system_record_secret *secret);
+/* Sets and returns the message of the new version @record. NULL: it is malformed. */
+const void *sr_system_record_unpack(struct sr_system_record *record,
+                                    const ProtobufCMessageDescriptor *descriptor);
 struct sr_system_record *sr_system_record_ref(struct sr_system_record *record); /* accepts NULL */
 void sr_system_record_unref(struct sr_system_record *record);                   /* accepts NULL */
 
@@ -98,6 +106,19 @@ void sr_system_record_secret_unref(
 /* Any thread: a reference to the version that readers see. NULL: there is none. */
 struct sr_system_record *sr_system_record_published(struct sr_store *store,
                                                     enum sr_system_record_id id);
+
+/* These return a reference to a shared message (proto/shared.h), never NULL. Before the first
+ * version, that is the type's initial message, which has epoch 0. */
+
+/* Any thread: the message that readers see. */
+const void *sr_system_record_message(struct sr_store *store, enum sr_system_record_id id);
+/* The same, for a caller that holds the store's mutex. */
+const void *sr_system_record_message_locked(const struct sr_store *store,
+                                            enum sr_system_record_id id);
+/* Apply thread: the message after the last command. */
+const void *sr_system_record_current(const struct sr_store *store, enum sr_system_record_id id);
+/* Apply thread: a copy of that message, which the caller may edit. */
+void *sr_system_record_copy(const struct sr_store *store, enum sr_system_record_id id);
 
 /* Apply thread: make @next the current version and add it to the state hash. Takes over the
  * reference. SR_CRYPTO. */

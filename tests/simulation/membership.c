@@ -231,10 +231,8 @@ static void propose_random_changes(struct world *world, struct member *member)
 
 static struct membership_view record_of(struct member *member)
 {
-    Strongroom__Membership *from = NULL;
-    struct sr_err err;
     struct membership_view record = {0};
-    sr_check(sr_store_membership(member->store, &from, &err) == SR_OK);
+    SR_SHARED const Strongroom__Membership *from = sr_store_membership(member->store);
     record.lineage_term = sr_lineage_term(from->lineage);
     record.index = sr_store_applied_index(member->store);
     record.epoch = from->epoch;
@@ -247,7 +245,6 @@ static struct membership_view record_of(struct member *member)
     for (size_t i = 0; i < from->n_removed; i++) {
         record.removed |= bit((size_t)from->removed[i] - 1);
     }
-    strongroom__membership__free_unpacked(from, NULL);
     return record;
 }
 

@@ -21,7 +21,7 @@ const Strongroom__V1__AuditState *api_audit_state(struct sr_api *api)
 {
     struct api_audit *audit = api_audit(api);
     if (audit->state == NULL || audit->state->epoch != sr_store_audit_epoch(api->env->store)) {
-        sr_audit_state_free(audit->state);
+        sr_shared_unref(audit->state);
         audit->state = sr_store_audit(api->env->store);
     }
     return audit->state;

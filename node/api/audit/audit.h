@@ -17,7 +17,7 @@
 #define API_AUDIT_FOLLOWERS 32
 
 struct api_audit {
-    Strongroom__V1__AuditState *state;
+    const Strongroom__V1__AuditState *state; /* a reference; may be NULL */
     struct sr_audit_description description; /* of the event being built */
     uint64_t refilled_ns;
     struct api_audit_budget {

@@ -97,7 +97,7 @@ static void *open_audit(struct sr_api *api)
 static void close_audit(void *state)
 {
     struct api_audit *audit = state;
-    sr_audit_state_free(audit->state);
+    sr_shared_unref(audit->state);
     sr_audit_description_close(&audit->description);
     for (size_t i = 0; i < API_AUDIT_FOLLOWERS; i++) {
         sr_buf_close(&audit->followers[i].name);

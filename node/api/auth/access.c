@@ -69,12 +69,9 @@ void api_access_refresh(struct sr_api *api)
 bool api_is_joining(struct sr_api *api)
 {
     if (api->env->has_joined && !api->has_own_entry) {
-        Strongroom__Membership *membership = NULL;
-        if (sr_store_membership(api->env->store, &membership, NULL) == SR_OK) {
-            const Strongroom__MemberInfo *self = sr_cluster_member(membership, api->env->member_id);
-            api->has_own_entry = self != NULL && self->feature_level > 0;
-        }
-        strongroom__membership__free_unpacked(membership, NULL);
+        SR_SHARED const Strongroom__Membership *membership = sr_store_membership(api->env->store);
+        const Strongroom__MemberInfo *self = sr_cluster_member(membership, api->env->member_id);
+        api->has_own_entry = self != NULL && self->feature_level > 0;
         api_access_refresh(api); /* the rules must be at least as new */
     }
     return api->env->has_joined && !api->has_own_entry;

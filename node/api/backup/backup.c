@@ -14,25 +14,11 @@
 #include "storage/state/backup/related.h"
 #include "storage/state/cluster/cluster.h"
 
-/* Returns NULL, and fails @call, if the catalog cannot be read. */
-static Strongroom__BackupCatalog *load_catalog(struct sr_api *api, struct sr_call *call)
-{
-    Strongroom__BackupCatalog *catalog = NULL;
-    struct sr_err err = {0};
-    if (sr_store_catalog(api->env->store, &catalog, &err) != SR_OK) {
-        sr_call_fail(call, SR_GRPC_DATA_LOSS, err.text);
-        return NULL;
-    }
-    return catalog;
-}
-
 /* Fails @call if the cluster is a rehearsal. */
 static bool is_rehearsal(struct sr_api *api, struct sr_call *call)
 {
-    Strongroom__Membership *membership = NULL;
-    (void)sr_store_membership(api->env->store, &membership, NULL);
-    bool is_one = membership != NULL && membership->rehearsal != NULL;
-    strongroom__membership__free_unpacked(membership, NULL);
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(api->env->store);
+    bool is_one = membership->rehearsal != NULL;
     if (is_one) {
         sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
                      "strongroom: this cluster is a rehearsal, and never writes to a target");
@@ -74,10 +60,8 @@ static void handle_backup_status(struct sr_api *api, struct sr_call *call,
 {
     (void)message;
     Strongroom__V1__BackupStatusResponse response = STRONGROOM__V1__BACKUP_STATUS_RESPONSE__INIT;
-    response.catalog = load_catalog(api, call);
-    if (response.catalog == NULL) {
-        return;
-    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(api->env->store);
+    response.catalog = sr_unconst(catalog);
     char fingerprint[SR_FINGERPRINT_CHARS + 1] = "";
     if (response.catalog->public_key.len == SR_SIGNING_BYTES) {
         sr_fingerprint(response.catalog->public_key.data, fingerprint);
@@ -95,12 +79,9 @@ static void handle_backup_status(struct sr_api *api, struct sr_call *call,
     response.targets = pointers;
     response.n_targets = view.count;
     response.next_ms = view.next_ms;
-    Strongroom__Membership *membership = NULL;
-    (void)sr_store_membership(api->env->store, &membership, NULL);
-    response.rehearsal = membership != NULL ? membership->rehearsal : NULL;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(api->env->store);
+    response.rehearsal = membership->rehearsal;
     api_reply(api, call, 0, &response.base);
-    strongroom__membership__free_unpacked(membership, NULL);
-    strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
 }
 
 static void handle_backup_create(struct sr_api *api, struct sr_call *call,
@@ -124,10 +105,8 @@ static void handle_backup_create(struct sr_api *api, struct sr_call *call,
         return;
     }
     Strongroom__V1__BackupCreateResponse response = STRONGROOM__V1__BACKUP_CREATE_RESPONSE__INIT;
-    response.catalog = load_catalog(api, call);
-    if (response.catalog == NULL) {
-        return;
-    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(api->env->store);
+    response.catalog = sr_unconst(catalog);
     char *names[SR_BACKUP_TARGETS_MAX];
     for (unsigned i = 0; i < view.count; i++) {
         names[i] = sr_unconst(view.targets[i].name);
@@ -138,7 +117,6 @@ static void handle_backup_create(struct sr_api *api, struct sr_call *call,
     int64_t revision = sr_store_revision(env->store);
     env->start_backup(env->arg);
     api_reply(api, call, revision, &response.base);
-    strongroom__backup_catalog__free_unpacked(response.catalog, NULL);
 }
 
 /* Fails @call if @target is in the policy, which would add it to the catalog again. */
@@ -164,13 +142,9 @@ static void handle_backup_remove_target(struct sr_api *api, struct sr_call *call
 {
     const Strongroom__V1__BackupRemoveTargetRequest *request =
         (const Strongroom__V1__BackupRemoveTargetRequest *)message;
-    Strongroom__BackupCatalog *catalog = load_catalog(api, call);
-    if (catalog == NULL) {
-        return;
-    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(api->env->store);
     bool known = sr_backup_chain(catalog, request->target, SR_ARCHIVE_FULL) != NULL ||
                  sr_backup_chain(catalog, request->target, SR_ARCHIVE_INCREMENTAL) != NULL;
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     if (!known) {
         sr_call_fail(call, SR_GRPC_NOT_FOUND,
                      "strongroom: target: not found in the backup catalog");

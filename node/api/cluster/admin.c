@@ -159,7 +159,7 @@ static void handle_member_status(struct sr_api *api, struct sr_call *call,
     const struct sr_api_env *env = api->env;
     struct sr_consensus_info info;
     sr_consensus_info(env->consensus, &info);
-    Strongroom__Membership *membership = api_membership(api);
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
     struct view view = {.response = STRONGROOM__V1__MEMBER_STATUS_RESPONSE__INIT};
     Strongroom__V1__Scrub scrub = scrub_of(env->store);
     view.response.scrub = &scrub;
@@ -184,7 +184,6 @@ static void handle_member_status(struct sr_api *api, struct sr_call *call,
     }
     api_reply(api, call, sr_store_revision(api->env->store), &view.response.base);
     sr_arena_close(&arena);
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 /* ---- Membership changes ---- */
@@ -193,8 +192,8 @@ static void handle_member_status(struct sr_api *api, struct sr_call *call,
 static void reply_member(struct sr_api *api, struct sr_call *call, uint64_t member,
                          const ProtobufCMessage *response, Strongroom__V1__Member **slot)
 {
-    Strongroom__Membership *membership = api_membership(api);
-    const Strongroom__MemberInfo *known = api_membership_find(membership, member);
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
+    const Strongroom__MemberInfo *known = sr_cluster_member(membership, member);
     Strongroom__V1__Member described;
     strongroom__v1__member__init(&described);
     described.id = member;
@@ -204,7 +203,6 @@ static void reply_member(struct sr_api *api, struct sr_call *call, uint64_t memb
     *slot = &described;
     api_reply(api, call, 0, response);
     *slot = NULL;
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static const Strongroom__MemberInfo *find_by_name(const Strongroom__Membership *membership,
@@ -224,7 +222,7 @@ static const Strongroom__MemberInfo *find_member(struct sr_api *api, struct sr_c
                                                  uint64_t id, const char *name)
 {
     const Strongroom__MemberInfo *found =
-        id != 0 ? api_membership_find(membership, id) : find_by_name(membership, name);
+        id != 0 ? sr_cluster_member(membership, id) : find_by_name(membership, name);
     if (found == NULL) {
         api_reject_after_catch_up(api, call, SR_API_MEMBER_NOT_FOUND);
     }
@@ -233,10 +231,8 @@ static const Strongroom__MemberInfo *find_member(struct sr_api *api, struct sr_c
 
 static bool is_member(const struct sr_api *api, uint64_t id)
 {
-    Strongroom__Membership *membership = api_membership(api);
-    bool is_found = api_membership_find(membership, id) != NULL;
-    strongroom__membership__free_unpacked(membership, NULL);
-    return is_found;
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
+    return sr_cluster_member(membership, id) != NULL;
 }
 
 static void reply_added(struct sr_api *api, struct sr_call *call, uint64_t member,
@@ -301,10 +297,9 @@ static void propose_add(struct sr_api *api, struct sr_call *call,
 
 static void handle_member_add(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    Strongroom__Membership *membership = api_change_open(api, call);
+    SR_SHARED const Strongroom__Membership *membership = api_change_open(api, call);
     if (membership != NULL) {
         propose_add(api, call, (const Strongroom__V1__MemberAddRequest *)message, membership);
-        strongroom__membership__free_unpacked(membership, NULL);
     }
 }
 
@@ -322,13 +317,12 @@ static void handle_member_remove(struct sr_api *api, struct sr_call *call,
 {
     const Strongroom__V1__MemberRemoveRequest *request =
         (const Strongroom__V1__MemberRemoveRequest *)message;
-    Strongroom__Membership *membership = api_change_open(api, call);
+    SR_SHARED const Strongroom__Membership *membership = api_change_open(api, call);
     const Strongroom__MemberInfo *member =
         membership == NULL ? NULL : find_member(api, call, membership, request->id, request->name);
     if (member != NULL) {
         api_remove_member(api, call, membership, member->id, request->force, reply_changed);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static void handle_member_update(struct sr_api *api, struct sr_call *call,
@@ -336,14 +330,13 @@ static void handle_member_update(struct sr_api *api, struct sr_call *call,
 {
     const Strongroom__V1__MemberUpdateRequest *request =
         (const Strongroom__V1__MemberUpdateRequest *)message;
-    Strongroom__Membership *membership = api_change_open(api, call);
+    SR_SHARED const Strongroom__Membership *membership = api_change_open(api, call);
     const Strongroom__MemberInfo *member =
         membership == NULL ? NULL : find_member(api, call, membership, request->id, request->name);
     if (member != NULL) {
         api_update_member(api, call, membership, member->id, request->peer_address, request->force,
                           reply_changed);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static void handle_member_promote(struct sr_api *api, struct sr_call *call,
@@ -351,13 +344,12 @@ static void handle_member_promote(struct sr_api *api, struct sr_call *call,
 {
     const Strongroom__V1__MemberPromoteRequest *request =
         (const Strongroom__V1__MemberPromoteRequest *)message;
-    Strongroom__Membership *membership = api_change_open(api, call);
+    SR_SHARED const Strongroom__Membership *membership = api_change_open(api, call);
     const Strongroom__MemberInfo *member =
         membership == NULL ? NULL : find_member(api, call, membership, request->id, request->name);
     if (member != NULL) {
         api_promote_member(api, call, membership, member->id, request->force, reply_changed);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 /* Drain shuts this node down as SIGTERM does, and responds before the client port drains. A voter
@@ -375,13 +367,12 @@ static void on_lock_acquired(struct sr_api *api, struct sr_call *call, uint64_t 
                              const struct sr_result *result)
 {
     (void)result;
-    Strongroom__Membership *membership = api_membership(api);
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
     if (membership->restarting == member) {
         start_drain(api, call, false);
     } else { /* a replayed result, or the lock has since been released or taken over */
         sr_call_fail_api(call, SR_API_MEMBERSHIP_CHANGED);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 /* False: another member holds the lock, and @call has failed or will be retried. Once the leader
@@ -412,7 +403,7 @@ static void drain_member(struct sr_api *api, struct sr_call *call,
                          const Strongroom__Membership *membership, bool forced)
 {
     uint64_t self = api->env->member_id;
-    const Strongroom__MemberInfo *member = api_membership_find(membership, self);
+    const Strongroom__MemberInfo *member = sr_cluster_member(membership, self);
     bool needs_lock = member != NULL && member->voter && !forced && membership->epoch > 0;
     if (needs_lock && !is_lock_available(api, call, membership)) {
         return;
@@ -444,9 +435,8 @@ static void handle_drain(struct sr_api *api, struct sr_call *call, ProtobufCMess
         sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
         return;
     }
-    Strongroom__Membership *membership = api_membership(api);
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
     drain_member(api, call, membership, request->force);
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 /* The state is the secret from which join tokens are derived. */

@@ -7,6 +7,8 @@
 
 #include "node/api/core/core.h"
 #include "node/cluster/safety_rules.h"
+#include "proto/member.h"
+#include "proto/shared.h"
 
 extern const struct api_service api_cluster_service;
 extern const struct api_service api_cluster_admin_service;
@@ -25,11 +27,9 @@ static inline struct api_cluster *api_cluster(const struct sr_api *api)
 
 /* ---- members_view.c ---- */
 
-/* Returns the membership, to be freed with strongroom__membership__free_unpacked. Until one is
- * replicated, it is built from the configuration, with epoch 0. */
-Strongroom__Membership *api_membership(const struct sr_api *api);
-const Strongroom__MemberInfo *api_membership_find(const Strongroom__Membership *membership,
-                                                  uint64_t id);
+/* Returns a reference to the membership (proto/shared.h). Until one is replicated, it is
+ * built from the configuration, with epoch 0. */
+const Strongroom__Membership *api_membership(const struct sr_api *api);
 /* Gets the members' replication progress. False: the leader has not reported it recently. */
 bool api_progress(const struct sr_api *api, struct sr_member_progress *out, size_t *ret_count);
 const struct sr_member_progress *api_progress_find(const struct sr_member_progress *list,
@@ -51,7 +51,7 @@ struct api_change {
 };
 
 /* Returns api_membership if it can be changed now. Otherwise fails @call, and returns NULL. */
-Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call);
+const Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call);
 /* Checks @action on @target against the safety rules. @forced overrides them, which is logged.
  * False: @call has failed or will be retried. */
 bool api_change_validate(struct sr_api *api, struct sr_call *call,

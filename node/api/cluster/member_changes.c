@@ -22,15 +22,14 @@
 /* How long the response waits for an applied change to take effect. */
 #define ROLE_WAIT_NS UINT64_C(2000000000)
 
-Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call)
+const Strongroom__Membership *api_change_open(struct sr_api *api, struct sr_call *call)
 {
-    Strongroom__Membership *membership = api_membership(api);
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
     if (membership->epoch == 0) {
-        strongroom__membership__free_unpacked(membership, NULL);
         sr_call_fail_api(call, SR_API_MEMBERSHIP_UNKNOWN);
         return NULL;
     }
-    return membership;
+    return SR_TAKE(membership);
 }
 
 #define ETCD_SERVICE "/etcdserverpb."
@@ -40,7 +39,7 @@ static enum sr_api_error etcd_quorum_error(const Strongroom__Membership *members
                                            const struct sr_member_progress *progress, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        const Strongroom__MemberInfo *member = api_membership_find(membership, progress[i].id);
+        const Strongroom__MemberInfo *member = sr_cluster_member(membership, progress[i].id);
         if (!progress[i].up && member != NULL && member->n_client_urls > 0) {
             return SR_API_UNHEALTHY; /* a member that has started is down */
         }
@@ -239,7 +238,7 @@ static bool check_address(struct sr_api *api, struct sr_call *call,
                           const char *address, bool forced)
 {
     const struct sr_api_env *env = api->env;
-    const Strongroom__MemberInfo *known = api_membership_find(membership, member);
+    const Strongroom__MemberInfo *known = sr_cluster_member(membership, member);
     if (needs_no_probe(membership, known, address)) {
         return true;
     }
@@ -263,7 +262,7 @@ static bool check_address(struct sr_api *api, struct sr_call *call,
 static enum sr_api_error check_promotion(const struct sr_api *api,
                                          const Strongroom__Membership *membership, uint64_t id)
 {
-    const Strongroom__MemberInfo *member = api_membership_find(membership, id);
+    const Strongroom__MemberInfo *member = sr_cluster_member(membership, id);
     if (member == NULL) {
         return SR_API_MEMBER_NOT_FOUND;
     }
@@ -293,7 +292,7 @@ void api_remove_member(struct sr_api *api, struct sr_call *call,
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_REMOVE;
     change.remove = id;
     change.forced = forced;
-    if (api_membership_find(membership, id) == NULL) {
+    if (sr_cluster_member(membership, id) == NULL) {
         api_reject_after_catch_up(api, call, SR_API_MEMBER_NOT_FOUND);
     } else if (api_change_validate(api, call, membership, SR_ACTION_REMOVE, id, "", forced)) {
         api_change(

@@ -32,7 +32,7 @@ static void handle_member_add(struct sr_api *api, struct sr_call *call, Protobuf
         sr_call_fail_api(call, SR_API_MEMBER_URLS_INVALID);
         return;
     }
-    Strongroom__Membership *membership = api_change_open(api, call);
+    SR_SHARED const Strongroom__Membership *membership = api_change_open(api, call);
     if (membership == NULL) {
         return;
     }
@@ -45,17 +45,15 @@ static void handle_member_add(struct sr_api *api, struct sr_call *call, Protobuf
     change.add = &member;
     api_change(api, call, membership, &change,
                &(struct api_change){.finish = reply_change, .member = member.id});
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static void handle_member_remove(struct sr_api *api, struct sr_call *call,
                                  ProtobufCMessage *message)
 {
     const Etcdserverpb__MemberRemoveRequest *request = (Etcdserverpb__MemberRemoveRequest *)message;
-    Strongroom__Membership *membership = api_change_open(api, call);
+    SR_SHARED const Strongroom__Membership *membership = api_change_open(api, call);
     if (membership != NULL) {
         api_remove_member(api, call, membership, request->id, false, reply_change);
-        strongroom__membership__free_unpacked(membership, NULL);
     }
 }
 
@@ -68,10 +66,9 @@ static void handle_member_update(struct sr_api *api, struct sr_call *call,
         sr_call_fail_api(call, SR_API_MEMBER_URLS_INVALID);
         return;
     }
-    Strongroom__Membership *membership = api_change_open(api, call);
+    SR_SHARED const Strongroom__Membership *membership = api_change_open(api, call);
     if (membership != NULL) {
         api_update_member(api, call, membership, request->id, address, false, reply_change);
-        strongroom__membership__free_unpacked(membership, NULL);
     }
 }
 
@@ -80,10 +77,9 @@ static void handle_member_promote(struct sr_api *api, struct sr_call *call,
 {
     const Etcdserverpb__MemberPromoteRequest *request =
         (Etcdserverpb__MemberPromoteRequest *)message;
-    Strongroom__Membership *membership = api_change_open(api, call);
+    SR_SHARED const Strongroom__Membership *membership = api_change_open(api, call);
     if (membership != NULL) {
         api_promote_member(api, call, membership, request->id, false, reply_change);
-        strongroom__membership__free_unpacked(membership, NULL);
     }
 }
 
@@ -120,7 +116,7 @@ static void reply_members(struct sr_api *api, struct sr_call *call)
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
     bool has_progress = api_progress(api, progress, &count);
-    Strongroom__Membership *membership = api_membership(api);
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
     sr_check(membership->n_members <= SR_MEMBERS_MAX);
     for (size_t i = 0; i < membership->n_members; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
@@ -134,7 +130,6 @@ static void reply_members(struct sr_api *api, struct sr_call *call)
     response.n_members = membership->n_members;
     response.members = pointers;
     api_reply(api, call, 0, &response.base);
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static void handle_member_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
@@ -156,11 +151,9 @@ static bool is_voter(const struct sr_api *api, uint64_t id)
         const struct sr_member_progress *one = api_progress_find(progress, count, id);
         return one != NULL && one->role == SR_ROLE_VOTER;
     }
-    Strongroom__Membership *membership = api_membership(api);
-    const Strongroom__MemberInfo *member = api_membership_find(membership, id);
-    bool voter = member != NULL && member->voter;
-    strongroom__membership__free_unpacked(membership, NULL);
-    return voter;
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
+    const Strongroom__MemberInfo *member = sr_cluster_member(membership, id);
+    return member != NULL && member->voter;
 }
 
 /* As in etcd, the response has no header. */

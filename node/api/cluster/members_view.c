@@ -7,57 +7,42 @@
 #include "node/cluster/initial_members.h"
 #include "storage/state/cluster/cluster.h"
 
-static Strongroom__MemberInfo *initial_member(const struct sr_initial_member *from)
+/* The result borrows from @from. */
+static Strongroom__MemberInfo initial_member(const struct sr_initial_member *from)
 {
-    Strongroom__MemberInfo *member = sr_alloc(sizeof(*member));
-    strongroom__member_info__init(member);
-    member->id = from->id;
-    member->name = sr_strdup(from->name);
-    member->zone = sr_strdup(from->zone);
-    member->peer_address = sr_strdup(from->peer_url + sizeof("https://") - 1);
-    member->n_client_urls = from->client_url_count;
-    member->client_urls = sr_calloc(from->client_url_count, sizeof(char *));
-    for (size_t i = 0; i < from->client_url_count; i++) {
-        member->client_urls[i] = sr_strdup(from->client_urls[i]);
-    }
-    member->region = sr_strdup(from->region == NULL ? "" : from->region);
-    member->voter = !from->standby;
-    member->standby = from->standby;
-    member->feature_level = 1;
+    Strongroom__MemberInfo member = STRONGROOM__MEMBER_INFO__INIT;
+    member.id = from->id;
+    member.name = sr_unconst(from->name);
+    member.zone = sr_unconst(from->zone);
+    member.peer_address = sr_unconst(from->peer_url + sizeof("https://") - 1);
+    member.n_client_urls = from->client_url_count;
+    member.client_urls = sr_unconst(from->client_urls);
+    member.region = sr_unconst(from->region == NULL ? "" : from->region);
+    member.voter = !from->standby;
+    member.standby = from->standby;
+    member.feature_level = 1;
     return member;
 }
 
-static void add_initial_members(const struct sr_api_env *env, Strongroom__Membership *membership)
+static const Strongroom__Membership *initial_membership(const struct sr_api_env *env)
 {
-    sr_check(membership->n_members == 0);
-    membership->members = sr_calloc(env->member_count, sizeof(membership->members[0]));
-    membership->n_members = env->member_count;
+    Strongroom__Membership membership = STRONGROOM__MEMBERSHIP__INIT;
+    Strongroom__MemberInfo members[SR_MEMBERS_MAX];
+    Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
+    sr_check(env->member_count <= SR_MEMBERS_MAX);
     for (size_t i = 0; i < env->member_count; i++) {
-        membership->members[i] = initial_member(&env->members[i]);
+        members[i] = initial_member(&env->members[i]);
+        pointers[i] = &members[i];
     }
+    membership.members = pointers;
+    membership.n_members = env->member_count;
+    return sr_shared_copy(&membership.base);
 }
 
-Strongroom__Membership *api_membership(const struct sr_api *api)
+const Strongroom__Membership *api_membership(const struct sr_api *api)
 {
-    Strongroom__Membership *membership = NULL;
-    struct sr_err err = {0};
-    /* Apply has already unpacked it successfully. */
-    sr_check(sr_store_membership(api->env->store, &membership, &err) == SR_OK);
-    if (membership->epoch == 0) {
-        add_initial_members(api->env, membership);
-    }
-    return membership;
-}
-
-const Strongroom__MemberInfo *api_membership_find(const Strongroom__Membership *membership,
-                                                  uint64_t id)
-{
-    for (size_t i = 0; i < membership->n_members; i++) {
-        if (membership->members[i]->id == id) {
-            return membership->members[i];
-        }
-    }
-    return NULL;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(api->env->store);
+    return membership->epoch > 0 ? SR_TAKE(membership) : initial_membership(api->env);
 }
 
 bool api_progress(const struct sr_api *api, struct sr_member_progress *out, size_t *ret_count)

@@ -161,7 +161,8 @@ static enum sr_consistency_result compare_hashes(const struct sr_api *api,
     uint64_t diverged[SR_MEMBERS_MAX];
     size_t diverged_count = 0;
     size_t count = api->env->hash_reports(api->env->arg, reports);
-    Strongroom__Membership *membership = api_membership(api);
+    SR_SHARED const Strongroom__Membership *desired = api_membership(api);
+    SR_SHARED Strongroom__Membership *membership = sr_shared_copy(&desired->base);
     for (size_t i = 0; i < membership->n_members; i++) {
         /* The desired voters of an unfinished switchover may be down. */
         Strongroom__MemberInfo *member = membership->members[i];
@@ -170,7 +171,6 @@ static enum sr_consistency_result compare_hashes(const struct sr_api *api,
     sr_store_last_check(api->env->store, &check);
     enum sr_consistency_result result = sr_consistency_compare(
         reports, count, check.index, membership, true, diverged, &diverged_count);
-    strongroom__membership__free_unpacked(membership, NULL);
     bool is_complete = result == SR_CONSISTENCY_EQUAL || result == SR_CONSISTENCY_DIVERGED;
     for (size_t i = 0; i < candidates->count; i++) {
         uint64_t id = candidates->ids[i];
@@ -228,7 +228,7 @@ void api_switchover(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
         sr_call_fail_api(call, SR_API_REGION_NO_STANDBY);
         return;
     }
-    Strongroom__Membership *membership = api_change_open(api, call);
+    SR_SHARED const Strongroom__Membership *membership = api_change_open(api, call);
     if (membership != NULL && validate(api, call, membership, request) &&
         !start_check(api, call, membership, request)) {
         Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
@@ -237,5 +237,4 @@ void api_switchover(struct sr_api *api, struct sr_call *call, ProtobufCMessage *
         change.forced = request->force;
         api_change(api, call, membership, &change, &(struct api_change){.finish = reply});
     }
-    strongroom__membership__free_unpacked(membership, NULL);
 }

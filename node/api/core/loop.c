@@ -114,11 +114,8 @@ static bool is_current(const struct sr_api_env *env)
 
 static bool is_standby(const struct sr_api_env *env)
 {
-    Strongroom__Membership *membership = NULL;
-    bool is = sr_store_membership(env->store, &membership, NULL) == SR_OK &&
-              sr_cluster_is_standby(membership, env->member_id);
-    strongroom__membership__free_unpacked(membership, NULL);
-    return is;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(env->store);
+    return sr_cluster_is_standby(membership, env->member_id);
 }
 
 /* A joining member has no role at first. It counts as a learner from the start, so that it does not

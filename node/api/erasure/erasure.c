@@ -56,10 +56,8 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
                          Strongroom__ErasureChange__ChangeCase kind)
 {
     const Strongroom__V1__EraseRequest *request = (const Strongroom__V1__EraseRequest *)message;
-    Strongroom__ErasureState *state = sr_store_erasure(api->env->store);
-    bool is_on = state->epoch > 0;
-    sr_erasure_free(state);
-    if (!is_on || request->subject.len > SR_KEY_BYTES_MAX) {
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(api->env->store);
+    if (state->epoch == 0 || request->subject.len > SR_KEY_BYTES_MAX) {
         api_reject_after_catch_up(api, call, SR_API_NOT_A_SUBJECT);
         return;
     }
@@ -119,7 +117,7 @@ static void handle_record_wipe(struct sr_api *api, struct sr_call *call, Protobu
 {
     const Strongroom__V1__RecordWipeRequest *request =
         (const Strongroom__V1__RecordWipeRequest *)message;
-    Strongroom__ErasureState *state = sr_store_erasure(api->env->store);
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(api->env->store);
     const Strongroom__KeyCopy *copy = sr_erasure_copy(state, request->id);
     Strongroom__ErasureWiped wiped = STRONGROOM__ERASURE_WIPED__INIT;
     wiped.id = request->id;
@@ -132,7 +130,6 @@ static void handle_record_wipe(struct sr_api *api, struct sr_call *call, Protobu
     command.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
     command.erasure = &change;
     api_propose(api, call, &command);
-    sr_erasure_free(state);
 }
 
 /* Sets `destroyed` of @response, and fills its `former_holders`, which has space for all copies. */
@@ -176,7 +173,9 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     Strongroom__KeyCopy *former[SR_KEY_COPIES_MAX];
     struct sr_key_holders holders;
     uint64_t bytes = 0;
-    response.state = sr_store_erasure(store);
+    SR_SHARED const Strongroom__ErasureState *current = sr_store_erasure(store);
+    SR_SHARED Strongroom__ErasureState *state = sr_shared_copy(&current->base);
+    response.state = state;
     sr_subjects_measure(sr_store_subjects(store), &response.subjects, &bytes);
     sr_erasure_holders(store, response.state, &holders);
     for (size_t i = 0; i < holders.count; i++) {
@@ -194,8 +193,7 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     response.holders = pointers;
     response.n_holders = response.state->epoch > 0 ? holders.count : 0;
     response.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
-    Strongroom__BackupCatalog *catalog = NULL;
-    sr_check(sr_store_catalog(store, &catalog, NULL) == SR_OK);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(store);
     struct sr_readable_backups *readable =
         sr_readable_backups(config_of(api)->backup, catalog, response.state->legacy,
                             sr_checked_clock(sr_clock_wall_ms()).earliest_ms);
@@ -204,8 +202,6 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     response.n_readable_backups = readable->count;
     api_reply(api, call, sr_store_revision(store), &response.base);
     sr_free(readable);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
-    sr_erasure_free(response.state);
 }
 
 static bool is_subject(const Strongroom__ErasureState *state, struct sr_bytes subject)
@@ -256,7 +252,7 @@ static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
     ProtobufCBinaryData subject = ((const Strongroom__V1__ErasureQueryRequest *)message)->subject;
     struct sr_bytes name = {subject.data, subject.len};
     Strongroom__V1__ErasureQueryResponse response = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__INIT;
-    Strongroom__ErasureState *state = sr_store_erasure(api->env->store);
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(api->env->store);
 
     if (is_subject(state, name)) {
         query(api->env->store, state, name, &response);
@@ -264,7 +260,6 @@ static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
     } else {
         sr_call_fail_api(call, SR_API_NOT_A_SUBJECT);
     }
-    sr_erasure_free(state);
 }
 
 static void *open_erasure(struct sr_api *api)

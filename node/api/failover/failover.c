@@ -69,7 +69,7 @@ static void describe_owner(const struct sr_api_env *env, char text[SR_OWNER_TEXT
     }
 }
 
-/* Sets what sr_failover_describe does not. The caller frees the membership. */
+/* Sets what sr_failover_describe does not. The caller releases the membership. */
 static void begin_status(struct sr_api *api, Etcdserverpb__ResponseHeader *header,
                          char owner[SR_OWNER_TEXT_BYTES], sr_failover_status *status)
 {
@@ -81,7 +81,8 @@ static void begin_status(struct sr_api *api, Etcdserverpb__ResponseHeader *heade
     status->time_ms = sr_clock_wall_ms();
     status->voters_ready = count_ready_voters(api);
     describe_owner(api->env, owner, status);
-    status->membership = api_membership(api);
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
+    status->membership = sr_shared_copy(&membership->base);
     for (size_t i = 0; i < status->membership->n_members; i++) {
         ProtobufCBinaryData *hash = &status->membership->members[i]->token_hash;
         if (hash->len > 0) {
@@ -118,7 +119,7 @@ static void reply_status(struct sr_api *api, struct sr_call *call)
     sign_status(env, &status, &arena);
     status.header = NULL; /* api_reply adds it */
     api_reply(api, call, status.revision, &status.base);
-    strongroom__membership__free_unpacked(status.membership, NULL);
+    sr_shared_unref(status.membership);
     sr_lineage_file_free(file);
     sr_arena_close(&arena);
 }
@@ -189,7 +190,7 @@ static void poll_step(struct sr_api *api, struct api_stream *stream)
 static void free_step(struct api_worker *worker)
 {
     struct step_worker *task = sr_container(worker, struct step_worker, worker);
-    strongroom__membership__free_unpacked(task->own.membership, NULL);
+    sr_shared_unref(task->own.membership);
     sr_buf_close(&task->request);
     sr_buf_close(&task->client);
     sr_free(task);

@@ -92,7 +92,7 @@ static size_t list_alarms(const struct sr_api *api, Etcdserverpb__AlarmType type
     bool own = matches_type(type, ETCDSERVERPB__ALARM_TYPE__NOSPACE) && !api_has_space(env);
     size_t count = 0;
     if (sr_store_alarms(env->store) != 0) {
-        Strongroom__Membership *membership = api_membership(api);
+        SR_SHARED const Strongroom__Membership *membership = api_membership(api);
         sr_check(membership->n_alarms <= SR_ALARMS_MAX);
         for (size_t i = 0; i < membership->n_alarms; i++) {
             const Strongroom__AlarmInfo *alarm = membership->alarms[i];
@@ -102,7 +102,6 @@ static size_t list_alarms(const struct sr_api *api, Etcdserverpb__AlarmType type
                               alarm->alarm != ETCDSERVERPB__ALARM_TYPE__NOSPACE);
             }
         }
-        strongroom__membership__free_unpacked(membership, NULL);
     }
     if (own) {
         fill_alarm(&out[count++], env->member_id, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
@@ -134,7 +133,7 @@ static void reply_change(struct sr_api *api, struct sr_call *call, uint64_t memb
 static void change_alarm(struct sr_api *api, struct sr_call *call,
                          const Etcdserverpb__AlarmRequest *request, bool raise)
 {
-    Strongroom__Membership *membership = api_change_open(api, call);
+    SR_SHARED const Strongroom__Membership *membership = api_change_open(api, call);
     if (membership == NULL) {
         return;
     }
@@ -151,7 +150,6 @@ static void change_alarm(struct sr_api *api, struct sr_call *call,
     }
     api_change(api, call, membership, &change,
                &(struct api_change){.finish = reply_change, .member = request->memberid});
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static void handle_alarm(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)

@@ -98,12 +98,11 @@ static void handle_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessa
     }
     api->env->seal(api->env->arg, call->actor, reason);
     Strongroom__V1__SealResponse response = STRONGROOM__V1__SEAL_RESPONSE__INIT;
-    Strongroom__Membership *membership = api_membership(api);
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
     struct addresses addresses;
     response.n_members = list_addresses(membership, &addresses);
     response.members = addresses.pointers;
     api_reply(api, call, 0, &response.base);
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 /* ---- Reload ---- */
@@ -139,7 +138,7 @@ static void poll_reload(struct sr_api *api, struct api_stream *stream)
     }
     struct sr_call *call = stream->call;
     Strongroom__V1__ReloadResponse response = STRONGROOM__V1__RELOAD_RESPONSE__INIT;
-    Strongroom__Membership *membership = api_membership(api);
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
     struct addresses addresses;
     char *names[2][SR_SETTINGS_MAX];
     response.n_members = list_addresses(membership, &addresses);
@@ -151,7 +150,6 @@ static void poll_reload(struct sr_api *api, struct api_stream *stream)
     response.needs_restart = names[1];
     api_stream_cancel(api, stream);
     api_reply(api, call, 0, &response.base);
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static void free_reload(struct api_worker *worker)

@@ -22,14 +22,14 @@ static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessag
 {
     Strongroom__V1__PolicyGetResponse response = STRONGROOM__V1__POLICY_GET_RESPONSE__INIT;
     (void)message;
-    response.state = sr_store_policy(api->env->store);
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(api->env->store);
+    response.state = sr_unconst(state);
     response.active_version = api->env->config != NULL ? api->env->config->policy_version : 0;
     if (response.state->version == 0) {
         sr_call_fail_api(call, SR_API_POLICY_UNKNOWN);
     } else {
         api_reply(api, call, sr_store_revision(api->env->store), &response.base);
     }
-    sr_policy_state_free(response.state);
 }
 
 static void propose(struct sr_api *api, struct sr_call *call, Strongroom__V1__PolicyChange change)

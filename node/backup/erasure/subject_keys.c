@@ -37,10 +37,10 @@ struct round {
     bool is_superseded;
     bool is_last;
     bool is_held; /* rollback or clone detected: nothing is deleted */
-    Strongroom__ErasureState *erasure_state;
+    const Strongroom__ErasureState *erasure_state;
     struct sr_key_holders holders; /* before the target was listed */
     struct sr_backup_secret *secret;
-    Strongroom__BackupCatalog *catalog;
+    const Strongroom__BackupCatalog *catalog;
     char fingerprint[SR_FINGERPRINT_CHARS + 1];
     struct sr_subject_keys_name desired;
     struct sr_subject_keys_list list;
@@ -326,7 +326,7 @@ static int start_round(struct round *round, struct sr_err *err)
     uint8_t key[SR_KEY_BYTES];
     sr_erasure_holders(context->store, round->erasure_state, &round->holders);
     int status = sr_store_backup_secret(context->store, &round->secret, err);
-    status = status == SR_OK ? sr_store_catalog(context->store, &round->catalog, err) : status;
+    round->catalog = sr_store_catalog(context->store);
     if (status == SR_OK && sr_subjects_find(sr_store_subjects(context->store), &empty_subject,
                                             key) != SR_SUBJECT_NEW) {
         status = superseded(round, err);
@@ -436,7 +436,7 @@ static void report(const struct round *round, struct sr_err problem)
 {
     const struct sr_key_uploader *uploader = round->uploader;
     const struct sr_backup_context *context = uploader->context;
-    Strongroom__ErasureState *now = sr_store_erasure(context->store);
+    SR_SHARED const Strongroom__ErasureState *now = sr_store_erasure(context->store);
     const Strongroom__ErasureTarget *known = sr_erasure_target(now, uploader->config->name);
     Strongroom__ErasureTarget target = *known;
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
@@ -469,7 +469,6 @@ static void report(const struct round *round, struct sr_err problem)
         target.confirmed > known->confirmed || target.key_epoch > known->key_epoch) {
         (void)context->env.erasure(context->env.arg, &change); /* retried in the next round */
     }
-    sr_erasure_free(now);
 }
 
 /* ---- Rounds ---- */
@@ -513,9 +512,9 @@ int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, stru
         uploader->seen_epoch = status == SR_OK ? round.desired.point.epoch : uploader->seen_epoch;
         uploader->covered_index = status == SR_OK ? round.desired.index : 0;
         sr_free(round.list.names);
-        strongroom__backup_catalog__free_unpacked(round.catalog, NULL);
+        sr_shared_unref(round.catalog);
         sr_backup_secret_free(round.secret);
-        sr_erasure_free(round.erasure_state);
+        sr_shared_unref(round.erasure_state);
         if (!round.is_superseded || round.is_last) {
             return status == SR_OK ? SR_OK : sr_err_prefix(err, "subject keys");
         }
@@ -534,7 +533,7 @@ static bool is_upload_needed(const struct sr_key_uploader *uploader, bool *ret_a
                              bool *ret_has_failed)
 {
     struct sr_store *store = uploader->context->store;
-    Strongroom__ErasureState *erasure_state = sr_store_erasure(store);
+    SR_SHARED const Strongroom__ErasureState *erasure_state = sr_store_erasure(store);
     const Strongroom__ErasureTarget *target =
         sr_erasure_target(erasure_state, uploader->config->name);
     struct sr_key_holders holders = {0};
@@ -546,13 +545,10 @@ static bool is_upload_needed(const struct sr_key_uploader *uploader, bool *ret_a
         sr_erasure_holders(store, erasure_state, &holders);
     }
     *ret_alone = holders.list[1].member == 0;
-    bool is_needed =
-        sr_key_holders_have_target(&holders, uploader->config->name) &&
-        (target->destroyed < erasure_state->erasures || confirmed < holders.on_members ||
-         *ret_has_failed || misses_request ||
-         (uploader->seen_epoch < erasure_state->key_epoch && erasure_state->erasures > 0));
-    sr_erasure_free(erasure_state);
-    return is_needed;
+    return sr_key_holders_have_target(&holders, uploader->config->name) &&
+           (target->destroyed < erasure_state->erasures || confirmed < holders.on_members ||
+            *ret_has_failed || misses_request ||
+            (uploader->seen_epoch < erasure_state->key_epoch && erasure_state->erasures > 0));
 }
 
 void sr_key_uploader_step(struct sr_key_uploader *uploader)
@@ -580,7 +576,7 @@ void sr_key_uploader_step(struct sr_key_uploader *uploader)
 int sr_subject_keys_check_listed(const struct sr_backup_context *context, struct sr_target *target,
                                  struct sr_err *err)
 {
-    Strongroom__ErasureState *state = sr_store_erasure(context->store);
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(context->store);
     struct sr_subject_keys_list list = {0};
     bool is_missing = state->key_epoch != 0;
     int status = is_missing ? sr_subject_keys_list(target, state->lineage, &list, err) : SR_OK;
@@ -588,7 +584,6 @@ int sr_subject_keys_check_listed(const struct sr_backup_context *context, struct
         is_missing = is_missing && list.names[i].cluster_id != context->cluster_id;
     }
     sr_free(list.names);
-    sr_erasure_free(state);
     return status == SR_OK && is_missing
                ? sr_err_set(err, SR_AGAIN, "this cluster's subject keys are not at the target yet")
                : status;

@@ -78,13 +78,12 @@ static int delete_keys(struct sr_target *target, uint64_t lineage, uint64_t clus
 static int delete_all_keys(const struct sr_related_task *task, uint64_t cluster_id,
                            struct sr_err *err)
 {
-    Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
     int status =
         state->epoch == 0 ? SR_OK : delete_keys(task->target, state->lineage, cluster_id, err);
     if (status == SR_OK && state->epoch > 0 && task->separate_target != NULL) {
         status = delete_keys(task->separate_target, state->lineage, cluster_id, err);
     }
-    sr_erasure_free(state);
     return status;
 }
 

@@ -21,8 +21,8 @@ static pthread_mutex_t summary_mutex = PTHREAD_MUTEX_INITIALIZER; /* guards each
 /* The replicated state that self points to. */
 struct member_state {
     struct sr_owner_self self;
-    Strongroom__Membership *membership;
-    Strongroom__BackupCatalog *catalog;
+    const Strongroom__Membership *membership;
+    const Strongroom__BackupCatalog *catalog;
     struct sr_backup_secret *secret;
 };
 
@@ -72,11 +72,12 @@ static int state_load(const struct sr_ownership *task, bool may_write, struct me
 {
     const struct sr_backup_context *context = task->context;
     *ret = (struct member_state){0};
-    int status = may_write ? sr_store_backup_secret(context->store, &ret->secret, err) : SR_OK;
-    status = status == SR_OK ? sr_store_catalog(context->store, &ret->catalog, err) : status;
-    status = status == SR_OK ? sr_store_membership(context->store, &ret->membership, err) : status;
-    const Strongroom__Promotion *promotion =
-        status == SR_OK ? sr_lineage_last(ret->membership->lineage) : NULL;
+    if (may_write) {
+        SR_TRY(sr_store_backup_secret(context->store, &ret->secret, err));
+    }
+    ret->catalog = sr_store_catalog(context->store);
+    ret->membership = sr_store_membership(context->store);
+    const Strongroom__Promotion *promotion = sr_lineage_last(ret->membership->lineage);
     ret->self = (struct sr_owner_self){.cluster_id = context->cluster_id,
                                        .cluster_name = context->cluster_name,
                                        .member_name = context->member_name,
@@ -89,14 +90,14 @@ static int state_load(const struct sr_ownership *task, bool may_write, struct me
                                        .timeout_ms = (uint32_t)context->config->claim_timeout_ms,
                                        .wall_ms = sr_clock_wall_ms(),
                                        .monotonic_ms = sr_clock_monotonic_ms()};
-    return status;
+    return SR_OK;
 }
 
 static void state_close(struct member_state *state)
 {
     sr_backup_secret_free(state->secret);
-    strongroom__membership__free_unpacked(state->membership, NULL);
-    strongroom__backup_catalog__free_unpacked(state->catalog, NULL);
+    sr_shared_unref(state->membership);
+    sr_shared_unref(state->catalog);
 }
 
 /* Checks the signer against the state after the download, which may have taken long. */

@@ -153,17 +153,13 @@ static int adopt(struct sr_related_task *task, const Strongroom__BackupCatalog *
 static bool report(const struct sr_related_task *task, Strongroom__BackupRelated *next)
 {
     const struct sr_backup_context *context = task->context;
-    Strongroom__BackupCatalog *catalog = NULL;
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
-    if (sr_store_catalog(context->store, &catalog, NULL) != SR_OK) {
-        return false;
-    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(context->store);
     const Strongroom__BackupRelated *known =
         sr_backup_related(catalog, next->target, next->cluster_id);
     bool is_known = known != NULL && known->backups == next->backups &&
                     known->newest_ms >= next->newest_ms && known->handled >= next->handled &&
                     (!known->adopted || strcmp(known->error, next->error) == 0);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     if (!is_known && next->error[0] != 0) {
         sr_log(SR_LOG_WARN, "backup", "failed to adopt the objects of a related cluster",
                "target=%s cluster=%016" PRIx64 " reason=\"%s\"", next->target, next->cluster_id,
@@ -231,11 +227,7 @@ int sr_related_add_predecessors(const struct sr_backup_context *context,
                                 const Strongroom__BackupCatalog *catalog, char *target,
                                 struct sr_err *err)
 {
-    Strongroom__Membership *membership = NULL;
-    int status = sr_store_membership(context->store, &membership, err);
-    if (status != SR_OK) {
-        return status;
-    }
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(context->store);
     const Strongroom__Lineage *lineage = membership->lineage;
     bool is_added = true;
     for (size_t i = 0; is_added && i < membership->n_previous_clusters; i++) {
@@ -244,7 +236,6 @@ int sr_related_add_predecessors(const struct sr_backup_context *context,
     for (size_t i = 0; is_added && lineage != NULL && i < lineage->n_promotions; i++) {
         is_added = add(context, catalog, target, lineage->promotions[i]->from_cluster_id, true);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
     return is_added ? SR_OK
                     : sr_err_set(err, SR_AGAIN, "failed to record the cluster's predecessors");
 }
@@ -273,7 +264,7 @@ static void discover_at(struct sr_related_task *task, const Strongroom__BackupCa
  * that was in flight during the takeover, and may have erased keys. */
 static void discover(struct sr_related_task *task, const Strongroom__BackupCatalog *catalog)
 {
-    Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
     if (sr_erasure_target(state, task->config->name)->error[0] != 0 ||
         (catalog->n_related > 0 && state->erasures > 0)) {
         discover_at(task, catalog, task->target, state->lineage);
@@ -281,7 +272,6 @@ static void discover(struct sr_related_task *task, const Strongroom__BackupCatal
             discover_at(task, catalog, task->separate_target, state->lineage);
         }
     }
-    sr_erasure_free(state);
 }
 
 /* ---- Steps ---- */
@@ -332,13 +322,11 @@ static void run_due(struct sr_related_task *task, const Strongroom__BackupCatalo
 void sr_related_step(struct sr_related_task *task)
 {
     const struct sr_backup_context *context = task->context;
-    Strongroom__BackupCatalog *catalog = NULL;
-    if (context->env.rank(context->env.arg) == SR_RANK_NONE ||
-        sr_store_catalog(context->store, &catalog, NULL) != SR_OK) {
+    if (context->env.rank(context->env.arg) == SR_RANK_NONE) {
         return;
     }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(context->store);
     if (sr_backup_chain(catalog, task->config->name, SR_ARCHIVE_FULL) != NULL) {
         run_due(task, catalog);
     }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }

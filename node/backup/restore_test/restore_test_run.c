@@ -147,11 +147,9 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
  * node. */
 static bool is_erasing(const struct restore_test_job *job)
 {
-    Strongroom__ErasureState *erasure = sr_store_erasure(job->tests->options.store);
+    SR_SHARED const Strongroom__ErasureState *erasure = sr_store_erasure(job->tests->options.store);
     const Strongroom__ErasureTarget *target = sr_erasure_target(erasure, job->config->name);
-    bool erasing = target->destroyed < erasure->erasures && target->error[0] == 0;
-    sr_erasure_free(erasure);
-    return erasing;
+    return target->destroyed < erasure->erasures && target->error[0] == 0;
 }
 
 /* Whether the backup secret has rotated since @catalog was read. This node then cannot decrypt the

@@ -128,17 +128,14 @@ static void poll_target(struct restore_test_job *job, const Strongroom__BackupCa
 void sr_restore_tests_step(struct sr_restore_tests *tests)
 {
     for (unsigned i = 0; i < tests->job_count && !atomic_load(&tests->worker.is_stopping); i++) {
-        struct sr_err err = {0};
-        Strongroom__BackupCatalog *catalog = NULL;
-        if (sr_store_catalog_epoch(tests->options.store) == 0 ||
-            sr_store_catalog(tests->options.store, &catalog, &err) != SR_OK) {
+        SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(tests->options.store);
+        if (catalog->epoch == 0) {
             return;
         }
         if (catalog->public_key.len == SR_SIGNING_BYTES) {
             memcpy(tests->tester_keys[0], catalog->public_key.data, SR_SIGNING_BYTES);
             poll_target(&tests->jobs[i], catalog);
         }
-        strongroom__backup_catalog__free_unpacked(catalog, NULL);
     }
 }
 

@@ -46,7 +46,7 @@ static void init(const struct sr_controller_loop_options *node)
 /* Returns the shortest rest of a grace period, or NOTHING_PENDING. */
 static uint64_t next_due_ms(struct sr_store *store, const Strongroom__V1__PolicyState *state)
 {
-    Strongroom__ErasureState *erasure = sr_store_erasure(store);
+    SR_SHARED const Strongroom__ErasureState *erasure = sr_store_erasure(store);
     uint64_t min_ms = NOTHING_PENDING;
     for (size_t i = 0; i < erasure->n_hidden; i++) {
         uint64_t left_ms = sr_grace_period_left_ms(erasure->hidden[i]);
@@ -56,7 +56,6 @@ static uint64_t next_due_ms(struct sr_store *store, const Strongroom__V1__Policy
         uint64_t left_ms = state->pending[i]->grace_period_ms - state->pending[i]->elapsed_ms;
         min_ms = left_ms < min_ms ? left_ms : min_ms;
     }
-    sr_erasure_free(erasure);
     return min_ms;
 }
 
@@ -100,13 +99,12 @@ void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller
         task->counting_term = 0;
         return;
     }
-    Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
     if (sr_policy_needs_init(node->store, state)) {
         init(node);
     } else {
         count_time(task, node, &info, next_due_ms(node->store, state));
     }
-    sr_policy_state_free(state);
 }
 
 void sr_policy_propose_revocations(struct sr_proposer *proposer, const char *node_name,

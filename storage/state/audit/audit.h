@@ -7,6 +7,7 @@
 #define SR_STORAGE_STATE_AUDIT_AUDIT_H
 
 #include "proto/audit.pb-c.h"
+#include "proto/shared.h"
 #include "storage/audit/block.h"
 #include "storage/mvcc/store.h"
 
@@ -16,9 +17,8 @@
 /* Returns the epoch of the audit state; 0 if auditing was never enabled. Costs one atomic read. */
 uint64_t sr_store_audit_epoch(const struct sr_store *store);
 
-/* Returns a copy of the audit state, which always has a policy. */
-Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store);
-void sr_audit_state_free(Strongroom__V1__AuditState *state); /* accepts NULL */
+/* Returns a reference to the audit state (proto/shared.h), which always has a policy. */
+const Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store);
 
 /* Returns the entries that were moved to the backup targets and have not expired. Its base is the
  * last expired entry, also if it is empty. */

@@ -53,9 +53,8 @@ static int sign_checkpoint(struct sr_store *store, struct builder *builder, stru
                            struct sr_err *err)
 {
     struct sr_backup_secret *secret = NULL;
-    Strongroom__BackupCatalog *record = NULL;
     int status = sr_store_backup_secret(store, &secret, err);
-    status = status == SR_OK ? sr_store_catalog(store, &record, err) : status;
+    SR_SHARED const Strongroom__BackupCatalog *record = sr_store_catalog(store);
     builder->checkpoint.retired_keys = builder->previous_list;
     for (size_t i = 0; status == SR_OK && i < record->n_retired_keys &&
                        memcmp(record->retired_keys[i]->public_key.data, secret->public_key,
@@ -69,7 +68,6 @@ static int sign_checkpoint(struct sr_store *store, struct builder *builder, stru
     status = status == SR_OK
                  ? sr_audit_checkpoint_sign(&builder->checkpoint, secret->signing_seed, out, err)
                  : status;
-    strongroom__backup_catalog__free_unpacked(record, NULL);
     sr_backup_secret_free(secret);
     return status;
 }
@@ -78,7 +76,7 @@ int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_
                              struct sr_err *err)
 {
     struct builder builder = {.checkpoint = STRONGROOM__V1__AUDIT_CHECKPOINT__INIT};
-    Strongroom__V1__AuditState *record = sr_store_audit(store);
+    SR_SHARED const Strongroom__V1__AuditState *record = sr_store_audit(store);
     struct sr_view *view = NULL;
     int status = sr_view_open(store, &view, err);
     if (status == SR_OK && record->epoch != sr_store_audit_epoch(store)) {
@@ -95,7 +93,6 @@ int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_
         builder.checkpoint.expiry_record = record->expiry_record;
         status = sign_checkpoint(store, &builder, out, err);
     }
-    sr_audit_state_free(record);
     return sr_store_fail_if_corrupt(store, status, err);
 }
 
@@ -173,13 +170,13 @@ int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t
         return SR_OK;
     }
     int status = sr_view_open(store, &view, err);
-    Strongroom__V1__AuditState *record = sr_store_audit(store); /* not older than the view */
+    SR_SHARED const Strongroom__V1__AuditState *record =
+        sr_store_audit(store); /* not older than the view */
     if (waits_for_moved(record, now_ms)) {
         find_expired_moved(record, now_ms, now_ms - retention_ms, until_max, &base);
     } else if (status == SR_OK) {
         status = find_expired(view, now_ms, now_ms - retention_ms, slack_ms, until_max, &base, err);
     }
-    sr_audit_state_free(record);
     sr_view_close(view);
     if (status == SR_OK && base.number > 0) {
         status = sr_store_backup_secret(store, &secret, err);

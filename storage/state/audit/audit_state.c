@@ -23,27 +23,15 @@
 int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record,
                          struct sr_err *err)
 {
-    Strongroom__V1__AuditState *state =
-        strongroom__v1__audit_state__unpack(NULL, system_record->size, system_record->packed);
+    const Strongroom__V1__AuditState *state =
+        sr_system_record_unpack(system_record, &strongroom__v1__audit_state__descriptor);
     bool is_valid = state != NULL && state->epoch > 0 && state->policy != NULL;
     if (is_valid) {
         system_record->epoch = state->epoch;
         system_record->cached[SR_AUDIT_ENABLED] = state->policy->enabled != 0;
         system_record->cached[SR_AUDIT_RESTORED] = state->cluster_id != store->options.cluster_id;
     }
-    sr_audit_state_free(state);
     return is_valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "audit state: malformed");
-}
-
-static Strongroom__V1__AuditState *unpack(const struct sr_system_record *system_record)
-{
-    static const uint8_t empty_policy[] = {0x12, 0};
-    Strongroom__V1__AuditState *state =
-        system_record != NULL
-            ? strongroom__v1__audit_state__unpack(NULL, system_record->size, system_record->packed)
-            : strongroom__v1__audit_state__unpack(NULL, sizeof(empty_policy), empty_policy);
-    sr_check(state != NULL);
-    return state;
 }
 
 uint64_t sr_store_audit_epoch(const struct sr_store *store)
@@ -51,17 +39,9 @@ uint64_t sr_store_audit_epoch(const struct sr_store *store)
     return atomic_load(&store->record_epochs[SR_SYSTEM_AUDIT]);
 }
 
-Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store)
+const Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store)
 {
-    struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_AUDIT);
-    Strongroom__V1__AuditState *state = unpack(system_record);
-    sr_system_record_unref(system_record);
-    return state;
-}
-
-void sr_audit_state_free(Strongroom__V1__AuditState *state)
-{
-    strongroom__v1__audit_state__free_unpacked(state, NULL);
+    return sr_system_record_message(store, SR_SYSTEM_AUDIT);
 }
 
 static struct sr_audit_link link_of(ProtobufCBinaryData document)
@@ -75,9 +55,8 @@ static struct sr_audit_link link_of(ProtobufCBinaryData document)
 
 struct sr_audit_span sr_store_audit_moved(struct sr_store *store)
 {
-    Strongroom__V1__AuditState *state = sr_store_audit(store);
+    SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(store);
     struct sr_audit_span moved = {link_of(state->expiry_record), link_of(state->prune_record)};
-    sr_audit_state_free(state);
     return moved;
 }
 
@@ -86,12 +65,11 @@ const uint8_t *sr_audit_salt_key(struct sr_store *store)
     struct sr_audit_context *audit = &store->apply_context->audit;
     const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_AUDIT];
     if (system_record != NULL && system_record->epoch != audit->salt_epoch) {
-        Strongroom__V1__AuditState *state = unpack(system_record);
+        const Strongroom__V1__AuditState *state = system_record->message;
         if (state->salt_key.len == sizeof(audit->salt_key)) {
             memcpy(audit->salt_key, state->salt_key.data, sizeof(audit->salt_key));
         }
         audit->salt_epoch = system_record->epoch;
-        sr_audit_state_free(state);
     }
     return audit->salt_key;
 }
@@ -111,7 +89,8 @@ static int install(struct sr_store *store, Strongroom__V1__AuditState next, stru
 
 int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr_err *err)
 {
-    Strongroom__V1__AuditState *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
+    SR_SHARED const Strongroom__V1__AuditState *state =
+        sr_system_record_current(store, SR_SYSTEM_AUDIT);
     *ret_cluster_id = state->cluster_id;
     Strongroom__V1__AuditState next = *state;
     uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
@@ -119,9 +98,7 @@ int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr
         sr_random_bytes(random, sizeof(random));
         next.salt_key = (ProtobufCBinaryData){sizeof(random), random};
     }
-    int status = install(store, next, err);
-    sr_audit_state_free(state);
-    return status;
+    return install(store, next, err);
 }
 
 /* ---- The policy ---- */
@@ -139,10 +116,9 @@ static bool is_same_policy(const Strongroom__V1__AuditPolicy *a,
 
 void sr_audit_update_metrics(struct sr_store *store)
 {
-    Strongroom__V1__AuditState *state = sr_store_audit(store);
+    SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(store);
     sr_gauge_set(&store->metrics.audit_entries, (int64_t)sr_store_audit_span(store).head.number);
     sr_gauge_set(&store->metrics.audit_enabled, state->policy->enabled);
-    sr_audit_state_free(state);
 }
 
 static bool is_within_limits(const Strongroom__V1__AuditPolicy *policy)
@@ -194,28 +170,17 @@ static int set_policy(struct sr_store *store, Strongroom__V1__AuditState next,
 
 static bool is_our_key(const struct sr_store *store, const uint8_t key[SR_SIGNING_BYTES])
 {
-    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_CATALOG];
-    Strongroom__BackupCatalog *catalog =
-        system_record == NULL
-            ? NULL
-            : strongroom__backup_catalog__unpack(NULL, system_record->size, system_record->packed);
-    bool matches = catalog != NULL && sr_bytes_equal((struct sr_bytes){catalog->public_key.data,
-                                                                       catalog->public_key.len},
-                                                     (struct sr_bytes){key, SR_SIGNING_BYTES});
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
-    return matches;
+    SR_SHARED const Strongroom__BackupCatalog *catalog =
+        sr_system_record_current(store, SR_SYSTEM_CATALOG);
+    return sr_bytes_equal((struct sr_bytes){catalog->public_key.data, catalog->public_key.len},
+                          (struct sr_bytes){key, SR_SIGNING_BYTES});
 }
 
 static bool is_single_member(const struct sr_store *store)
 {
-    const struct sr_system_record *system_record = store->system_records[SR_SYSTEM_MEMBERSHIP];
-    Strongroom__Membership *membership =
-        system_record == NULL
-            ? NULL
-            : strongroom__membership__unpack(NULL, system_record->size, system_record->packed);
-    bool is_single = membership != NULL && membership->n_members == 1;
-    strongroom__membership__free_unpacked(membership, NULL);
-    return is_single;
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
+    return membership->n_members == 1;
 }
 
 static int is_on_chain(struct sr_store *store, const struct sr_audit_link *link, bool *ret,
@@ -343,7 +308,8 @@ int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *
     if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
         return status;
     }
-    Strongroom__V1__AuditState *state = unpack(store->system_records[SR_SYSTEM_AUDIT]);
+    SR_SHARED const Strongroom__V1__AuditState *state =
+        sr_system_record_current(store, SR_SYSTEM_AUDIT);
     if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
         status = apply_prune_record(store, state, command->prune, false, err);
     } else if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE) {
@@ -357,6 +323,5 @@ int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *
         sr_audit_detail(&store->apply_context->audit.description, "max_staleness_ms", "%llu",
                         (unsigned long long)command->max_staleness_ms);
     }
-    sr_audit_state_free(state);
     return status;
 }

@@ -22,16 +22,16 @@
 #include <stdint.h>
 
 #include "proto/backup.pb-c.h"
+#include "proto/shared.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/mvcc/store.h"
 
 /* Any thread: returns the catalog's epoch; 0 if there is none yet. Costs one atomic read. */
 uint64_t sr_store_catalog_epoch(const struct sr_store *store);
 
-/* Any thread: copies the catalog, without secrets; free it with
- * strongroom__backup_catalog__free_unpacked(*ret, NULL). If there is none, the copy is empty and
- * has epoch 0. SR_CORRUPT only on memory corruption. */
-int sr_store_catalog(struct sr_store *store, Strongroom__BackupCatalog **ret, struct sr_err *err);
+/* Any thread: returns a reference to the catalog (proto/shared.h), which has no secrets. If there
+ * is none yet, it is empty and has epoch 0. */
+const Strongroom__BackupCatalog *sr_store_catalog(struct sr_store *store);
 
 /* Any thread: copies the backup secret; free it with sr_backup_secret_free. SR_NOT_FOUND, with a
  * text, if there is no catalog yet. */

@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/secret.h"
-#include "proto/message.h"
 #include "storage/encryption/curves.h"
 #include "storage/encryption/rotation_chain.h"
 #include "storage/state/backup/backup_command.h"
@@ -29,12 +28,6 @@ static int secret_digest(struct sr_bytes packed, uint8_t ret[SR_SHA256_BYTES], s
     return sr_sha256((struct sr_bytes){message, sizeof(message)}, ret, err);
 }
 
-static Strongroom__BackupCatalog *unpack_catalog(const struct sr_system_record *system_record)
-{
-    return strongroom__backup_catalog__unpack(NULL, system_record == NULL ? 0 : system_record->size,
-                                              system_record == NULL ? NULL : system_record->packed);
-}
-
 /* Check that @secret belongs to @catalog. */
 static int check_secret(const Strongroom__BackupCatalog *catalog,
                         const struct sr_system_record_secret *secret, struct sr_err *err)
@@ -51,30 +44,20 @@ int sr_backup_catalog_check(const struct sr_store *store, struct sr_system_recor
                             struct sr_err *err)
 {
     (void)store;
-    Strongroom__BackupCatalog *catalog = NULL;
-    if (sr_message_check(&strongroom__backup_catalog__descriptor, system_record->packed,
-                         system_record->size, NULL) == SR_OK) {
-        catalog = unpack_catalog(system_record);
+    const Strongroom__BackupCatalog *catalog =
+        sr_system_record_unpack(system_record, &strongroom__backup_catalog__descriptor);
+    if (catalog == NULL || !sr_backup_catalog_is_valid(catalog)) {
+        return sr_err_set(err, SR_CORRUPT, "backup catalog: malformed");
     }
-    int status = catalog != NULL && sr_backup_catalog_is_valid(catalog)
-                     ? check_secret(catalog, system_record->secret, err)
-                     : sr_err_set(err, SR_CORRUPT, "backup catalog: malformed");
-    if (status == SR_OK) {
-        system_record->epoch = catalog->epoch;
-    }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
-    return status;
+    system_record->epoch = catalog->epoch;
+    return check_secret(catalog, system_record->secret, err);
 }
 
 /* Backup jobs call sr_store_keep_after only once they run. Until then, retain everything that the
  * catalog shows as not yet backed up. */
 void sr_backup_catalog_loaded(struct sr_store *store, const struct sr_system_record *system_record)
 {
-    Strongroom__BackupCatalog *catalog = unpack_catalog(system_record);
-    if (catalog != NULL) {
-        sr_store_keep_after(store, sr_backup_uploaded_revision(catalog));
-    }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    sr_store_keep_after(store, sr_backup_uploaded_revision(system_record->message));
 }
 
 /* ---- Apply ---- */
@@ -86,6 +69,7 @@ static int install_catalog(struct sr_store *store, struct sr_statehash *hash,
 {
     const struct sr_system_record *before = store->system_records[SR_SYSTEM_CATALOG];
     struct sr_system_record *next = sr_system_record_new(packed, secret);
+    sr_check(sr_system_record_unpack(next, &strongroom__backup_catalog__descriptor) != NULL);
     next->epoch = before == NULL ? 1 : before->epoch + 1;
     return sr_system_record_install(store, hash, SR_SYSTEM_CATALOG, next, err);
 }
@@ -147,11 +131,9 @@ static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
         (status = sr_rotation_chain_sign(store->system_records[SR_SYSTEM_CATALOG]->secret->bytes,
                                          secret->public_key, signature, err)) ==
             SR_OK) { /* the secret starts with the seed */
-        Strongroom__BackupCatalog *catalog =
-            unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
-        sr_check(catalog != NULL); /* validated when it was installed */
+        SR_SHARED const Strongroom__BackupCatalog *catalog =
+            sr_system_record_current(store, SR_SYSTEM_CATALOG);
         *ret_error = sr_backup_rotate_secret(catalog, secret, digest, signature, rotation, &out);
-        strongroom__backup_catalog__free_unpacked(catalog, NULL);
     }
     if (out.size > 0) {
         status = install_catalog(store, hash, (struct sr_bytes){out.data, out.size},
@@ -165,9 +147,8 @@ static int apply_rotation(struct sr_store *store, struct sr_statehash *hash,
     return status;
 }
 
-/* Installs @packed, unless it is empty, with the current secret. Frees @before and @packed. */
-static int replace_catalog(struct sr_store *store, struct sr_statehash *hash,
-                           Strongroom__BackupCatalog *before, struct sr_buf *packed,
+/* Installs @packed, unless it is empty, with the current secret. Frees @packed. */
+static int replace_catalog(struct sr_store *store, struct sr_statehash *hash, struct sr_buf *packed,
                            struct sr_err *err)
 {
     int status = SR_OK;
@@ -176,7 +157,6 @@ static int replace_catalog(struct sr_store *store, struct sr_statehash *hash,
             store, hash, (struct sr_bytes){packed->data, packed->size},
             sr_system_record_secret_ref(store->system_records[SR_SYSTEM_CATALOG]->secret), err);
     }
-    strongroom__backup_catalog__free_unpacked(before, NULL);
     sr_buf_close(packed);
     return status;
 }
@@ -206,10 +186,10 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
         *ret_error = SR_API_BACKUP_NO_CATALOG;
         return SR_OK;
     }
-    Strongroom__BackupCatalog *before = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
-    sr_check(before != NULL); /* validated when it was installed */
+    SR_SHARED const Strongroom__BackupCatalog *before =
+        sr_system_record_current(store, SR_SYSTEM_CATALOG);
     *ret_error = execute(before, command, &packed);
-    return replace_catalog(store, hash, before, &packed, err);
+    return replace_catalog(store, hash, &packed, err);
 }
 
 int sr_backup_apply_promotion(struct sr_store *store, struct sr_statehash *hash,
@@ -219,10 +199,10 @@ int sr_backup_apply_promotion(struct sr_store *store, struct sr_statehash *hash,
     if (store->system_records[SR_SYSTEM_CATALOG] == NULL) {
         return SR_OK;
     }
-    Strongroom__BackupCatalog *before = unpack_catalog(store->system_records[SR_SYSTEM_CATALOG]);
-    sr_check(before != NULL); /* validated when it was installed */
+    SR_SHARED const Strongroom__BackupCatalog *before =
+        sr_system_record_current(store, SR_SYSTEM_CATALOG);
     sr_backup_execute_promotion(before, promotion, &packed);
-    return replace_catalog(store, hash, before, &packed, err);
+    return replace_catalog(store, hash, &packed, err);
 }
 
 int sr_backup_apply(struct sr_store *store, struct sr_statehash *hash,
@@ -245,16 +225,9 @@ uint64_t sr_store_catalog_epoch(const struct sr_store *store)
     return atomic_load(&store->record_epochs[SR_SYSTEM_CATALOG]);
 }
 
-int sr_store_catalog(struct sr_store *store, Strongroom__BackupCatalog **ret, struct sr_err *err)
+const Strongroom__BackupCatalog *sr_store_catalog(struct sr_store *store)
 {
-    struct sr_system_record *system_record = sr_system_record_published(store, SR_SYSTEM_CATALOG);
-    Strongroom__BackupCatalog *catalog = unpack_catalog(system_record);
-    sr_system_record_unref(system_record);
-    if (catalog == NULL) {
-        return sr_err_set(err, SR_CORRUPT, "backup catalog: corrupt in memory");
-    }
-    *ret = catalog;
-    return SR_OK;
+    return sr_system_record_message(store, SR_SYSTEM_CATALOG);
 }
 
 int sr_store_backup_secret(struct sr_store *store, struct sr_backup_secret **ret,

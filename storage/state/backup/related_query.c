@@ -39,13 +39,9 @@ size_t sr_backup_successor_keys(const Strongroom__BackupCatalog *catalog,
 
 bool sr_backup_is_current(struct sr_store *store, uint64_t cluster_id)
 {
-    Strongroom__Membership *membership = NULL;
-    if (sr_store_membership(store, &membership, NULL) != SR_OK) {
-        return false;
-    }
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
     const Strongroom__Promotion *last = sr_lineage_last(membership->lineage);
     uint64_t applied = last != NULL ? last->cluster_id : store->options.cluster_id;
-    strongroom__membership__free_unpacked(membership, NULL);
     return applied == cluster_id;
 }
 

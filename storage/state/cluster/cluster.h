@@ -10,6 +10,8 @@
 #include <stdint.h>
 
 #include "proto/cluster.pb-c.h"
+#include "proto/member.h"
+#include "proto/shared.h"
 #include "storage/mvcc/store.h"
 
 /* Any thread: returns the membership's epoch; 0 if there is none yet. Costs one atomic read. */
@@ -18,10 +20,9 @@ uint64_t sr_store_membership_epoch(const struct sr_store *store);
 /* Returns sr_cluster_feature_level of the current membership. Any thread. */
 unsigned sr_store_feature_level(struct sr_store *store);
 
-/* Any thread: copies the membership; free it with strongroom__membership__free_unpacked(*ret,
- * NULL). If there is none, the copy is empty and has epoch 0. SR_CORRUPT only on memory
- * corruption. */
-int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, struct sr_err *err);
+/* Any thread: returns a reference to the membership (proto/shared.h). If there is none yet, it is
+ * empty and has epoch 0. */
+const Strongroom__Membership *sr_store_membership(struct sr_store *store);
 
 /* Returns the cluster's feature level (proto/level.h): the highest that all members of @membership
  * support, ignoring those that have not joined yet. 0 if no member has reported a level. */

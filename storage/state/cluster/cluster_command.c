@@ -136,20 +136,13 @@ static enum sr_api_error clear_alarm(struct membership_builder *builder,
 
 /* ---- Lookups ---- */
 
-static size_t find_member(const Strongroom__Membership *membership, uint64_t id)
+static size_t position_of(const Strongroom__Membership *membership, uint64_t id)
 {
     size_t at = 0;
     while (at < membership->n_members && membership->members[at]->id != id) {
         at++;
     }
     return at;
-}
-
-const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *membership,
-                                                uint64_t id)
-{
-    size_t at = find_member(membership, id);
-    return at < membership->n_members ? membership->members[at] : NULL;
 }
 
 bool sr_cluster_is_standby(const Strongroom__Membership *membership, uint64_t id)
@@ -219,7 +212,7 @@ static size_t count_learners(const Strongroom__Membership *membership)
 /* Copies the member @id to builder->member for editing. */
 static bool edit_member(struct membership_builder *builder, uint64_t id)
 {
-    size_t at = find_member(&builder->membership, id);
+    size_t at = position_of(&builder->membership, id);
     if (at == builder->membership.n_members) {
         return false;
     }
@@ -362,7 +355,7 @@ static void add_leaving(struct membership_builder *builder, Strongroom__MemberIn
 
 static enum sr_api_error apply_remove(struct membership_builder *builder, uint64_t id)
 {
-    size_t at = find_member(&builder->membership, id);
+    size_t at = position_of(&builder->membership, id);
     if (at == builder->membership.n_members) {
         return SR_API_MEMBER_NOT_FOUND;
     }

@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "proto/api_error.h"
 #include "proto/cluster.pb-c.h"
+#include "proto/member.h"
 
 /* Applies @command, from the log entry @index, to @membership. Appends the packed new membership to
  * @ret_packed, which must be empty and stays empty on an error or if nothing changes. */
@@ -25,8 +26,6 @@ void sr_cluster_pack_response(const Strongroom__Membership *before,
                               const Strongroom__Membership *membership,
                               const Strongroom__ClusterChange *command, struct sr_buf *body);
 
-const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *membership,
-                                                uint64_t id); /* NULL: none */
 bool sr_cluster_is_standby(const Strongroom__Membership *membership, uint64_t id);
 
 /* Whether commands can produce @membership: members and alarms are valid, sorted, and unique, there

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "proto/message.h"
 #include "proto/validate.h"
 #include "storage/state/cluster/cluster_command.h"
 
@@ -46,34 +45,17 @@ static unsigned alarms_of(const Strongroom__Membership *membership, uint64_t own
     return quorum_has_space(membership) ? alarms : alarms | SR_ALARM_NO_PUTS;
 }
 
-/* Unpacks an untrusted membership; returns NULL if it is invalid. protobuf-c keeps unknown fields
- * and may pack them into bytes that it cannot read again, so sr_message_check rules that out
- * first. */
-static Strongroom__Membership *unpack_untrusted(struct sr_bytes packed)
-{
-    int status =
-        sr_message_check(&strongroom__membership__descriptor, packed.data, packed.size, NULL);
-    Strongroom__Membership *membership =
-        status == SR_OK ? strongroom__membership__unpack(NULL, packed.size, packed.data) : NULL;
-    if (membership != NULL && !sr_membership_is_valid(membership)) {
-        strongroom__membership__free_unpacked(membership, NULL);
-        membership = NULL;
-    }
-    return membership;
-}
-
 int sr_membership_check(const struct sr_store *store, struct sr_system_record *system_record,
                         struct sr_err *err)
 {
-    Strongroom__Membership *membership =
-        unpack_untrusted((struct sr_bytes){system_record->packed, system_record->size});
-    if (membership == NULL) {
+    const Strongroom__Membership *membership =
+        sr_system_record_unpack(system_record, &strongroom__membership__descriptor);
+    if (membership == NULL || !sr_membership_is_valid(membership)) {
         return sr_err_set(err, SR_CORRUPT, "membership: malformed");
     }
     system_record->epoch = membership->epoch;
     system_record->cached[SR_CLUSTER_ALARMS] = alarms_of(membership, store->options.member_id);
     system_record->cached[SR_CLUSTER_FEATURE_LEVEL] = sr_cluster_feature_level(membership);
-    strongroom__membership__free_unpacked(membership, NULL);
     return SR_OK;
 }
 
@@ -118,18 +100,11 @@ int sr_membership_install(struct sr_store *store, struct sr_statehash *hash, str
     return sr_system_record_install(store, hash, SR_SYSTEM_MEMBERSHIP, next, err);
 }
 
-Strongroom__Membership *sr_membership_unpack(const struct sr_system_record *system_record)
-{
-    return strongroom__membership__unpack(NULL, system_record == NULL ? 0 : system_record->size,
-                                          system_record == NULL ? NULL : system_record->packed);
-}
-
 static bool is_valid(struct sr_bytes packed)
 {
-    Strongroom__Membership *membership = unpack_untrusted(packed);
-    bool is_unpacked = membership != NULL;
-    strongroom__membership__free_unpacked(membership, NULL);
-    return is_unpacked;
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_shared_unpack(&strongroom__membership__descriptor, packed);
+    return membership != NULL && sr_membership_is_valid(membership);
 }
 
 static int update_membership(struct sr_store *store, struct sr_statehash *hash,
@@ -137,10 +112,8 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
                              enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_buf packed = {0};
-    Strongroom__Membership *before =
-        sr_membership_unpack(store->system_records[SR_SYSTEM_MEMBERSHIP]);
-    Strongroom__Membership *after = NULL;
-    sr_check(before != NULL); /* validated when it was installed */
+    SR_SHARED const Strongroom__Membership *before =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
     int status = SR_OK;
     *ret_error = sr_cluster_execute(before, command, store->apply.applied_index + 1, &packed);
     if (packed.size > 0 && !is_valid((struct sr_bytes){packed.data, packed.size})) {
@@ -150,12 +123,10 @@ static int update_membership(struct sr_store *store, struct sr_statehash *hash,
             sr_membership_install(store, hash, (struct sr_bytes){packed.data, packed.size}, err);
     }
     if (status == SR_OK && *ret_error == SR_API_NONE && sr_reply_is_open(reply)) {
-        after = sr_membership_unpack(store->system_records[SR_SYSTEM_MEMBERSHIP]);
-        sr_check(after != NULL);
+        SR_SHARED const Strongroom__Membership *after =
+            sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
         sr_cluster_pack_response(before, after, command, &reply->buf);
-        strongroom__membership__free_unpacked(after, NULL);
     }
-    strongroom__membership__free_unpacked(before, NULL);
     sr_buf_close(&packed);
     return status;
 }
@@ -246,17 +217,9 @@ unsigned sr_store_alarms(const struct sr_store *store)
     return atomic_load(&store->alarms);
 }
 
-int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, struct sr_err *err)
+const Strongroom__Membership *sr_store_membership(struct sr_store *store)
 {
-    struct sr_system_record *system_record =
-        sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
-    Strongroom__Membership *membership = sr_membership_unpack(system_record);
-    sr_system_record_unref(system_record);
-    if (membership == NULL) {
-        return sr_err_set(err, SR_CORRUPT, "membership: corrupt in memory");
-    }
-    *ret = membership;
-    return SR_OK;
+    return sr_system_record_message(store, SR_SYSTEM_MEMBERSHIP);
 }
 
 void sr_store_last_check(struct sr_store *store, struct sr_store_check *ret)

@@ -21,8 +21,6 @@ int sr_membership_check(const struct sr_store *store, struct sr_system_record *s
                         struct sr_err *err);
 void sr_membership_published(struct sr_store *store, const struct sr_system_record *system_record);
 
-/* Unpacks @system_record, or an empty membership if it is NULL. The caller frees the result. */
-Strongroom__Membership *sr_membership_unpack(const struct sr_system_record *system_record);
 /* Apply thread: makes @packed the membership, and adds it to the state hash. SR_CORRUPT,
  * SR_CRYPTO. */
 int sr_membership_install(struct sr_store *store, struct sr_statehash *hash, struct sr_bytes packed,

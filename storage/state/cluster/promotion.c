@@ -184,11 +184,10 @@ int sr_promotion_apply(struct sr_store *store, struct sr_statehash *hash,
                        const Strongroom__Lineage *lineage, enum sr_api_error *ret_error,
                        struct sr_err *err)
 {
-    Strongroom__Membership *before =
-        sr_membership_unpack(store->system_records[SR_SYSTEM_MEMBERSHIP]);
+    SR_SHARED const Strongroom__Membership *before =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
     struct builder *builder = sr_zalloc(sizeof(*builder));
     int status = SR_OK;
-    sr_check(before != NULL); /* validated when it was installed */
     bool is_valid = is_in_its_entry(&store->apply, before, lineage);
     if (is_valid) {
         build(builder, &store->apply, before, lineage);
@@ -199,6 +198,5 @@ int sr_promotion_apply(struct sr_store *store, struct sr_statehash *hash,
         *ret_error = SR_API_MEMBER_INVALID;
     }
     sr_free(builder);
-    strongroom__membership__free_unpacked(before, NULL);
     return status;
 }

@@ -7,17 +7,17 @@
 #define SR_STORAGE_STATE_ERASURE_ERASURE_H
 
 #include "proto/limits.h"
+#include "proto/shared.h"
 #include "proto/subjects.pb-c.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/store.h"
 
-/* Returns a copy of the erasure state, empty if there is none. Free it with sr_erasure_free. */
-Strongroom__ErasureState *sr_store_erasure(struct sr_store *store);
+/* Returns a reference to the erasure state (proto/shared.h), which is empty if there is none. */
+const Strongroom__ErasureState *sr_store_erasure(struct sr_store *store);
 /* The same, with the matching subject table position and applied index. */
-Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
-                                              struct sr_subjects_point *ret_point,
-                                              uint64_t *ret_index);
-void sr_erasure_free(Strongroom__ErasureState *state); /* accepts NULL */
+const Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
+                                                    struct sr_subjects_point *ret_point,
+                                                    uint64_t *ret_index);
 
 /* Whether @state still belongs to the cluster from which this one was created. */
 bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureState *state);

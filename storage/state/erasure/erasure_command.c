@@ -17,7 +17,8 @@
 #include "storage/state/kv/response.h"
 #include "storage/state/policy/policy_state.h"
 
-/* The next erasure state. It borrows from the current one and from the command. */
+/* The next erasure state. It borrows from the command, and from a copy of the current state, which
+ * it edits. */
 struct erasure_builder {
     struct sr_store *store;
     Strongroom__ErasureState state;
@@ -424,9 +425,11 @@ static int apply_request(struct erasure_builder *builder, struct sr_change chang
 static void list_holders(struct erasure_builder *builder, const Strongroom__ErasureState *old)
 {
     Strongroom__ErasureState *state = &builder->state;
-    struct sr_system_record **system_records = builder->store->system_records;
-    sr_erasure_holders_of(system_records[SR_SYSTEM_MEMBERSHIP], system_records[SR_SYSTEM_CATALOG],
-                          old, &builder->holders);
+    SR_SHARED const Strongroom__Membership *members =
+        sr_system_record_current(builder->store, SR_SYSTEM_MEMBERSHIP);
+    SR_SHARED const Strongroom__BackupCatalog *catalog =
+        sr_system_record_current(builder->store, SR_SYSTEM_CATALOG);
+    sr_erasure_holders_of(members, catalog, old, &builder->holders);
     state->members = builder->members;
     state->targets = builder->targets;
     state->n_members = state->n_targets = 0;
@@ -527,18 +530,15 @@ static void inherit(struct erasure_builder *builder)
 /* Members that left before the first pattern have no subject keys, but may have legacy values. */
 static void add_earlier_members(struct erasure_builder *builder)
 {
-    const struct sr_system_record *record = builder->store->system_records[SR_SYSTEM_MEMBERSHIP];
-    if (record == NULL || builder->store->apply.revision <= 1) {
+    if (builder->store->apply.revision <= 1) {
         return;
     }
-    Strongroom__Membership *membership =
-        strongroom__membership__unpack(NULL, record->size, record->packed);
-    sr_check(membership != NULL);
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_system_record_current(builder->store, SR_SYSTEM_MEMBERSHIP);
     for (size_t i = 0; i < membership->n_removed; i++) {
         (void)sr_key_copies_add(&builder->state, STRONGROOM__KEY_COPY__KIND__MEMBER,
                                 membership->removed[i]);
     }
-    strongroom__membership__free_unpacked(membership, NULL);
 }
 
 static enum sr_api_error configure(struct erasure_builder *builder,
@@ -674,7 +674,7 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
             return SR_OK;
         }
     }
-    Strongroom__ErasureState *old = sr_erasure_unpack(record);
+    SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
     struct erasure_builder *builder = builder_of(store, old);
     int status = SR_OK;
     if (command->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIGURE) {
@@ -703,7 +703,6 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
         status = install(builder, change->hash, err);
     }
     builder_free(builder);
-    sr_erasure_free(old);
     return status;
 }
 
@@ -713,13 +712,12 @@ int sr_erasure_apply_membership(struct sr_store *store, struct sr_statehash *has
     if (store->system_records[SR_SYSTEM_ERASURE] == NULL) {
         return SR_OK;
     }
-    Strongroom__ErasureState *old = sr_erasure_unpack(store->system_records[SR_SYSTEM_ERASURE]);
+    SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
     struct erasure_builder *builder = builder_of(store, old);
     if (is_promotion) {
         sr_grace_periods_restart(&builder->state);
     }
     int status = install(builder, hash, err);
     builder_free(builder);
-    sr_erasure_free(old);
     return status;
 }

@@ -74,6 +74,7 @@ int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record
             system_record->size, NULL);
     system_record->epoch = state != NULL && is_valid(state) ? state->epoch : 0;
     if (system_record->epoch > 0) {
+        sr_check(sr_system_record_unpack(system_record, state->base.descriptor) != NULL);
         system_record->hidden = state->hidden_epoch > 0 ? list_hidden(state) : NULL;
         system_record->cached[PENDING] = (unsigned)(state->erasures - state->completed);
         for (size_t i = 0; i < state->n_targets; i++) {
@@ -94,47 +95,22 @@ void sr_erasure_state_published(struct sr_store *store,
     sr_gauge_set(&store->metrics.erasure_problems, system_record->cached[PROBLEMS]);
 }
 
-static void *unpack(const ProtobufCMessageDescriptor *descriptor,
-                    const struct sr_system_record *system_record)
-{
-    void *state = system_record == NULL
-                      ? protobuf_c_message_unpack(descriptor, NULL, 0, NULL)
-                      : protobuf_c_message_unpack(descriptor, NULL, system_record->size,
-                                                  system_record->packed);
-    sr_check(state != NULL);
-    return state;
-}
-
-Strongroom__ErasureState *sr_erasure_unpack(const struct sr_system_record *system_record)
-{
-    return unpack(&strongroom__erasure_state__descriptor, system_record);
-}
-
-void sr_erasure_free(Strongroom__ErasureState *state)
-{
-    strongroom__erasure_state__free_unpacked(state, NULL);
-}
-
-Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
-                                              struct sr_subjects_point *ret_point,
-                                              uint64_t *ret_index)
+const Strongroom__ErasureState *sr_store_erasure_at(struct sr_store *store,
+                                                    struct sr_subjects_point *ret_point,
+                                                    uint64_t *ret_index)
 {
     pthread_mutex_lock(&store->mutex);
-    struct sr_system_record *system_record =
-        sr_system_record_ref(store->published_records[SR_SYSTEM_ERASURE]);
+    const Strongroom__ErasureState *state =
+        sr_system_record_message_locked(store, SR_SYSTEM_ERASURE);
     *ret_point = store->published.subjects;
     *ret_index = store->published.applied_index;
     pthread_mutex_unlock(&store->mutex);
-    Strongroom__ErasureState *state = sr_erasure_unpack(system_record);
-    sr_system_record_unref(system_record);
     return state;
 }
 
-Strongroom__ErasureState *sr_store_erasure(struct sr_store *store)
+const Strongroom__ErasureState *sr_store_erasure(struct sr_store *store)
 {
-    struct sr_subjects_point point;
-    uint64_t index;
-    return sr_store_erasure_at(store, &point, &index);
+    return sr_system_record_message(store, SR_SYSTEM_ERASURE);
 }
 
 bool sr_erasure_is_inherited(const struct sr_store *store, const Strongroom__ErasureState *state)
@@ -165,7 +141,7 @@ void sr_subject_patterns_update(struct sr_subject_patterns *patterns,
     if (system_record == NULL || system_record->epoch == patterns->epoch) {
         return;
     }
-    Strongroom__ErasureState *state = sr_erasure_unpack(system_record);
+    const Strongroom__ErasureState *state = system_record->message;
     patterns->epoch = state->epoch;
     patterns->key_epoch = state->key_epoch;
     patterns->count = state->n_patterns;
@@ -174,7 +150,6 @@ void sr_subject_patterns_update(struct sr_subject_patterns *patterns,
                        state->patterns[i]->text);
         patterns->list[i].key_epoch = state->patterns[i]->key_epoch;
     }
-    sr_erasure_free(state);
 }
 
 size_t sr_subject_patterns_match(const struct sr_subject_patterns *patterns, struct sr_bytes key,
@@ -246,12 +221,10 @@ static void add_holder(struct sr_key_holders *holders, const char *name, uint64_
     }
 }
 
-void sr_erasure_holders_of(const struct sr_system_record *cluster,
-                           const struct sr_system_record *backups,
+void sr_erasure_holders_of(const Strongroom__Membership *members,
+                           const Strongroom__BackupCatalog *catalog,
                            const Strongroom__ErasureState *state, struct sr_key_holders *ret)
 {
-    Strongroom__Membership *members = unpack(&strongroom__membership__descriptor, cluster);
-    Strongroom__BackupCatalog *catalog = unpack(&strongroom__backup_catalog__descriptor, backups);
     ret->count = 0;
     ret->completed = members->n_members > 0 ? state->erasures : 0;
     for (size_t i = 0; i < members->n_members; i++) {
@@ -276,16 +249,14 @@ void sr_erasure_holders_of(const struct sr_system_record *cluster,
             ret->on_current = destroyed;
         }
     }
-    strongroom__membership__free_unpacked(members, NULL);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureState *state,
                         struct sr_key_holders *ret)
 {
-    struct sr_system_record *cluster = sr_system_record_published(store, SR_SYSTEM_MEMBERSHIP);
-    struct sr_system_record *backups = sr_system_record_published(store, SR_SYSTEM_CATALOG);
-    sr_erasure_holders_of(cluster, backups, state, ret);
-    sr_system_record_unref(cluster);
-    sr_system_record_unref(backups);
+    SR_SHARED const Strongroom__Membership *members =
+        sr_system_record_message(store, SR_SYSTEM_MEMBERSHIP);
+    SR_SHARED const Strongroom__BackupCatalog *catalog =
+        sr_system_record_message(store, SR_SYSTEM_CATALOG);
+    sr_erasure_holders_of(members, catalog, state, ret);
 }

@@ -6,6 +6,8 @@
 #ifndef SR_STORAGE_STATE_ERASURE_ERASURE_STATE_H
 #define SR_STORAGE_STATE_ERASURE_ERASURE_STATE_H
 
+#include "proto/backup.pb-c.h"
+#include "proto/cluster.pb-c.h"
 #include "storage/mvcc/system_record.h"
 #include "storage/state/erasure/erasure.h"
 #include "storage/state/kv/revision.h"
@@ -35,12 +37,9 @@ int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record
                            struct sr_err *err);
 void sr_erasure_state_published(struct sr_store *store,
                                 const struct sr_system_record *system_record);
-/* Unpacks the validated @system_record; NULL yields an empty state. Free it with
- * sr_erasure_free. */
-Strongroom__ErasureState *sr_erasure_unpack(const struct sr_system_record *system_record);
-/* As sr_erasure_holders, for these two system records, which may be NULL. */
-void sr_erasure_holders_of(const struct sr_system_record *cluster,
-                           const struct sr_system_record *backups,
+/* As sr_erasure_holders, for this membership and catalog. */
+void sr_erasure_holders_of(const Strongroom__Membership *members,
+                           const Strongroom__BackupCatalog *catalog,
                            const Strongroom__ErasureState *state, struct sr_key_holders *ret);
 
 /* Apply thread: execute @command, which was proposed at @wall_ms. Fails only if the store fails. */

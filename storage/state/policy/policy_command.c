@@ -332,10 +332,9 @@ static int decide(struct step *step, const Strongroom__V1__PendingActionRequest 
 
 static int advance_erasures(struct step *step, uint64_t elapsed_ms)
 {
-    Strongroom__ErasureState *state =
-        sr_erasure_unpack(step->store->system_records[SR_SYSTEM_ERASURE]);
+    SR_SHARED const Strongroom__ErasureState *state =
+        sr_system_record_current(step->store, SR_SYSTEM_ERASURE);
     bool has_hidden = state->n_hidden > 0 && !sr_erasure_is_inherited(step->store, state);
-    sr_erasure_free(state);
     Strongroom__ErasureElapse elapse = STRONGROOM__ERASURE_ELAPSE__INIT;
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
     elapse.elapsed_ms = elapsed_ms;
@@ -510,8 +509,7 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
                     struct sr_reply *reply, enum sr_api_error *ret_error, struct sr_err *err)
 {
     struct sr_store *store = change->store;
-    Strongroom__V1__PolicyState *old =
-        sr_policy_state_unpack(store->system_records[SR_SYSTEM_POLICY]);
+    SR_SHARED Strongroom__V1__PolicyState *old = sr_system_record_copy(store, SR_SYSTEM_POLICY);
     struct sr_policy defaults = sr_policy_defaults();
     struct step step = {.change = change,
                         .store = store,
@@ -532,18 +530,14 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
     sr_free(step.revoked);
     sr_policy_settings_close(&step.settings);
     sr_policy_close(&step.policy);
-    sr_policy_state_free(old);
     return status;
 }
 
 int sr_policy_apply_promotion(struct sr_store *store, uint64_t now_ms, struct sr_err *err)
 {
-    Strongroom__V1__PolicyState *state =
-        sr_policy_state_unpack(store->system_records[SR_SYSTEM_POLICY]);
+    SR_SHARED Strongroom__V1__PolicyState *state = sr_system_record_copy(store, SR_SYSTEM_POLICY);
     inherit_actions(state, now_ms);
-    int status = state->version > 0 ? sr_policy_state_install(store, *state, err) : SR_OK;
-    sr_policy_state_free(state);
-    return status;
+    return state->version > 0 ? sr_policy_state_install(store, *state, err) : SR_OK;
 }
 
 /* ---- Admission ---- */

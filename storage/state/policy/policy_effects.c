@@ -34,21 +34,21 @@ static bool patterns_fit(const Strongroom__ErasureState *state, const struct sr_
 
 static bool allows_members(struct sr_store *store, const struct sr_policy *to)
 {
-    Strongroom__Membership *membership =
-        sr_membership_unpack(store->system_records[SR_SYSTEM_MEMBERSHIP]);
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
     bool allows = true;
-    for (size_t i = 0; membership != NULL && i < membership->n_members; i++) {
+    for (size_t i = 0; i < membership->n_members; i++) {
         const char *region = membership->members[i]->region;
         allows = allows && (region[0] == 0 || sr_policy_allows_region(to, region));
     }
-    strongroom__membership__free_unpacked(membership, NULL);
     return allows;
 }
 
 enum sr_api_error sr_policy_check_effects(struct sr_store *store, const struct sr_policy *from,
                                           const struct sr_policy *to)
 {
-    Strongroom__ErasureState *state = sr_erasure_unpack(store->system_records[SR_SYSTEM_ERASURE]);
+    SR_SHARED const Strongroom__ErasureState *state =
+        sr_system_record_current(store, SR_SYSTEM_ERASURE);
     enum sr_api_error error = patterns_fit(state, to) ? SR_API_NONE : SR_API_SUBJECT_PATTERN;
     for (unsigned i = 0; i < from->erasure.subjects_count; i++) {
         const char *text = from->erasure.subjects[i];
@@ -57,7 +57,6 @@ enum sr_api_error sr_policy_check_effects(struct sr_store *store, const struct s
             error = SR_API_POLICY_DROPS_SUBJECTS;
         }
     }
-    sr_erasure_free(state);
     return error != SR_API_NONE || allows_members(store, to) ? error
                                                              : SR_API_POLICY_EXCLUDES_MEMBER;
 }
@@ -86,7 +85,8 @@ static int add_patterns(struct sr_change *change, Strongroom__Command part,
                         const struct sr_policy *to, struct sr_err *err)
 {
     struct sr_store *store = change->store;
-    Strongroom__ErasureState *state = sr_erasure_unpack(store->system_records[SR_SYSTEM_ERASURE]);
+    SR_SHARED const Strongroom__ErasureState *state =
+        sr_system_record_current(store, SR_SYSTEM_ERASURE);
     Strongroom__ErasureConfigure configure = STRONGROOM__ERASURE_CONFIGURE__INIT;
     Strongroom__ErasureChange erasure = STRONGROOM__ERASURE_CHANGE__INIT;
     char *patterns[SR_SUBJECT_PATTERNS_MAX];
@@ -96,7 +96,6 @@ static int add_patterns(struct sr_change *change, Strongroom__Command part,
             patterns[configure.n_patterns++] = to->erasure.subjects[i];
         }
     }
-    sr_erasure_free(state);
     if (configure.n_patterns == 0) {
         return SR_OK;
     }

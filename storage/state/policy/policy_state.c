@@ -30,8 +30,8 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
                           struct sr_err *err)
 {
     (void)store;
-    Strongroom__V1__PolicyState *state =
-        strongroom__v1__policy_state__unpack(NULL, record->size, record->packed);
+    const Strongroom__V1__PolicyState *state =
+        sr_system_record_unpack(record, &strongroom__v1__policy_state__descriptor);
     bool is_valid = state != NULL && state->epoch > 0 && state->version <= UINT32_MAX &&
                     (state->version > 0) == (state->n_settings > 0) &&
                     state->n_pending <= SR_PENDING_ACTIONS_MAX &&
@@ -47,29 +47,13 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
         record->epoch = state->epoch;
         record->cached[CACHED_VERSION] = (unsigned)state->version;
     }
-    sr_policy_state_free(state);
     return is_valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "policy: malformed");
-}
-
-Strongroom__V1__PolicyState *sr_policy_state_unpack(const struct sr_system_record *record)
-{
-    Strongroom__V1__PolicyState *state =
-        record != NULL ? strongroom__v1__policy_state__unpack(NULL, record->size, record->packed)
-                       : strongroom__v1__policy_state__unpack(NULL, 0, (const uint8_t *)"");
-    sr_check(state != NULL);
-    return state;
-}
-
-void sr_policy_state_free(Strongroom__V1__PolicyState *state)
-{
-    strongroom__v1__policy_state__free_unpacked(state, NULL);
 }
 
 void sr_policy_state_strip(struct sr_bytes packed, struct sr_buf *out)
 {
-    Strongroom__V1__PolicyState *old =
-        packed.size > 0 ? strongroom__v1__policy_state__unpack(NULL, packed.size, packed.data)
-                        : NULL;
+    SR_SHARED const Strongroom__V1__PolicyState *old =
+        sr_shared_unpack(&strongroom__v1__policy_state__descriptor, packed);
     Strongroom__V1__PolicyState next = STRONGROOM__V1__POLICY_STATE__INIT;
     next.epoch = 1;
     if (old != NULL) {
@@ -80,7 +64,6 @@ void sr_policy_state_strip(struct sr_bytes packed, struct sr_buf *out)
     sr_buf_clear(out);
     sr_buf_append(out, bytes, protobuf_c_message_pack(&next.base, bytes));
     sr_free(bytes);
-    sr_policy_state_free(old);
 }
 
 int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState next,
@@ -100,12 +83,9 @@ int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState 
                                     err);
 }
 
-Strongroom__V1__PolicyState *sr_store_policy(struct sr_store *store)
+const Strongroom__V1__PolicyState *sr_store_policy(struct sr_store *store)
 {
-    struct sr_system_record *record = sr_system_record_published(store, SR_SYSTEM_POLICY);
-    Strongroom__V1__PolicyState *state = sr_policy_state_unpack(record);
-    sr_system_record_unref(record);
-    return state;
+    return sr_system_record_message(store, SR_SYSTEM_POLICY);
 }
 
 uint64_t sr_store_policy_version(struct sr_store *store)
@@ -134,7 +114,8 @@ static void update(struct sr_policy_cache *cache, const struct sr_system_record 
         cache->version == version_of(record)) {
         return;
     }
-    Strongroom__V1__PolicyState *state = sr_policy_state_unpack(record);
+    static const Strongroom__V1__PolicyState none = STRONGROOM__V1__POLICY_STATE__INIT;
+    const Strongroom__V1__PolicyState *state = record != NULL ? record->message : &none;
     if (cache->version != state->version) {
         sr_policy_close(&cache->policy);
         sr_check(sr_policy_unpack(state->settings, state->n_settings, &cache->policy,
@@ -150,7 +131,6 @@ static void update(struct sr_policy_cache *cache, const struct sr_system_record 
         memcpy(cache->revoked, state->revoked, state->n_revoked * sizeof(uint64_t));
         qsort(cache->revoked, state->n_revoked, sizeof(uint64_t), compare_ids);
     }
-    sr_policy_state_free(state);
 }
 
 void sr_policy_cache_close(struct sr_policy_cache *cache)

@@ -26,10 +26,8 @@ bool sr_policy_cache_revokes(const struct sr_policy_cache *cache, uint64_t revoc
 
 /* ---- Any thread ---- */
 
-/* Returns the published state, which is empty if there is none. Free it with sr_policy_state_free.
- */
-Strongroom__V1__PolicyState *sr_store_policy(struct sr_store *store);
-void sr_policy_state_free(Strongroom__V1__PolicyState *state); /* accepts NULL */
+/* Returns a reference to the published state (proto/shared.h), which is empty if there is none. */
+const Strongroom__V1__PolicyState *sr_store_policy(struct sr_store *store);
 /* Returns the version of the published policy; 0: there is none. */
 uint64_t sr_store_policy_version(struct sr_store *store);
 /* Updates @cache from the published state. This invalidates its strings if the version differs. */
@@ -45,8 +43,6 @@ void sr_policy_state_strip(struct sr_bytes packed, struct sr_buf *out);
 /* See struct sr_system_record_type. */
 int sr_policy_state_check(const struct sr_store *store, struct sr_system_record *record,
                           struct sr_err *err);
-/* Unpacks the validated @record; NULL yields an empty state. */
-Strongroom__V1__PolicyState *sr_policy_state_unpack(const struct sr_system_record *record);
 /* Makes @next, with the next epoch, the current state. Fails only if the store fails. */
 int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState next,
                             struct sr_err *err);

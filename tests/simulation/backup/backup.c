@@ -74,14 +74,12 @@ static void adopt(struct member *leader, uint64_t cluster_id)
 
 static void adopt_related(struct member *leader)
 {
-    Strongroom__BackupCatalog *catalog = NULL;
-    sr_check(sr_store_catalog(leader->store, &catalog, NULL) == SR_OK);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(leader->store);
     for (size_t i = 0; i < catalog->n_related; i++) {
         if (catalog->related[i]->error[0] != 0 || !catalog->related[i]->adopted) {
             adopt(leader, catalog->related[i]->cluster_id);
         }
     }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 void backup_step(struct world *world)
@@ -110,18 +108,17 @@ void backup_step(struct world *world)
 static bool is_backed_up(struct world *world)
 {
     size_t leader = world_leader(world);
-    Strongroom__BackupCatalog *catalog = NULL;
     bool is_current = false;
     if (leader == WORLD_MEMBERS_MAX || world->backup.late_until_ns != 0 ||
         world->backup.writer != world->cluster_id ||
         world->backup.counts.erasures < world->model.erased.count) {
         return false;
     }
-    sr_check(sr_store_catalog(world->members[leader].store, &catalog, NULL) == SR_OK);
+    SR_SHARED const Strongroom__BackupCatalog *catalog =
+        sr_store_catalog(world->members[leader].store);
     for (size_t i = 0; i < catalog->n_chain; i++) {
         is_current = is_current || catalog->chain[i]->until_revision == world->model.revision;
     }
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return is_current;
 }
 

@@ -52,9 +52,8 @@ static void check_confirmed(struct member *leader)
 {
     struct world *world = leader->world;
     struct backup *backup = &world->backup;
-    Strongroom__ErasureState *state = sr_store_erasure(leader->store);
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(leader->store);
     uint64_t confirmed = sr_erasure_target(state, backup->target.name)->confirmed;
-    sr_erasure_free(state);
     if (confirmed > backup->counts.erasures || backup->late_until_ns != 0) {
         world_trace(world, "%u erasures are confirmed", (unsigned)confirmed);
         while (backup->counts.erasures < confirmed) {

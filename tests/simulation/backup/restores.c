@@ -68,10 +68,9 @@ void restores_read(struct member *member)
 static struct sr_subject_source successor_keys(struct world *world,
                                                char fingerprint[SR_FINGERPRINT_CHARS + 1])
 {
-    Strongroom__BackupCatalog *catalog = NULL;
-    sr_check(sr_store_catalog(world->members[world_leader(world)].store, &catalog, NULL) == SR_OK);
+    SR_SHARED const Strongroom__BackupCatalog *catalog =
+        sr_store_catalog(world->members[world_leader(world)].store);
     sr_fingerprint(catalog->public_key.data, fingerprint);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return (struct sr_subject_source){
         .signed_by = fingerprint, .may_be_stale = true, .drops_keyless = true};
 }

@@ -47,7 +47,8 @@ const sr_failover_status *acceptor_status(struct member *member, struct sr_arena
     uint64_t at_ms = 0;
     sr_core_info(member->core, &info);
     sr_failover_describe(member->place.lineage, &info, member->store, &status);
-    sr_check(sr_store_membership(member->store, &status.membership, NULL) == SR_OK);
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(member->store);
+    status.membership = sr_unconst(membership);
     header.cluster_id = member->place.current_cluster_id;
     header.member_id = member->id;
     status.header = &header;
@@ -59,7 +60,6 @@ const sr_failover_status *acceptor_status(struct member *member, struct sr_arena
     status.signature = acceptor_sign("", &statement, arena);
     uint8_t *packed = sr_arena_alloc(arena, protobuf_c_message_get_packed_size(&status.base));
     size_t size = protobuf_c_message_pack(&status.base, packed);
-    strongroom__membership__free_unpacked(status.membership, NULL);
     return (const sr_failover_status *)sr_message_unpack(status.base.descriptor, arena, packed,
                                                          size, NULL);
 }

@@ -51,10 +51,8 @@ static void *run_controller(void *arg)
                                               .consensus = member->api.context.consensus,
                                               .proposer = member->backups->proposer};
     for (struct sr_consensus_info info; member_info(member, &info); threads_sleep(ROUND_NS)) {
-        Strongroom__Membership *membership = NULL;
-        sr_check(sr_store_membership(member->store, &membership, NULL) == SR_OK);
+        SR_SHARED const Strongroom__Membership *membership = sr_store_membership(member->store);
         sr_backup_secret_tick(&secret, &options, info.is_leader, membership);
-        strongroom__membership__free_unpacked(membership, NULL);
         sr_erasure_task_tick(&erasure, &node);
     }
     return NULL;

@@ -13,8 +13,7 @@ if(cmocka_FOUND)
     target_link_libraries(years PRIVATE simulation_fakes sr_backup_jobs sr_restore unit_clock unit_environment
         PkgConfig::cmocka)
     # parse_cache.c replaces these functions.
-    foreach(name strongroom__backup_catalog__unpack strongroom__backup_catalog__free_unpacked
-                 sr_manifest_open sr_manifest_free)
+    foreach(name sr_manifest_open sr_manifest_free)
         target_link_options(years PRIVATE -Wl,--wrap=${name})
     endforeach()
 endif()

@@ -44,7 +44,7 @@ static inline void expect_time(struct years *years, const struct model *model, u
 /* Prints the catalog, for debugging. */
 static inline void show(struct years *years)
 {
-    Strongroom__BackupCatalog *record = world_record(years->world);
+    const Strongroom__BackupCatalog *record = world_record(years->world);
     for (size_t i = 0; i < record->n_chain; i++) {
         const Strongroom__BackupChain *chain = record->chain[i];
         print_error("%s %c: last %llu, revisions after %lld to %lld, %llu: %s\n", chain->target,
@@ -59,7 +59,7 @@ static inline void show(struct years *years)
                     (unsigned long long)entry->started_ms, (unsigned long long)entry->finished_ms,
                     entry->missing_ms != 0 ? ", missing" : "");
     }
-    world_record_free(record);
+    sr_shared_unref(record);
 }
 
 /* Runs a restore from @place, and compares the result with the model. */
@@ -169,7 +169,7 @@ static inline uint64_t pick_time(struct years *years, const struct sr_backup_win
 static inline void check_current_cluster(struct years *years)
 {
     struct world *world = years->world;
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     const char *name = world->target.name;
     struct sr_backup_window window;
     const Strongroom__BackupEntry *newest = sr_backup_newest(record, name, false);
@@ -181,7 +181,7 @@ static inline void check_current_cluster(struct years *years)
     }
     if (!sr_backup_window(record, name, &window) || years->place.away || years->harmed > 0) {
         years->counts.impossible++;
-        world_record_free(record);
+        sr_shared_unref(record);
         return;
     }
     check_reach(years, &window);
@@ -194,7 +194,7 @@ static inline void check_current_cluster(struct years *years)
     }
     check_with_secret(years, &options);
     check_with_recovery_key(years, options);
-    world_record_free(record);
+    sr_shared_unref(record);
 }
 
 /* The backups of a lost cluster must stay intact. */

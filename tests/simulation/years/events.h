@@ -75,7 +75,7 @@ static inline void event_for_ever(struct years *years)
 static inline void event_lose(struct years *years)
 {
     struct memory_bucket *place = &years->place;
-    Strongroom__BackupCatalog *record = world_record(years->world);
+    const Strongroom__BackupCatalog *record = world_record(years->world);
     const char *name = years->world->target.name;
     const Strongroom__BackupEntry *newest = sr_backup_newest(record, name, false);
     uint64_t id = sr_backup_prefix_id(record, name, FIXTURE_CLUSTER);
@@ -89,7 +89,7 @@ static inline void event_lose(struct years *years)
         }
     }
     years->harmed = 2;
-    world_record_free(record);
+    sr_shared_unref(record);
 }
 
 /* Renames the target in the configuration. */
@@ -133,7 +133,7 @@ static inline void remember_lost(struct years *years)
     struct world *world = years->world;
     struct lost *lost = &years->lost[years->lost_count++];
     struct sr_err err = {0};
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     const char *name = world->target.name;
     const Strongroom__BackupChain *full = sr_backup_chain(record, name, SR_ARCHIVE_FULL);
     *lost = (struct lost){.model = years->model,
@@ -142,7 +142,7 @@ static inline void remember_lost(struct years *years)
     if (full != NULL && full->last_sequence > 0 && years->harmed == 0) {
         lost->revision = backed_up_until(record, name);
     }
-    world_record_free(record);
+    sr_shared_unref(record);
     years->model = (struct model){0};
 }
 

@@ -45,10 +45,6 @@ WRAP(int, sr_manifest_open,
 WRAP(void, sr_manifest_free, (struct sr_manifest * manifest));
 WRAP(void *, sr_huge_map, (size_t size));
 WRAP(const EVP_MD *, EVP_sha256, (void));
-WRAP(Strongroom__BackupCatalog *, strongroom__backup_catalog__unpack,
-     (ProtobufCAllocator * allocator, size_t size, const uint8_t *data));
-WRAP(void, strongroom__backup_catalog__free_unpacked,
-     (Strongroom__BackupCatalog * record, ProtobufCAllocator *allocator));
 WRAP(void *, sr_secret_alloc, (size_t size));
 WRAP(void, sr_secret_free, (void *memory, size_t size));
 WRAP(void, sr_secret_wipe, (void *memory, size_t size));

@@ -1,91 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Caches unpacked and verified messages, so that identical bytes are parsed only once. It keeps the
- * last few backup catalogs and nearly all manifests. Callers must not modify them.
+ * Caches verified manifests, so that identical bytes are parsed only once. It keeps nearly all of
+ * them. Callers must not modify them.
  */
 #include <string.h>
 
 #include "base/alloc.h"
 #include "tests/simulation/years/fakes.h"
-
-/* ---- Backup catalogs ---- */
-
-#define RECORDS 4
-/* A catalog starts with its epoch, which counts changes, and the signing key. So two catalogs with
- * the same prefix are identical. */
-#define PREFIX_BYTES ((size_t)40)
-
-/* An unpacked catalog and its source bytes. */
-struct unpacked {
-    uint8_t *packed;
-    size_t size;
-    Strongroom__BackupCatalog *record;
-    struct sr_arena arena; /* holds the catalog */
-    unsigned users;
-};
-
-static struct unpacked records[RECORDS];
-
-static void *alloc_in(void *arena, size_t size)
-{
-    return sr_arena_alloc(arena, size);
-}
-
-static void free_in(void *arena, void *memory)
-{
-    (void)arena;
-    (void)memory;
-}
-
-static void forget(struct unpacked *unpacked)
-{
-    sr_arena_close(&unpacked->arena);
-    sr_free(unpacked->packed);
-    *unpacked = (struct unpacked){.arena = {.limit_bytes = SIZE_MAX}};
-}
-
-static Strongroom__BackupCatalog *remember(struct unpacked *unused, size_t size,
-                                           const uint8_t *data)
-{
-    ProtobufCAllocator allocator = {alloc_in, free_in, &unused->arena};
-    forget(unused);
-    unused->record = __real_strongroom__backup_catalog__unpack(&allocator, size, data);
-    unused->packed = sr_memdup(data, size);
-    unused->size = size;
-    unused->users = unused->record != NULL ? 1 : 0;
-    return unused->record;
-}
-
-Strongroom__BackupCatalog *__wrap_strongroom__backup_catalog__unpack(ProtobufCAllocator *allocator,
-                                                                     size_t size,
-                                                                     const uint8_t *data)
-{
-    struct unpacked *unused = NULL;
-    for (size_t i = 0; i < RECORDS; i++) {
-        struct unpacked *one = &records[i];
-        if (one->record != NULL && one->size == size &&
-            memcmp(one->packed, data, size < PREFIX_BYTES ? size : PREFIX_BYTES) == 0) {
-            one->users++;
-            return one->record;
-        }
-        unused = one->users == 0 ? one : unused;
-    }
-    return size > 0 && unused != NULL
-               ? remember(unused, size, data)
-               : __real_strongroom__backup_catalog__unpack(allocator, size, data);
-}
-
-void __wrap_strongroom__backup_catalog__free_unpacked(Strongroom__BackupCatalog *record,
-                                                      ProtobufCAllocator *allocator)
-{
-    for (size_t i = 0; i < RECORDS; i++) {
-        if (record != NULL && records[i].record == record) {
-            records[i].users--;
-            return;
-        }
-    }
-    __real_strongroom__backup_catalog__free_unpacked(record, allocator);
-}
 
 /* ---- Manifests ---- */
 
@@ -203,9 +124,6 @@ void __wrap_sr_manifest_free(struct sr_manifest *manifest)
 
 void parse_cache_close(void)
 {
-    for (size_t i = 0; i < RECORDS; i++) {
-        forget(&records[i]);
-    }
     for (size_t i = 0; i < MANIFESTS; i++) {
         give_back(&manifests[i]);
     }

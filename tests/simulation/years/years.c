@@ -99,10 +99,10 @@ static void write_one(struct years *years)
 static void compact_some(struct years *years)
 {
     struct fixture *fixture = &years->world->fixture;
-    Strongroom__BackupCatalog *record = world_record(years->world);
+    const Strongroom__BackupCatalog *record = world_record(years->world);
     int64_t revision = sr_store_revision(fixture->store);
     sr_store_keep_after(fixture->store, sr_backup_uploaded_revision(record));
-    world_record_free(record);
+    sr_shared_unref(record);
     (void)apply(fixture, compact(revision - (int64_t)chance(years, 3)));
     sr_arena_reset(&commands_arena);
     fixture_finish_compaction(fixture);
@@ -152,7 +152,7 @@ static void publish_restore_test(struct years *years)
     static char none[] = "";
     static char bad[] = "mismatch";
     struct world *world = years->world;
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     const Strongroom__BackupEntry *newest = sr_backup_newest(record, world->target.name, false);
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRestoreTest tested = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
@@ -175,7 +175,7 @@ static void publish_restore_test(struct years *years)
         assert_int_equal(world_apply(world, &change), SR_API_NONE);
         fixture_flush(&world->fixture);
     }
-    world_record_free(record);
+    sr_shared_unref(record);
 }
 
 static void run_day(struct years *years)

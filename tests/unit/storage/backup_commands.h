@@ -206,9 +206,7 @@ static inline const char *catalog_text(struct fixture *fixture)
 {
     static char text[4096];
     size_t used = 0;
-    Strongroom__BackupCatalog *catalog = NULL;
-    struct sr_err err = {0};
-    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(fixture->store);
     assert_true(sr_store_catalog_epoch(fixture->store) == catalog->epoch);
 #define ADD(...) used += (size_t)snprintf(text + used, sizeof(text) - used, __VA_ARGS__)
     ADD("epoch %u:", (unsigned)catalog->epoch);
@@ -235,7 +233,6 @@ static inline const char *catalog_text(struct fixture *fixture)
             one->test_failure);
     }
 #undef ADD
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     return text;
 }
 

@@ -174,9 +174,7 @@ static inline const char *membership_text(struct fixture *fixture)
 {
     static char text[2048];
     size_t used = 0;
-    Strongroom__Membership *record = NULL;
-    struct sr_err err = {0};
-    fixture_ok(sr_store_membership(fixture->store, &record, &err), &err);
+    SR_SHARED const Strongroom__Membership *record = sr_store_membership(fixture->store);
     assert_true(sr_store_membership_epoch(fixture->store) == record->epoch);
 #define ADD(...) used += (size_t)snprintf(text + used, sizeof(text) - used, __VA_ARGS__)
     ADD("epoch %u:", (unsigned)record->epoch);
@@ -197,7 +195,6 @@ static inline const char *membership_text(struct fixture *fixture)
             (unsigned)record->alarms[i]->alarm, (unsigned)record->alarms[i]->index);
     }
 #undef ADD
-    strongroom__membership__free_unpacked(record, NULL);
     return text;
 }
 

@@ -67,23 +67,17 @@ size_t sr_consensus_progress(const struct sr_consensus *consensus,
     return fake.progress_count;
 }
 
-Strongroom__V1__PolicyState *sr_store_policy(struct sr_store *store)
+const Strongroom__V1__PolicyState *sr_store_policy(struct sr_store *store)
 {
     (void)store;
-    return strongroom__v1__policy_state__unpack(NULL, 0, (const uint8_t *)"");
+    return sr_shared_unpack(&strongroom__v1__policy_state__descriptor, sr_bytes_of(""));
 }
 
-void sr_policy_state_free(Strongroom__V1__PolicyState *state)
-{
-    strongroom__v1__policy_state__free_unpacked(state, NULL);
-}
-
-int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, struct sr_err *err)
+const Strongroom__Membership *sr_store_membership(struct sr_store *store)
 {
     static const char *const names[] = {"n1", "n2", "n\"3"};
     static const char *const zones[] = {"a", "b", "c"};
     (void)store;
-    (void)err;
     Strongroom__MemberInfo members[3];
     Strongroom__MemberInfo *pointers[3];
     Strongroom__AlarmInfo alarm = STRONGROOM__ALARM_INFO__INIT;
@@ -109,10 +103,7 @@ int sr_store_membership(struct sr_store *store, Strongroom__Membership **ret, st
         record.n_alarms = 1;
         record.alarms = alarms;
     }
-    uint8_t packed[1024];
-    size_t size = strongroom__membership__pack(&record, packed); /* a few hundred bytes */
-    *ret = strongroom__membership__unpack(NULL, size, packed);
-    return SR_OK;
+    return sr_shared_copy(&record.base);
 }
 
 const struct sr_consensus_metrics *sr_consensus_metrics(const struct sr_consensus *consensus)

@@ -21,9 +21,9 @@ static void put_some(struct world *world, unsigned count)
 
 static size_t entries(struct world *world)
 {
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     size_t count = record->n_entry;
-    world_record_free(record);
+    sr_shared_unref(record);
     return count;
 }
 
@@ -55,7 +55,7 @@ static void test_five_in_a_day_and_three_kills(void **state)
             }
         }
     }
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 6);
     for (size_t i = 0; i < 5;
          i++) { /* each is on schedule; a kill delays it by the claim timeout */
@@ -70,7 +70,7 @@ static void test_five_in_a_day_and_three_kills(void **state)
     assert_int_equal(world_check_manifests(world, SR_ARCHIVE_INCREMENTAL, &chained),
                      changes->completed);
     assert_int_equal(chained, changes->completed);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 
@@ -80,10 +80,10 @@ static void test_a_follower_backs_up_before_the_leader(void **state)
     (void)state;
     world->leader = 1;
     world_run(world, MINUTE, SECOND);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 1);
     assert_int_not_equal(record->entry[0]->member_id, 1);
-    world_record_free(record);
+    sr_shared_unref(record);
     /* If the leader is alone, it makes the backup after a short delay. */
     world->members[1].dead = true;
     world->members[2].dead = true;
@@ -94,7 +94,7 @@ static void test_a_follower_backs_up_before_the_leader(void **state)
     record = world_record(world);
     assert_int_equal(record->n_entry, 2);
     assert_int_equal(record->entry[1]->member_id, 1);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 
@@ -145,11 +145,11 @@ static void test_a_member_that_lost_its_claim_removes_its_upload(void **state)
     size_t there = world_check_manifests(world, SR_ARCHIVE_FULL, &chained);
     assert_int_equal(there, 1);
     assert_int_equal(chained, 1);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->entry[0]->sequence, 2);
     assert_int_equal(record->entry[0]->member_id, 3);
     assert_int_equal(sr_counter_read(&world->members[2].full.metrics.takeovers), 1);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 
@@ -192,13 +192,13 @@ static void test_a_target_that_is_gone_and_comes_back(void **state)
     (void)snprintf(away, sizeof(away), "%s-away", world->dir);
     assert_int_equal(rename(world->dir, away), 0);
     world_run(world, MINUTE, SECOND);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_FULL);
     assert_int_equal(record->n_entry, 0);
     assert_non_null(chain);
     assert_in_range(chain->failed, 3, 30);
     assert_non_null(strstr(chain->failure, world->dir));
-    world_record_free(record);
+    sr_shared_unref(record);
     uint64_t failures = 0;
     for (unsigned i = 0; i < 3; i++) {
         for (int reason = 0; reason < SR_BACKUP_JOB_REASON_COUNT; reason++) {
@@ -211,7 +211,7 @@ static void test_a_target_that_is_gone_and_comes_back(void **state)
     record = world_record(world);
     assert_int_equal(record->n_entry, 1);
     assert_string_equal(sr_backup_chain(record, "far", SR_ARCHIVE_FULL)->failure, "");
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 
@@ -225,14 +225,14 @@ static void test_expired_backups_are_pruned(void **state)
         put_some(world, 2);
         world_run(world, HOUR, 20 * SECOND);
     }
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 3);
     size_t chained = 0;
     assert_int_equal(world_check_manifests(world, SR_ARCHIVE_FULL, &chained), 3);
     struct objects objects = world_objects(world, SR_ARCHIVE_FULL);
     assert_int_equal(objects.count, 6);
     sr_free(objects.names);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 
@@ -245,14 +245,14 @@ static void test_incremental_backups_follow_within_seconds(void **state)
     for (unsigned i = 0; i < 20; i++) {
         put_some(world, 5);
         world_run(world, 12 * SECOND, SECOND);
-        Strongroom__BackupCatalog *record = world_record(world);
+        const Strongroom__BackupCatalog *record = world_record(world);
         const Strongroom__BackupChain *chain =
             sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
         assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
         assert_int_equal(chain->completed, i + 1);
         sr_backup_job_measure(&world->members[0].changes, record);
         assert_int_equal(sr_gauge_read(&world->members[0].changes.metrics.lag_revisions), 0);
-        world_record_free(record);
+        sr_shared_unref(record);
     }
     /* Without new writes, nothing is uploaded. */
     world_run(world, HOUR, 10 * SECOND);
@@ -262,12 +262,12 @@ static void test_incremental_backups_follow_within_seconds(void **state)
     put_some(world, 5);
     world->leader = 0;
     world_run(world, MINUTE, SECOND);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     sr_backup_job_measure(&world->members[0].changes, record);
     assert_int_equal(sr_gauge_read(&world->members[0].changes.metrics.lag_revisions), 5);
     assert_in_range(sr_gauge_read(&world->members[0].changes.metrics.lag_ms), 55 * SECOND,
                     60 * SECOND);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 
@@ -292,7 +292,7 @@ static void test_compaction_restarts_the_incremental_chain(void **state)
     world_run(world, 10 * MINUTE, SECOND);
     put_some(world, 5);
     world_run(world, MINUTE, SECOND);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 2);
     const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
@@ -300,7 +300,7 @@ static void test_compaction_restarts_the_incremental_chain(void **state)
     size_t there = world_check_manifests(world, SR_ARCHIVE_INCREMENTAL, &chained);
     assert_int_equal(chained, there); /* it declares the gap, and is one chain */
     assert_int_equal(there, 2);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 
@@ -319,9 +319,9 @@ static void test_a_restart_keeps_revisions_that_are_not_backed_up(void **state)
         applied(&world->fixture, put_text("again", "and again"));
     }
     fixture_flush(&world->fixture);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     sr_store_keep_after(world->fixture.store, sr_backup_uploaded_revision(record));
-    world_record_free(record);
+    sr_shared_unref(record);
     applied(&world->fixture, compact(sr_store_revision(world->fixture.store)));
     fixture_flush(&world->fixture);
     fixture_reopen(&world->fixture);
@@ -338,7 +338,7 @@ static void test_a_restart_keeps_revisions_that_are_not_backed_up(void **state)
     assert_int_equal(record->n_entry, 1); /* no further full backup was needed */
     assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
     assert_int_equal(chain->since_revision, record->entry[0]->revision);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 

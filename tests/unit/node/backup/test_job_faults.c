@@ -40,9 +40,9 @@ static size_t manifests(struct world *world, enum sr_archive_kind kind, size_t *
 
 static size_t entries(struct world *world)
 {
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     size_t count = record->n_entry;
-    world_record_free(record);
+    sr_shared_unref(record);
     return count;
 }
 
@@ -100,11 +100,11 @@ static void test_a_completion_that_is_proposed_twice_counts_once(void **state)
     size_t chained = 0;
     assert_int_equal(manifests(world, SR_ARCHIVE_INCREMENTAL, &chained), 3);
     assert_int_equal(chained, 3);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(chain->completed, 3);
     assert_int_equal(chain->last_sequence, 3);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 
@@ -176,9 +176,9 @@ static void check_succeeded(enum sr_archive_kind kind, unsigned completions)
     size_t there = manifests(world, kind, &chained);
     assert_true(there >= completions);
     assert_int_equal(chained, there); /* nothing is missing, from the first one on */
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(sr_backup_chain(record, "far", kind)->completed, there);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 
@@ -221,10 +221,10 @@ static void test_a_sequence_number_is_never_reused(void **state)
     assert_int_equal(rename(away, world->dir), 0);
     world_run(world, MINUTE, SECOND);
     assert_int_equal(rejected, 3);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 1);
     assert_int_equal(record->entry[0]->sequence, 2);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 
@@ -237,9 +237,9 @@ static void test_an_ineligible_member_releases_its_claim(void **state)
     world_run(world, 5 * SECOND, SECOND);
     put_some(world, 2);
     world_run(world, 15 * SECOND, SECOND);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(sr_backup_claim(record, "far", SR_ARCHIVE_INCREMENTAL)->member_id, 2);
-    world_record_free(record);
+    sr_shared_unref(record);
     member->is_learner = true;
     world->members[2].dead = false;
     put_some(world, 2);
@@ -248,7 +248,7 @@ static void test_an_ineligible_member_releases_its_claim(void **state)
     const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     assert_int_equal(chain->until_revision, sr_store_revision(world->fixture.store));
     assert_int_equal(sr_backup_claim(record, "far", SR_ARCHIVE_INCREMENTAL)->member_id, 3);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 
@@ -292,11 +292,11 @@ static void test_a_hung_job_is_taken_over(void **state)
     member->intercept = hang_before_completion;
     world_run(world, 2 * SECOND, SECOND);
     assert_null(member->intercept);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 1);
     assert_int_equal(record->entry[0]->member_id, 3);
     assert_int_equal(record->entry[0]->sequence, 2);
-    world_record_free(record);
+    sr_shared_unref(record);
     assert_int_equal(sr_counter_read(&member->full.metrics.completed), 0);
     assert_int_equal(manifests(world, SR_ARCHIVE_FULL, &chained), 1);
     assert_int_equal(chained, 1);
@@ -352,11 +352,11 @@ static void test_a_restart_does_not_reset_the_backup_lag(void **state)
     world_run(world, HOUR, MINUTE);
     world_restart(world, 2);
     world_run(world, 5 * MINUTE, MINUTE);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     sr_backup_job_measure(&world->members[1].changes, record);
     assert_in_range(sr_gauge_read(&world->members[1].changes.metrics.lag_ms), 65 * MINUTE,
                     66 * MINUTE);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_close(world);
 }
 

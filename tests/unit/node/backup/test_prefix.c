@@ -55,9 +55,9 @@ static void live(struct world *world, unsigned count)
 
 static uint64_t prefix_of(struct world *world)
 {
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     uint64_t place = sr_backup_prefix_id(record, world->target.name, FIXTURE_CLUSTER);
-    world_record_free(record);
+    sr_shared_unref(record);
     return place;
 }
 
@@ -247,14 +247,14 @@ static void test_a_deleted_backup_is_detected_and_replaced(void **state)
         sr_free(objects.names);
     }
     world_run(world, 10 * MINUTE, 10 * SECOND);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     assert_int_equal(record->n_entry, 3);
     assert_int_not_equal(record->entry[0]->missing_ms, 0);
     assert_int_not_equal(record->entry[1]->missing_ms, 0);
     assert_int_equal(record->entry[2]->missing_ms, 0);
     assert_true(sr_backup_window(record, "far", &window));
     assert_ptr_equal(window.first, record->entry[2]);
-    world_record_free(record);
+    sr_shared_unref(record);
     run_incremental_backup(world, 5);
     expect_reach(world, FIXTURE_CLUSTER, sr_store_revision(world->fixture.store));
     world_close(world);

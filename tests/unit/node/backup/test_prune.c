@@ -72,7 +72,7 @@ static void live(struct world *world, unsigned hours)
 /* Records a successful restore test. */
 static void mark_tested(struct world *world, uint64_t sequence)
 {
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     const Strongroom__BackupEntry *entry = sr_backup_entry(record, "far", sequence);
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRestoreTest tested = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
@@ -89,13 +89,13 @@ static void mark_tested(struct world *world, uint64_t sequence)
     tested.reason = none;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
     fixture_flush(&world->fixture);
-    world_record_free(record);
+    sr_shared_unref(record);
 }
 
 /* Asserts that the catalog and the target have exactly these full backups, intact. */
 static void expect_full(struct world *world, const uint64_t *sequences, size_t count)
 {
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     struct objects objects = world_objects(world, SR_ARCHIVE_FULL);
     assert_int_equal(record->n_entry, count);
     assert_int_equal(objects.count, 2 * count);
@@ -109,7 +109,7 @@ static void expect_full(struct world *world, const uint64_t *sequences, size_t c
         assert_int_not_equal(parts[0].type, parts[1].type);
     }
     sr_free(objects.names);
-    world_record_free(record);
+    sr_shared_unref(record);
 }
 
 static void test_the_last_tested_backup_is_kept(void **state)
@@ -150,12 +150,12 @@ static void test_the_catalog_is_updated_before_objects_are_removed(void **state)
     world->members[0].kill_at = KILL_AFTER_PRUNE;
     live(world, 1);
     assert_int_equal(world->kills, 1);
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     struct objects objects = world_objects(world, SR_ARCHIVE_FULL);
     assert_int_equal(record->n_entry, 2);
     assert_int_equal(objects.count, 6);
     sr_free(objects.names);
-    world_record_free(record);
+    sr_shared_unref(record);
     world_restart(world, 1);
     live(world, 1);
     expect_full(world, (uint64_t[]){3, 4}, 2);
@@ -193,10 +193,10 @@ static void test_an_archive_is_never_removed_before_its_manifest(void **state)
     char path[256];
     char away[256];
     (void)state;
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_FULL, 1, record->entry[0]->revision,
                    SR_OBJECT_MANIFEST, manifest);
-    world_record_free(record);
+    sr_shared_unref(record);
     path_of(world, manifest, path);
     path_of(world, "manifest-away", away);
     assert_int_equal(rename(path, away), 0);
@@ -215,13 +215,13 @@ static void test_an_archive_is_never_removed_before_its_manifest(void **state)
 /* Asserts that the target has as many incremental backups as the catalog, in one chain. */
 static size_t expect_incrementals(struct world *world)
 {
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     size_t chained = 0;
     size_t there = world_check_manifests(world, SR_ARCHIVE_INCREMENTAL, &chained);
     assert_int_equal(there, chained);
     assert_int_equal(chain->objects, there);
-    world_record_free(record);
+    sr_shared_unref(record);
     return there;
 }
 
@@ -252,7 +252,7 @@ static void test_old_and_unneeded_incremental_backups_are_pruned(void **state)
  * @revision created one revision. */
 static void expect_restorable(struct world *world, int64_t revision)
 {
-    Strongroom__BackupCatalog *record = world_record(world);
+    const Strongroom__BackupCatalog *record = world_record(world);
     const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     struct objects objects = world_objects(world, SR_ARCHIVE_INCREMENTAL);
     revision = chain->since_revision > revision ? chain->since_revision : revision;
@@ -264,7 +264,7 @@ static void expect_restorable(struct world *world, int64_t revision)
         assert_int_equal(parts.revision, wanted);
     }
     sr_free(objects.names);
-    world_record_free(record);
+    sr_shared_unref(record);
 }
 
 /* Incremental backups of two target names share a prefix and sequence numbers. */

@@ -64,7 +64,7 @@ static void store_owner(struct world *signer, uint64_t from)
 {
     Strongroom__Promotion promotion = STRONGROOM__PROMOTION__INIT;
     Strongroom__Lineage lineage = STRONGROOM__LINEAGE__INIT;
-    Strongroom__BackupCatalog *catalog = world_record(signer);
+    const Strongroom__BackupCatalog *catalog = world_record(signer);
     struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
     promotion.from_cluster_id = from;
@@ -81,7 +81,7 @@ static void store_owner(struct world *signer, uint64_t from)
     body.cluster_id = OTHER;
     fixture_ok(sr_owner_write(task.target, body, &lineage, secret, catalog, &err), &err);
     sr_backup_secret_free(secret);
-    world_record_free(catalog);
+    sr_shared_unref(catalog);
 }
 
 static bool is_stopped(struct world *world)
@@ -97,7 +97,7 @@ static bool is_stopped(struct world *world)
 /* Rotates the secret on request or, with @removed, because of that member. */
 static void rotate(struct world *world, uint8_t seed, uint64_t removed)
 {
-    Strongroom__BackupCatalog *catalog = world_record(world);
+    const Strongroom__BackupCatalog *catalog = world_record(world);
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     Strongroom__BackupRotateSecret rotation = STRONGROOM__BACKUP_ROTATE_SECRET__INIT;
     uint8_t secret[SR_BACKUP_SECRET_BYTES];
@@ -108,7 +108,7 @@ static void rotate(struct world *world, uint8_t seed, uint64_t removed)
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_ROTATE_SECRET;
     change.rotate_secret = &rotation;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
-    world_record_free(catalog);
+    sr_shared_unref(catalog);
 }
 
 static void only_a_successor_with_the_clusters_own_key_stops_it(void **state)
@@ -155,9 +155,9 @@ static void a_retired_key_is_trusted_until_the_standbys_have_the_next(void **sta
     add_standby(world);
     store_owner(world, FIXTURE_CLUSTER);
     rotate(world, 20, 0);
-    Strongroom__BackupCatalog *earlier = world_record(world);
+    const Strongroom__BackupCatalog *earlier = world_record(world);
     rotate(world, 21, 0);
-    Strongroom__BackupCatalog *catalog = world_record(world);
+    const Strongroom__BackupCatalog *catalog = world_record(world);
     Strongroom__BackupChange change = STRONGROOM__BACKUP_CHANGE__INIT;
     change.change_case = STRONGROOM__BACKUP_CHANGE__CHANGE_CONFIRM_KEY;
     change.confirm_key = earlier->public_key;
@@ -166,8 +166,8 @@ static void a_retired_key_is_trusted_until_the_standbys_have_the_next(void **sta
     change.confirm_key = catalog->public_key;
     assert_int_equal(world_apply(world, &change), SR_API_NONE);
     assert_false(is_stopped(world));
-    world_record_free(earlier);
-    world_record_free(catalog);
+    sr_shared_unref(earlier);
+    sr_shared_unref(catalog);
 }
 
 static void a_removed_member_cannot_stop_the_cluster(void **state)
@@ -239,7 +239,7 @@ static void expect(struct world *world, bool adopted, uint64_t backups, const ch
     struct sr_err err = {0};
     test_clock_advance(HOUR);
     sr_related_step(&task);
-    Strongroom__BackupCatalog *catalog = world_record(world);
+    const Strongroom__BackupCatalog *catalog = world_record(world);
     const Strongroom__BackupRelated *related = sr_backup_related(catalog, "far", OTHER);
     if (strstr(related->error, error) == NULL || (error[0] == 0 && related->error[0] != 0)) {
         fail_msg("\"%s\" instead of \"%s\"", related->error, error);
@@ -249,7 +249,7 @@ static void expect(struct world *world, bool adopted, uint64_t backups, const ch
     fixture_ok(sr_related_survey(&task, OTHER, &survey, &err), &err);
     assert_int_equal(survey.backups, backups);
     sr_buf_close(&survey.full);
-    world_record_free(catalog);
+    sr_shared_unref(catalog);
 }
 
 static void adopted_backups_expire_and_retired_ones_are_deleted(void **state)

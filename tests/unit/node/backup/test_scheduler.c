@@ -82,13 +82,13 @@ static void stop(struct threads *threads)
 /* Returns whether @snapshots full backups and all incremental backups are stored. */
 static bool is_stored(struct threads *threads, size_t snapshots)
 {
-    Strongroom__BackupCatalog *record = world_record(threads->world);
+    const Strongroom__BackupCatalog *record = world_record(threads->world);
     const Strongroom__BackupChain *chain = sr_backup_chain(record, "far", SR_ARCHIVE_INCREMENTAL);
     int64_t revision = sr_store_revision(threads->world->fixture.store);
     bool has_revision = (chain != NULL && chain->until_revision == revision) ||
                         (record->n_entry > 0 && record->entry[0]->revision == revision);
     bool has_all = record->n_entry >= snapshots && has_revision;
-    world_record_free(record);
+    sr_shared_unref(record);
     return has_all;
 }
 

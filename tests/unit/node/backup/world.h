@@ -299,17 +299,9 @@ static inline void world_run(struct world *world, uint64_t span_ms, uint64_t ste
     }
 }
 
-static inline Strongroom__BackupCatalog *world_record(struct world *world)
+static inline const Strongroom__BackupCatalog *world_record(struct world *world)
 {
-    Strongroom__BackupCatalog *record = NULL;
-    struct sr_err err = {0};
-    fixture_ok(sr_store_catalog(world->fixture.store, &record, &err), &err);
-    return record;
-}
-
-static inline void world_record_free(Strongroom__BackupCatalog *record)
-{
-    strongroom__backup_catalog__free_unpacked(record, NULL);
+    return sr_store_catalog(world->fixture.store);
 }
 
 /* ---- Objects at the target ---- */

@@ -250,12 +250,10 @@ static void the_lowest_level_in_the_membership_applies(void **state)
 
 static void assert_incarnations(uint64_t of_5, uint64_t of_6, uint64_t own)
 {
-    Strongroom__Membership *record = NULL;
-    assert_int_equal(sr_store_membership(world.fixture->store, &record, NULL), SR_OK);
+    SR_SHARED const Strongroom__Membership *record = sr_store_membership(world.fixture->store);
     assert_int_equal(record->members[0]->incarnation, of_5);
     assert_int_equal(record->members[1]->incarnation, of_6);
     assert_int_equal(record->members[2]->incarnation, own);
-    strongroom__membership__free_unpacked(record, NULL);
 }
 
 static void the_membership_has_each_incarnation_from_the_start(void **state)
@@ -569,15 +567,12 @@ static void leadership_does_not_move_to_a_voter_that_becomes_a_standby(void **st
 
 static size_t alarms_now(void)
 {
-    Strongroom__Membership *record = NULL;
-    struct sr_err err;
-    assert_int_equal(sr_store_membership(world.fixture->store, &record, &err), SR_OK);
+    SR_SHARED const Strongroom__Membership *record = sr_store_membership(world.fixture->store);
     size_t count = record->n_alarms;
     if (count > 0) {
         assert_int_equal(record->alarms[0]->member_id, FIXTURE_MEMBER);
         assert_int_equal(record->alarms[0]->alarm, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
     }
-    strongroom__membership__free_unpacked(record, NULL);
     return count;
 }
 

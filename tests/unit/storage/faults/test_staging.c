@@ -114,12 +114,11 @@ static void pack_subject_keys(struct sr_store *store, struct sr_buf *out)
 {
     struct sr_subjects_point point;
     uint64_t index = 0;
-    Strongroom__ErasureState *erasures = sr_store_erasure_at(store, &point, &index);
+    SR_SHARED const Strongroom__ErasureState *erasures = sr_store_erasure_at(store, &point, &index);
     size_t size = strongroom__erasure_state__get_packed_size(erasures);
     sr_buf_append_u32(out, (uint32_t)size);
     strongroom__erasure_state__pack(erasures, sr_buf_extend(out, size));
     assert_int_equal(sr_subjects_pack(store->subjects, point, 0, out, NULL), SR_OK);
-    sr_erasure_free(erasures);
 }
 
 /* The keys are from after an erasure that the archives lack, so the restore deletes a record. */

@@ -182,11 +182,8 @@ static void expect_drained(struct test_call *test)
 
 static uint64_t lock_holder(struct world *world)
 {
-    Strongroom__Membership *record = NULL;
-    assert_int_equal(sr_store_membership(world->store, &record, &(struct sr_err){0}), SR_OK);
-    uint64_t holder = record->restarting;
-    release(record);
-    return holder;
+    SR_SHARED const Strongroom__Membership *record = sr_store_membership(world->store);
+    return record->restarting;
 }
 
 static void set_lock_holder(struct world *world, uint64_t member)
@@ -313,7 +310,6 @@ static void token_is_returned_once_and_its_hash_is_kept(void **state)
     char name[] = "new";
     char zone[] = "z1";
     uint8_t hash[SR_TOKEN_HASH_BYTES];
-    struct sr_err err = {0};
     found(world);
     struct test_call *test = add(world, name, zone, false);
     settle(world);
@@ -324,8 +320,7 @@ static void token_is_returned_once_and_its_hash_is_kept(void **state)
     assert_int_equal(response->member->desired_role, STRONGROOM__V1__ROLE__VOTER);
     sr_token_hash(response->token, strlen(response->token), hash);
 
-    Strongroom__Membership *record = NULL;
-    assert_int_equal(sr_store_membership(world->store, &record, &err), SR_OK);
+    SR_SHARED const Strongroom__Membership *record = sr_store_membership(world->store);
     assert_int_equal(record->n_members, 4);
     for (size_t i = 0; i < record->n_members; i++) {
         const Strongroom__MemberInfo *member = record->members[i];
@@ -336,7 +331,6 @@ static void token_is_returned_once_and_its_hash_is_kept(void **state)
             assert_int_equal(member->token_hash.len, 0);
         }
     }
-    strongroom__membership__free_unpacked(record, NULL);
     release(response);
 }
 

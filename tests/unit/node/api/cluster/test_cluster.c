@@ -300,15 +300,13 @@ static void one_removal_at_a_time(void **state)
 static void a_leaving_member_stays_in_the_membership(void **state)
 {
     struct world *world = *state;
-    Strongroom__Membership *record = NULL;
     init_cluster(world);
     set_progress(7, SR_ROLE_NONE, false);
     struct test_call *test = member_remove(world, 7);
     settle(world);
     release(expect_reply(test, &etcdserverpb__member_remove_response__descriptor));
-    assert_int_equal(sr_store_membership(world->store, &record, NULL), SR_OK);
+    SR_SHARED const Strongroom__Membership *record = sr_store_membership(world->store);
     assert_int_equal(record->n_leaving, 1);
-    strongroom__membership__free_unpacked(record, NULL);
 }
 
 static void a_caller_may_cancel_while_the_change_takes_effect(void **state)

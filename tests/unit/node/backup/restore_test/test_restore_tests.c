@@ -133,7 +133,7 @@ static uint64_t failed(const struct tester *tester, enum sr_restore_test_reason 
 
 /* Returns the newest full backup. The caller frees *ret_record. */
 static const Strongroom__BackupEntry *newest(struct tester *tester,
-                                             Strongroom__BackupCatalog **ret_record)
+                                             const Strongroom__BackupCatalog **ret_record)
 {
     *ret_record = world_record(tester->world);
     const Strongroom__BackupEntry *entry = sr_backup_newest(*ret_record, "far", false);
@@ -145,7 +145,7 @@ enum result { NOT_TESTED, GOOD, BAD };
 
 static enum result result_of(struct tester *tester, const char *reason)
 {
-    Strongroom__BackupCatalog *record;
+    const Strongroom__BackupCatalog *record;
     const Strongroom__BackupEntry *entry = newest(tester, &record);
     enum result result = entry->tested_ms == 0 ? NOT_TESTED : entry->test_passed ? GOOD : BAD;
     if (result == BAD) {
@@ -154,7 +154,7 @@ static enum result result_of(struct tester *tester, const char *reason)
         }
         assert_non_null(strstr(entry->test_failure, reason));
     }
-    world_record_free(record);
+    sr_shared_unref(record);
     return result;
 }
 
@@ -169,21 +169,21 @@ static void back_up_again(struct tester *tester)
 /* Returns the path of an object of the newest full backup. */
 static void path_of(struct tester *tester, enum sr_object_type type, char out[256])
 {
-    Strongroom__BackupCatalog *record;
+    const Strongroom__BackupCatalog *record;
     const Strongroom__BackupEntry *entry = newest(tester, &record);
     char name[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_name(FIXTURE_CLUSTER, SR_ARCHIVE_FULL, entry->sequence, entry->revision, type, name);
     (void)snprintf(out, 256, "%s/%s", tester->world->dir, name);
-    world_record_free(record);
+    sr_shared_unref(record);
 }
 
 static void result_path(struct tester *tester, char out[256])
 {
-    Strongroom__BackupCatalog *record;
+    const Strongroom__BackupCatalog *record;
     char name[SR_OBJECT_NAME_BYTES_MAX];
     sr_test_result_name(FIXTURE_CLUSTER, newest(tester, &record)->sequence, name);
     (void)snprintf(out, 256, "%s/%s", tester->world->dir, name);
-    world_record_free(record);
+    sr_shared_unref(record);
 }
 
 static void flip(const char *path, double where)
@@ -243,7 +243,7 @@ static struct sr_manifest *last_incremental(struct tester *tester)
 static void test_a_restorable_backup_passes(void **state)
 {
     struct tester *tester = begin(2);
-    Strongroom__BackupCatalog *record;
+    const Strongroom__BackupCatalog *record;
     (void)state;
     assert_int_equal(result_of(tester, ""), NOT_TESTED);
     step(tester);
@@ -267,7 +267,7 @@ static void test_a_restorable_backup_passes(void **state)
     assert_int_equal(proof->state_hash.len, last->body->state_hash.len);
     assert_memory_equal(proof->state_hash.data, last->body->state_hash.data, proof->state_hash.len);
     sr_manifest_free(last);
-    world_record_free(record);
+    sr_shared_unref(record);
     strongroom__restore_test_result__free_unpacked(proof, NULL);
 
     test_clock_advance(HOUR); /* once is enough */
@@ -321,14 +321,14 @@ static void test_a_rotation_does_not_fail_a_restorable_backup(void **state)
 {
     (void)state;
     struct tester *tester = begin(2);
-    Strongroom__BackupCatalog *catalog;
+    const Strongroom__BackupCatalog *catalog;
     tester->restore_tests->jobs[0].prefix_id = FIXTURE_CLUSTER;
     const Strongroom__BackupEntry *entry = newest(tester, &catalog);
     world_secret++; /* so that the wrapping key changes too */
     world_rotate_secret(tester->world);
     world_secret--;
     restore_test_run(&tester->restore_tests->jobs[0], catalog, entry);
-    world_record_free(catalog);
+    sr_shared_unref(catalog);
     assert_int_equal(failed(tester, SR_RESTORE_TEST_BAD), 0);
     assert_int_equal(result_of(tester, ""), NOT_TESTED);
     back_up_again(tester);
@@ -532,7 +532,7 @@ static void test_other_members_wait_for_the_uploader(void **state)
 
 static void put_result(struct tester *tester, const uint8_t *seed, bool good, bool fits)
 {
-    Strongroom__BackupCatalog *record;
+    const Strongroom__BackupCatalog *record;
     const Strongroom__BackupEntry *entry = newest(tester, &record);
     Strongroom__RestoreTestResult proof = STRONGROOM__RESTORE_TEST_RESULT__INIT;
     struct sr_buf file = {0};
@@ -555,7 +555,7 @@ static void put_result(struct tester *tester, const uint8_t *seed, bool good, bo
     proof.started_ms = test_clock_ms() - 2000;
     proof.finished_ms = test_clock_ms();
     fixture_ok(sr_test_result_sign(&proof, seed, &file, &err), &err);
-    world_record_free(record);
+    sr_shared_unref(record);
     struct sr_target_config config = {.url = tester->world->url};
     struct sr_target_put_options options = {.replace = true};
     struct sr_target *to = NULL;

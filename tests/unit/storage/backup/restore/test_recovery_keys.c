@@ -6,9 +6,9 @@
 
 static size_t count_full_backups(struct world *world)
 {
-    Strongroom__BackupCatalog *catalog = world_record(world);
+    const Strongroom__BackupCatalog *catalog = world_record(world);
     size_t count = catalog->n_entry;
-    world_record_free(catalog);
+    sr_shared_unref(catalog);
     return count;
 }
 

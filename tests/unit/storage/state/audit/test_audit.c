@@ -259,13 +259,12 @@ static Strongroom__Command *moving(struct fixture *fixture, uint64_t last)
 
 static uint64_t expired_until(struct fixture *fixture)
 {
-    Strongroom__V1__AuditState *record = sr_store_audit(fixture->store);
+    SR_SHARED const Strongroom__V1__AuditState *record = sr_store_audit(fixture->store);
     struct sr_audit_prune_record prune_record = {0};
     if (record->expiry_record.len > 0) {
         assert_int_equal(sr_audit_prune_record_open(record->expiry_record, &prune_record, NULL),
                          SR_OK);
     }
-    sr_audit_state_free(record);
     return prune_record.base.number;
 }
 

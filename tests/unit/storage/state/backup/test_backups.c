@@ -34,7 +34,6 @@ static void only_the_first_init_sets_the_secret(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_backup_secret *secret = NULL;
-    Strongroom__BackupCatalog *catalog = NULL;
     Strongroom__Command *bad = init_backup(9);
     struct sr_err err = {0};
     bad->backup->init->secret.len--;
@@ -43,12 +42,11 @@ static void only_the_first_init_sets_the_secret(void **state)
     applied(fixture, init_backup(4)); /* a late proposal from another leader */
     assert_catalog(fixture, "epoch 1:");
     fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
-    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(fixture->store);
     assert_int_equal(secret->signing_seed[0], 3);
     assert_int_equal(secret->wrapping_key[31], 3);
     assert_memory_equal(catalog->public_key.data, secret->public_key, SR_SIGNING_BYTES);
     assert_memory_equal(catalog->wrapping_key_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     sr_backup_secret_free(secret);
 }
 
@@ -57,7 +55,7 @@ static void the_secret_is_rotated_after_a_removal(void **state)
     struct fixture *fixture = *state;
     struct sr_backup_secret *before = NULL;
     struct sr_backup_secret *secret = NULL;
-    Strongroom__BackupCatalog *catalog = NULL;
+    const Strongroom__BackupCatalog *catalog = NULL;
     struct sr_err err = {0};
     apply_fails(fixture, rotate_secret(4, 7), SR_API_BACKUP_NO_CATALOG);
     applied(fixture, init_backup(3));
@@ -75,7 +73,7 @@ static void the_secret_is_rotated_after_a_removal(void **state)
     fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
     assert_int_equal(secret->wrapping_key[0], 4);
     assert_int_equal(secret->signing_seed[0], 4);
-    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    catalog = sr_store_catalog(fixture->store);
     assert_memory_equal(catalog->public_key.data, secret->public_key, SR_SIGNING_BYTES);
     assert_memory_equal(catalog->wrapping_key_id.data, secret->wrapping_key_id, SR_KEY_ID_BYTES);
     assert_int_equal(catalog->n_retired_keys, 1);
@@ -87,12 +85,12 @@ static void the_secret_is_rotated_after_a_removal(void **state)
     assert_true(sr_backup_is_own_signer(catalog, secret->public_key));
     assert_false(sr_backup_is_own_signer(catalog, before->wrapping_key));
     assert_false(sr_backup_can_decrypt(catalog, catalog->entry[0]));
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    sr_shared_unref(catalog);
     applied(fixture, claim("a", FULL, 5, 78));
     applied(fixture, complete(2, 10));
-    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    catalog = sr_store_catalog(fixture->store);
     assert_true(sr_backup_can_decrypt(catalog, catalog->entry[1]));
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
+    sr_shared_unref(catalog);
     sr_backup_secret_free(before);
     sr_backup_secret_free(secret);
 }
@@ -101,7 +99,6 @@ static void the_secret_is_rotated_after_a_removal(void **state)
 static void the_number_of_retired_keys_is_limited(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__BackupCatalog *catalog = NULL;
     struct sr_backup_secret *secret = NULL;
     struct sr_err err = {0};
     applied(fixture, init_backup(3));
@@ -112,11 +109,10 @@ static void the_number_of_retired_keys_is_limited(void **state)
     }
     fixture_ok(sr_store_backup_secret(fixture->store, &secret, &err), &err);
     applied(fixture, rotate_secret(99, SR_BACKUP_RETIRED_KEYS_MAX + 2));
-    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(fixture->store);
     assert_int_equal(catalog->n_retired_keys, SR_BACKUP_RETIRED_KEYS_MAX);
     assert_memory_equal(catalog->retired_keys[SR_BACKUP_RETIRED_KEYS_MAX - 1]->public_key.data,
                         secret->public_key, SR_SIGNING_BYTES);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     sr_backup_secret_free(secret);
 }
 
@@ -151,15 +147,12 @@ static void the_secret_is_not_in_the_catalog_or_in_plaintext_on_disk(void **stat
 {
     struct fixture *fixture = *state;
     Strongroom__Command *command = init_backup(0xa7);
-    Strongroom__BackupCatalog *catalog = NULL;
-    struct sr_err err = {0};
     char path[128];
     applied(fixture, command);
-    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(fixture->store);
     uint8_t packed[1024];
     size_t size = strongroom__backup_catalog__pack(catalog, packed);
     assert_false(has_run(packed, size, 0xa7, 8));
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     fixture_flush(fixture);
     fixture_path(fixture, "data.mdb", path);
     struct sr_buf content = file_content(path);
@@ -326,19 +319,16 @@ static void a_completion_is_validated(void **state)
 static void an_entry_has_the_time_of_its_newest_change(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__BackupCatalog *catalog = NULL;
-    struct sr_err err = {0};
     applied(fixture, init_backup(3));
     for (uint64_t number = 1; number <= 2; number++) {
         Strongroom__Command *command = complete(number, 9);
         applied(fixture, claim("a", FULL, 5, 1));
         applied(fixture, command);
     }
-    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(fixture->store);
     assert_int_equal(catalog->n_entry, 2);
     assert_int_equal(catalog->entry[0]->newest_change_ms, 1900);
     assert_int_equal(catalog->entry[1]->newest_change_ms, 1900);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 static void a_failure_is_recorded_until_the_next_success(void **state)
@@ -359,13 +349,10 @@ static void a_failure_is_recorded_until_the_next_success(void **state)
     memcpy(reason + SR_BACKUP_REASON_BYTES_MAX - 1, "\xc3\xa9zz", 5);
     applied(fixture, claim("a", FULL, 5, 3));
     applied(fixture, fail_claim(3, reason));
-    Strongroom__BackupCatalog *catalog = NULL;
-    struct sr_err err = {0};
-    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(fixture->store);
     assert_int_equal(strlen(catalog->chain[0]->failure), SR_BACKUP_REASON_BYTES_MAX - 1);
     assert_int_equal(catalog->chain[0]->failed, 2);
     assert_int_equal(catalog->chain[0]->failed_ms, 3000);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 /* ---- Catalog entries ---- */
@@ -411,9 +398,7 @@ static void the_last_tested_backup_is_not_pruned(void **state)
     applied(fixture, prune("a", 1, 7, 0)); /* already pruned */
     assert_catalog(fixture, "epoch 12: chain a/F claimed 3 last 3@30; chain b/F claimed 1 last"
                             " 1@10; entry a 2@20 tested; entry a 3@30; entry b 1@10;");
-    Strongroom__BackupCatalog *catalog = NULL;
-    struct sr_err err = {0};
-    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(fixture->store);
     assert_int_equal(sr_backup_newest(catalog, "a", false)->sequence, 3);
     assert_int_equal(sr_backup_newest(catalog, "a", true)->sequence, 2);
     assert_null(sr_backup_newest(catalog, "b", true));
@@ -422,7 +407,6 @@ static void the_last_tested_backup_is_not_pruned(void **state)
     assert_int_equal(sr_backup_chain(catalog, "b", FULL)->last_sequence, 1);
     assert_null(sr_backup_chain(catalog, "b", INCREMENTAL));
     assert_null(sr_backup_claim(catalog, "a", FULL));
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
 }
 
 static Strongroom__Command *set_prefix(uint64_t number, uint64_t id, uint64_t after)
@@ -440,17 +424,14 @@ static Strongroom__Command *set_prefix(uint64_t number, uint64_t id, uint64_t af
 static void the_claimant_sets_the_prefix_of_a_new_chain(void **state)
 {
     struct fixture *fixture = *state;
-    Strongroom__BackupCatalog *catalog = NULL;
-    struct sr_err err = {0};
     (void)applied(fixture, init_backup(1));
     (void)applied(fixture, claim("far", FULL, 1, 11));
     apply_fails(fixture, set_prefix(1, 0, 7), SR_API_BACKUP_INVALID);
     apply_fails(fixture, set_prefix(9, 5, 7), SR_API_BACKUP_CLAIM_LOST);
     (void)applied(fixture, set_prefix(1, 5, 7));
-    fixture_ok(sr_store_catalog(fixture->store, &catalog, &err), &err);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(fixture->store);
     assert_int_equal(sr_backup_prefix_id(catalog, "far", FIXTURE_CLUSTER), 5);
     assert_int_equal(sr_backup_claim(catalog, "far", FULL)->sequence, 8);
-    strongroom__backup_catalog__free_unpacked(catalog, NULL);
     (void)applied(fixture, complete(1, 3));
     (void)applied(fixture, claim("far", FULL, 1, 12));
     apply_fails(fixture, set_prefix(2, 6, 0), SR_API_BACKUP_INVALID);

@@ -378,13 +378,11 @@ static void a_member_publishes_its_attributes(void **state)
 
 static uint64_t recorded_incarnation(struct fixture *fixture, uint64_t id)
 {
-    Strongroom__Membership *membership = NULL;
     uint64_t found = 0;
-    assert_int_equal(sr_store_membership(fixture->store, &membership, NULL), SR_OK);
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(fixture->store);
     for (size_t i = 0; i < membership->n_members; i++) {
         found = membership->members[i]->id == id ? membership->members[i]->incarnation : found;
     }
-    strongroom__membership__free_unpacked(membership, NULL);
     return found;
 }
 
@@ -410,14 +408,6 @@ static void the_incarnation_of_a_member_never_changes(void **state)
                 SR_API_MEMBER_INVALID);
 }
 
-static Strongroom__Membership *membership_of(struct fixture *fixture)
-{
-    Strongroom__Membership *membership = NULL;
-    struct sr_err err = {0};
-    fixture_ok(sr_store_membership(fixture->store, &membership, &err), &err);
-    return membership;
-}
-
 static void a_removed_member_is_listed_as_leaving(void **state)
 {
     struct fixture *fixture = *state;
@@ -430,13 +420,13 @@ static void a_removed_member_is_listed_as_leaving(void **state)
     assert_int_equal(response->n_members, 2);
     fixture_flush(fixture);
     fixture_reopen(fixture);
-    Strongroom__Membership *membership = membership_of(fixture);
+    const Strongroom__Membership *membership = sr_store_membership(fixture->store);
     assert_int_equal(membership->n_members, 2);
     assert_int_equal(membership->n_leaving, 1);
     assert_int_equal(membership->leaving[0]->id, 3);
     assert_string_equal(membership->leaving[0]->name, "n3");
     assert_true(membership->leaving[0]->peer_address[0] != 0);
-    strongroom__membership__free_unpacked(membership, NULL);
+    sr_shared_unref(membership);
 }
 
 static void the_list_of_leaving_members_is_bounded(void **state)
@@ -448,11 +438,11 @@ static void the_list_of_leaving_members_is_bounded(void **state)
         applied(fixture, publish_member(member(id, "b", true, 4)));
         applied(fixture, remove_member(id));
     }
-    Strongroom__Membership *membership = membership_of(fixture);
+    const Strongroom__Membership *membership = sr_store_membership(fixture->store);
     assert_int_equal(membership->n_leaving, SR_MEMBERS_MAX);
     assert_int_equal(membership->leaving[0]->id, 101);
     assert_int_equal(membership->leaving[SR_MEMBERS_MAX - 1]->id, 100 + SR_MEMBERS_MAX);
-    strongroom__membership__free_unpacked(membership, NULL);
+    sr_shared_unref(membership);
 }
 
 static void the_oldest_removed_ids_are_evicted(void **state)
@@ -463,11 +453,11 @@ static void the_oldest_removed_ids_are_evicted(void **state)
         applied(fixture, add_member(unjoined_member(id, true)));
         applied(fixture, remove_member(id));
     }
-    Strongroom__Membership *membership = membership_of(fixture);
+    const Strongroom__Membership *membership = sr_store_membership(fixture->store);
     assert_int_equal(membership->n_removed, SR_REMOVED_MAX);
     assert_int_equal(membership->removed[0], 102);
     assert_int_equal(membership->removed[SR_REMOVED_MAX - 1], 100 + SR_REMOVED_MAX + 1);
-    strongroom__membership__free_unpacked(membership, NULL);
+    sr_shared_unref(membership);
     fixture_flush(fixture);
     fixture_reopen(fixture);
     apply_fails(fixture, add_member(unjoined_member(102, true)), SR_API_MEMBER_REMOVED);

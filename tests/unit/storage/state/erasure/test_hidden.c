@@ -243,9 +243,8 @@ static void test_only_a_subject_with_legacy_values_compacts_the_history(void **s
     applied(fixture, encrypted(fixture, put_text("q/new/", "v")));
     applied(fixture, erase("q/new/"));
     assert_int_equal(sr_store_compact_revision(fixture->store), -1);
-    Strongroom__ErasureState *record = sr_store_erasure(fixture->store);
+    SR_SHARED const Strongroom__ErasureState *record = sr_store_erasure(fixture->store);
     assert_null(record->legacy); /* so no backup is listed */
-    sr_erasure_free(record);
     const char *subjects[] = {"q/deleted/", "q/live/"};
     for (size_t i = 0; i < 2; i++) {
         applied(fixture, hide(subjects[i]));
@@ -270,10 +269,9 @@ static void test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values(voi
     applied(fixture, erase("q/1/"));
     assert_int_equal(sr_store_compact_revision(fixture->store), revision);
     assert_false(sr_erasure_is_compacted(fixture->store, revision));
-    Strongroom__ErasureState *record = sr_store_erasure(fixture->store);
+    SR_SHARED const Strongroom__ErasureState *record = sr_store_erasure(fixture->store);
     assert_int_equal(record->last_compacted, record->erasures);
     assert_int_equal(record->compacted_revision, revision);
-    sr_erasure_free(record);
 }
 
 #define TOO_LARGE_BYTES (32 << 20)

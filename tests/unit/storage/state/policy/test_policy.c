@@ -84,13 +84,11 @@ static void rejected(struct fixture *fixture, const Strongroom__Command *command
 
 static void expect_state(struct fixture *fixture, uint64_t version, size_t pending, bool is_audited)
 {
-    Strongroom__V1__PolicyState *state = sr_store_policy(fixture->store);
-    Strongroom__V1__AuditState *audit = sr_store_audit(fixture->store);
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(fixture->store);
+    SR_SHARED const Strongroom__V1__AuditState *audit = sr_store_audit(fixture->store);
     assert_int_equal(state->version, version);
     assert_int_equal(state->n_pending, pending);
     assert_int_equal(audit->policy->enabled, is_audited);
-    sr_audit_state_free(audit);
-    sr_policy_state_free(state);
 }
 
 static int start(void **state)
@@ -197,10 +195,9 @@ static Strongroom__Command *policy_revoke(const char *actor, uint64_t first, siz
 
 static void expect_revoked(struct fixture *fixture, size_t count, size_t at, uint64_t id)
 {
-    Strongroom__V1__PolicyState *state = sr_store_policy(fixture->store);
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(fixture->store);
     assert_int_equal(state->n_revoked, count);
     assert_int_equal(state->revoked[at], id);
-    sr_policy_state_free(state);
 }
 
 static void revocations_are_a_bounded_set_that_only_nodes_extend(void **state)
