@@ -45,21 +45,11 @@ static void begin_value(struct sr_json *json, const char *name)
     if (json->comma) {
         sr_buf_append_u8(json->out, ',');
     }
-    if (json->indent != NULL) {
-        sr_buf_append_u8(json->out, '\n');
-        put_raw(json, json->indent);
-        json->indent = NULL;
-    }
     json->comma = true;
     if (name != NULL) {
         put_quoted(json, name);
         sr_buf_append_u8(json->out, ':');
     }
-}
-
-void sr_json_line(struct sr_json *json, const char *indent)
-{
-    json->indent = indent;
 }
 
 void sr_json_begin(struct sr_json *json, const char *name, char bracket)
@@ -75,7 +65,6 @@ void sr_json_end(struct sr_json *json, char bracket)
     sr_check(bracket == '}' || bracket == ']');
     sr_buf_append_u8(json->out, (uint8_t)bracket);
     json->comma = true;
-    json->indent = NULL;
 }
 
 void sr_json_text(struct sr_json *json, const char *name, const char *text)
@@ -112,17 +101,4 @@ void sr_json_bool(struct sr_json *json, const char *name, bool value)
 {
     begin_value(json, name);
     put_raw(json, value ? "true" : "false");
-}
-
-void sr_json_null(struct sr_json *json, const char *name)
-{
-    begin_value(json, name);
-    put_raw(json, "null");
-}
-
-void sr_json_id(struct sr_json *json, const char *name, uint64_t id)
-{
-    char text[24];
-    snprintf(text, sizeof(text), "%016" PRIx64, id);
-    sr_json_text(json, name, text);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Writes JSON (RFC 8259). Each call appends one element; commas are added automatically.
+ * Streams JSON (RFC 8259) for the gateway, whose responses are too large for a tree
+ * (json_object.h). Each call appends one element; commas are added automatically.
  */
 #ifndef SR_BASE_JSON_H
 #define SR_BASE_JSON_H
@@ -14,7 +15,6 @@
 struct sr_json {
     struct sr_buf *out; /* borrowed */
     bool comma;         /* the next value needs one */
-    const char *indent; /* if not NULL, start the next value on a new line with this indent */
 };
 
 /* In all functions, @name is the member name, or NULL inside an array. @bracket is '{' or '[' to
@@ -28,10 +28,5 @@ void sr_json_bytes(struct sr_json *json, const char *name, struct sr_bytes value
 void sr_json_number(struct sr_json *json, const char *name, uint64_t value);
 void sr_json_integer(struct sr_json *json, const char *name, int64_t value);
 void sr_json_bool(struct sr_json *json, const char *name, bool value);
-void sr_json_null(struct sr_json *json, const char *name);
-/* Writes an ID as 16 hex digits, as in logs, because many parsers read numbers as floats. */
-void sr_json_id(struct sr_json *json, const char *name, uint64_t id);
-/* Starts the next value on a new line, indented by @indent. */
-void sr_json_line(struct sr_json *json, const char *indent);
 
 #endif

@@ -6,7 +6,6 @@
 
 #include <ctype.h>
 #include <malloc.h>
-#include <pthread.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -36,7 +35,8 @@ static void wipe_and_free(void *memory)
     sr_free(memory);
 }
 
-static void set_allocator(void)
+/* Runs before main, because any thread may be the first to use Jansson. */
+__attribute__((constructor)) static void set_allocator(void)
 {
     json_set_alloc_funcs(allocate, wipe_and_free);
 }
@@ -59,8 +59,6 @@ static size_t read_chunk(void *out, size_t size, void *arg)
 
 static json_t *load_tree(struct sr_bytes text, json_error_t *ret_error)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    (void)pthread_once(&once, set_allocator);
     struct sr_reader reader = sr_reader_of(text.data, text.size);
     allocated_bytes = 0;
     const size_t flags =

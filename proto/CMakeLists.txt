@@ -30,5 +30,5 @@ set(public kv rpc watch authpb auth lock election
 list(TRANSFORM public APPEND .proto)
 install(FILES ${public} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/strongroom/proto)
 if(NOT STRONGROOM_CLIENT_ONLY)
-    target_sources(sr_proto PRIVATE from_json.c gateway.c)
+    target_sources(sr_proto PRIVATE from_json.c gateway.c status_json.c)
 endif()

@@ -89,8 +89,8 @@ static bool check_header(struct endpoint *endpoint, const Etcdserverpb__Response
     }
     if (header != NULL) {
         snprintf(reason, sizeof(reason),
-                 "belongs to another cluster: %" PRIx64 ", expected %" PRIx64, header->cluster_id,
-                 client->cluster_id);
+                 "belongs to another cluster: %016" PRIx64 ", expected %016" PRIx64,
+                 header->cluster_id, client->cluster_id);
     }
     endpoint_fail(endpoint, reason);
     endpoint->other_cluster_id = header != NULL ? header->cluster_id : 0;

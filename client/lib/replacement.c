@@ -132,8 +132,8 @@ bool replacement_check_lineage(const struct endpoint *endpoint, uint64_t id,
     if (replacement->successor_id == 0) {
         replacement->successor_id = id;
         snprintf(replacement->message, sizeof(replacement->message),
-                 "cluster %" PRIx64 " was replaced by a promotion: %s belongs to its successor, "
-                 "%" PRIx64 ", which may lack the last writes",
+                 "cluster %016" PRIx64 " was replaced by a promotion: %s belongs to its successor, "
+                 "%016" PRIx64 ", which may lack the last writes",
                  client->cluster_id, endpoint->address.url, id);
         loop_use_fast_tick(client);
     }
@@ -194,7 +194,7 @@ static void leave_for_other(struct strongroom *client, const struct endpoint *ot
     struct replacement *replacement = &client->replacement;
     if (!replacement->is_replaced) {
         snprintf(replacement->message, sizeof(replacement->message),
-                 "cluster %" PRIx64 " was replaced: %s belongs to another cluster, %" PRIx64,
+                 "cluster %016" PRIx64 " was replaced: %s belongs to another cluster, %016" PRIx64,
                  client->cluster_id, other->address.url, other->other_cluster_id);
         end_generation(client);
     }

@@ -11,7 +11,9 @@
 #include "node/admin/findings.h"
 #include "node/admin/metrics_page.h"
 #include "node/admin/status_page.h"
+#include "node/status/backups.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/summary.h"
 
 struct view {
     struct sr_backup_scheduler_view view;
@@ -35,121 +37,17 @@ static void close_view(struct view *backup)
     sr_shared_unref(backup->catalog);
 }
 
-struct counts {
-    unsigned stored, untested, missing;
-};
-
-/* Counts the full backups at @target. */
-static struct counts count_backups(const struct view *backup, const char *target)
-{
-    struct counts counts = {0};
-    for (size_t i = 0; i < backup->catalog->n_entry; i++) {
-        const Strongroom__BackupEntry *entry = backup->catalog->entry[i];
-        if (strcmp(entry->target, target) == 0) {
-            counts.stored++;
-            counts.untested += !entry->test_passed;
-            counts.missing += entry->missing_ms != 0;
-        }
-    }
-    return counts;
-}
-
-/* Returns the full backup at @target that was tested most recently, or NULL. */
-static const Strongroom__BackupEntry *last_tested(const struct view *backup, const char *target)
-{
-    const Strongroom__BackupEntry *found = NULL;
-    for (size_t i = 0; i < backup->catalog->n_entry; i++) {
-        const Strongroom__BackupEntry *entry = backup->catalog->entry[i];
-        if (strcmp(entry->target, target) == 0 && entry->tested_ms > 0 &&
-            (found == NULL || entry->tested_ms >= found->tested_ms)) {
-            found = entry;
-        }
-    }
-    return found;
-}
-
 /* ---- /status ---- */
 
-static void put_chain(const struct view *backup, const struct sr_backup_target *target,
-                      enum sr_archive_kind kind, struct sr_json *json)
+json_t *sr_backup_page(const struct sr_admin_options *node)
 {
-    const Strongroom__BackupChain *chain = sr_backup_chain(backup->catalog, target->name, kind);
-    const Strongroom__BackupClaim *claim = sr_backup_claim(backup->catalog, target->name, kind);
-    sr_json_line(json, "   ");
-    sr_json_begin(json, sr_archive_kind_text(kind), '{');
-    if (claim == NULL) {
-        sr_json_null(json, "claimed_by");
-    } else {
-        sr_json_id(json, "claimed_by", claim->member_id);
-    }
-    sr_json_number(json, "last_sequence", chain == NULL ? 0 : chain->last_sequence);
-    if (chain != NULL) {
-        sr_json_integer(json, "revision", chain->until_revision);
-        sr_json_number(json, "finished_ms", chain->finished_ms);
-        sr_json_number(json, "completed", chain->completed);
-        sr_json_number(json, "failed", chain->failed);
-        sr_json_text(json, "failure", chain->failure);
-    }
-    sr_json_end(json, '}');
-}
-
-static void put_last_test(const struct view *backup, const struct sr_backup_target *target,
-                          struct sr_json *json)
-{
-    const Strongroom__BackupEntry *last = last_tested(backup, target->name);
-    sr_json_begin(json, "restore_test", '{');
-    sr_json_bool(json, "in_progress",
-                 target->tests != NULL && sr_gauge_read(&target->tests->in_progress) != 0);
-    if (last != NULL) {
-        sr_json_number(json, "sequence", last->sequence);
-        sr_json_bool(json, "success", last->test_passed);
-        sr_json_number(json, "finished_ms", last->tested_ms);
-        sr_json_number(json, "duration_ms", last->test_duration_ms);
-        sr_json_text(json, "failure", last->test_failure);
-    }
-    sr_json_end(json, '}');
-}
-
-static void put_target(const struct view *backup, const struct sr_backup_target *target,
-                       struct sr_json *json)
-{
-    const Strongroom__BackupEntry *tested = sr_backup_newest(backup->catalog, target->name, true);
-    struct counts counts = count_backups(backup, target->name);
-    sr_json_line(json, "  ");
-    sr_json_begin(json, NULL, '{');
-    sr_json_text(json, "name", target->name);
-    sr_json_text(json, "region", target->region);
-    sr_json_number(json, "count", counts.stored);
-    sr_json_number(json, "untested", counts.untested);
-    sr_json_number(json, "last_test_success_ms", tested == NULL ? 0 : tested->tested_ms);
-    sr_json_integer(json, "lag_ms", (int64_t)sr_gauge_read(&target->incremental->lag_ms));
-    sr_json_integer(json, "lag_revisions",
-                    (int64_t)sr_gauge_read(&target->incremental->lag_revisions));
-    put_last_test(backup, target, json);
-    put_chain(backup, target, SR_ARCHIVE_FULL, json);
-    put_chain(backup, target, SR_ARCHIVE_INCREMENTAL, json);
-    sr_json_end(json, '}');
-}
-
-void sr_backup_page(const struct sr_admin_options *node, struct sr_json *json)
-{
-    struct view backup;
-    sr_json_line(json, " ");
+    SR_AUTO(close_view) struct view backup = {0};
     if (!open_view(node, &backup)) {
-        sr_json_null(json, "backup");
-        close_view(&backup);
-        return;
+        return json_null();
     }
-    sr_json_begin(json, "backup", '{');
-    sr_json_number(json, "epoch", backup.catalog->epoch);
-    sr_json_number(json, "next_ms", backup.view.next_ms);
-    sr_json_begin(json, "targets", '[');
-    for (unsigned i = 0; i < backup.view.count; i++) {
-        put_target(&backup, &backup.view.targets[i], json);
-    }
-    sr_json_end(json, ']');
-    sr_json_end(json, '}');
-    close_view(&backup);
+    struct sr_backup_status status;
+    sr_backup_status_build(node->cluster_id, backup.catalog, &backup.view, &status);
+    return sr_backup_status_json(&status.response, SR_AUDIENCE_MONITORING);
 }
 
 /* ---- Findings ---- */
@@ -201,11 +99,11 @@ static void check_uploads(const struct view *backup, const struct sr_backup_targ
 
 static void check_stored(const struct view *backup, const char *name, struct sr_findings *findings)
 {
-    const Strongroom__BackupEntry *tested = last_tested(backup, name);
-    unsigned missing = count_backups(backup, name).missing;
-    if (missing > 0) {
+    struct sr_backup_summary summary = sr_backup_summarize(backup->catalog, name);
+    const Strongroom__BackupEntry *tested = summary.last_tested;
+    if (summary.missing > 0) {
         sr_findings_add(findings, &backup_missing, name,
-                        "full backups have disappeared from target %s: %u", name, missing);
+                        "full backups have disappeared from target %s: %u", name, summary.missing);
     }
     if (tested != NULL && !tested->test_passed) {
         sr_findings_add(findings, &restore_test_failed, name,
@@ -324,8 +222,8 @@ static void compute(const struct view *backup, const struct sr_backup_target *ta
     const Strongroom__BackupEntry *newest =
         scope == FULL ? sr_backup_newest(backup->catalog, target->name, false) : NULL;
     const Strongroom__BackupEntry *passed = sr_backup_newest(backup->catalog, target->name, true);
-    const Strongroom__BackupEntry *tested = last_tested(backup, target->name);
-    struct counts counts = count_backups(backup, target->name);
+    struct sr_backup_summary summary = sr_backup_summarize(backup->catalog, target->name);
+    const Strongroom__BackupEntry *tested = summary.last_tested;
     ret[LAST_SUCCESS] = chain == NULL ? 0 : (double)chain->finished_ms / 1000;
     ret[LAST_SIZE] =
         newest != NULL ? (double)newest->size : (double)sr_gauge_read(&job->last_bytes);
@@ -339,9 +237,9 @@ static void compute(const struct view *backup, const struct sr_backup_target *ta
     ret[DETECTED] = (double)sr_counter_read(&job->missing_detected);
     ret[LAG] = (double)sr_gauge_read(&job->lag_ms) / 1000;
     ret[LAG_REVISIONS] = (double)sr_gauge_read(&job->lag_revisions);
-    ret[STORED] = counts.stored;
-    ret[UNTESTED] = counts.untested;
-    ret[MISSING] = counts.missing;
+    ret[STORED] = summary.stored;
+    ret[UNTESTED] = summary.untested;
+    ret[MISSING] = summary.missing;
     ret[AUDIT_MISSING] =
         target->segments == NULL ? -1 : (double)sr_gauge_read(&target->segments->missing);
     ret[AUDIT_UNCHECKED] =

@@ -127,7 +127,7 @@ static const char *name_of(const Strongroom__Membership *membership, uint64_t id
     if (member != NULL && member->name[0] != 0) {
         return member->name;
     }
-    (void)snprintf(out, NAME_BYTES, "%" PRIx64, id);
+    (void)snprintf(out, NAME_BYTES, "%016" PRIx64, id);
     return id == 0 ? "all members" : out;
 }
 

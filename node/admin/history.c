@@ -4,7 +4,7 @@
  */
 #include "node/admin/history.h"
 
-#include "base/json.h"
+#include "base/json_object.h"
 #include "node/admin/metrics_page.h"
 
 static void add_buckets(uint64_t sums[SR_HISTOGRAM_BUCKETS], const struct sr_histogram *histogram)
@@ -36,9 +36,8 @@ void sr_admin_history_tick(struct sr_admin_history *history, const struct sr_adm
     history->ring[history->sample_count++ % SR_ADMIN_SAMPLES] = sample;
 }
 
-/* Writes the 99th percentile in microseconds, interpolated as in Prometheus, or null. */
-static void put_p99(struct sr_json *json, const char *name, const uint64_t *before,
-                    const uint64_t *after)
+/* Returns the 99th percentile in microseconds, interpolated as in Prometheus, or null. */
+static json_t *p99_json(const uint64_t *before, const uint64_t *after)
 {
     double rank = 0;
     for (size_t i = 0; i < SR_HISTOGRAM_BUCKETS; i++) {
@@ -49,31 +48,29 @@ static void put_p99(struct sr_json *json, const char *name, const uint64_t *befo
         if (count > 0 && rank <= count) {
             double low = i == 0 ? 0 : sr_histogram_bound_s(i - 1);
             double high = i == SR_HISTOGRAM_BUCKETS - 1 ? low : sr_histogram_bound_s(i);
-            sr_json_number(json, name, (uint64_t)(1e6 * (low + (high - low) * rank / count)));
-            return;
+            return json_integer((json_int_t)(1e6 * (low + (high - low) * rank / count)));
         }
         rank -= count;
     }
-    sr_json_null(json, name);
+    return json_null();
 }
 
 void sr_admin_history_page(const struct sr_admin_history *history, uint64_t now_ms,
                            struct sr_buf *page)
 {
-    struct sr_json json = {.out = page};
     uint64_t oldest =
         history->sample_count > SR_ADMIN_SAMPLES ? history->sample_count - SR_ADMIN_SAMPLES : 0;
-    sr_json_begin(&json, NULL, '[');
+    json_t *list = json_array();
     for (uint64_t i = oldest + 1; i < history->sample_count; i++) {
         const struct sr_admin_sample *before = &history->ring[(i - 1) % SR_ADMIN_SAMPLES];
         const struct sr_admin_sample *after = &history->ring[i % SR_ADMIN_SAMPLES];
-        sr_json_begin(&json, NULL, '{');
-        sr_json_number(&json, "age_ms", now_ms - after->at_ms);
-        sr_json_number(&json, "length_ms", after->at_ms - before->at_ms);
-        sr_json_number(&json, "puts", after->puts - before->puts);
-        put_p99(&json, "write_p99_us", before->writes, after->writes);
-        put_p99(&json, "sync_p99_us", before->syncs, after->syncs);
-        sr_json_end(&json, '}');
+        json_t *json = json_object();
+        sr_json_set_number(json, "age_ms", now_ms - after->at_ms);
+        sr_json_set_number(json, "length_ms", after->at_ms - before->at_ms);
+        sr_json_set_number(json, "puts", after->puts - before->puts);
+        json_object_set_new(json, "write_p99_us", p99_json(before->writes, after->writes));
+        json_object_set_new(json, "sync_p99_us", p99_json(before->syncs, after->syncs));
+        json_array_append_new(list, json);
     }
-    sr_json_end(&json, ']');
+    sr_json_dump(list, page);
 }

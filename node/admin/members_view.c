@@ -38,12 +38,7 @@ void sr_admin_members_free(struct sr_admin_members *view)
 const struct sr_member_progress *sr_admin_progress(const struct sr_admin_members *view,
                                                    uint64_t member)
 {
-    for (size_t i = 0; i < view->progress_count; i++) {
-        if (view->progress[i].id == member) {
-            return &view->progress[i];
-        }
-    }
-    return NULL;
+    return sr_member_progress_find(view->progress, view->progress_count, member);
 }
 
 bool sr_admin_is_current_voter(const struct sr_admin_options *node)

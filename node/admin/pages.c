@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/json.h"
+#include "base/json_object.h"
 #include "node/admin/exposition.h"
 #include "node/admin/home_page.h"
 #include "node/admin/members_view.h"
@@ -51,12 +51,11 @@ static bool has_parameter(const char *query, const char *wanted)
 static void make_version(const struct sr_admin_options *node, struct sr_rpc_page *page)
 {
     (void)node;
-    struct sr_json json = {.out = &page->body};
-    sr_json_begin(&json, NULL, '{');
-    sr_json_text(&json, "etcdserver", SR_ETCD_VERSION);
-    sr_json_text(&json, "etcdcluster", SR_ETCD_VERSION);
-    sr_json_text(&json, "storage", SR_ETCD_VERSION);
-    sr_json_end(&json, '}');
+    json_t *json = json_object();
+    sr_json_set_text(json, "etcdserver", SR_ETCD_VERSION);
+    sr_json_set_text(json, "etcdcluster", SR_ETCD_VERSION);
+    sr_json_set_text(json, "storage", SR_ETCD_VERSION);
+    sr_json_dump(json, &page->body);
 }
 
 static void make_health(const struct sr_admin_options *node, struct sr_rpc_page *page)

@@ -6,11 +6,11 @@
 #ifndef SR_NODE_ADMIN_STATUS_PAGE_H
 #define SR_NODE_ADMIN_STATUS_PAGE_H
 
-#include "base/json.h"
+#include "base/json_object.h"
 #include "node/admin/admin.h"
 
 void sr_status_page(const struct sr_admin_options *node, struct sr_buf *page);
-/* Appends the field "backup". */
-void sr_backup_page(const struct sr_admin_options *node, struct sr_json *json);
+/* Returns the new value of the field "backup": null if this node makes no backups. */
+json_t *sr_backup_page(const struct sr_admin_options *node);
 
 #endif

@@ -22,4 +22,4 @@ strongroom_library(sr_api
         policy/policy.c
         watch/interval_tree.c watch/watch.c watch/watch_group.c watch/watch_history.c watch/watch_index.c
         watch/watch_live.c watch/watcher.c
-    LINK sr_archive sr_backup_policy sr_cluster sr_etcd sr_failover PkgConfig::libargon2 PkgConfig::libcrypt)
+    LINK sr_archive sr_backup_policy sr_cluster sr_status sr_etcd sr_failover PkgConfig::libargon2 PkgConfig::libcrypt)

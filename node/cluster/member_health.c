@@ -6,8 +6,8 @@
 
 #include "proto/rpc.pb-c.h"
 
-static const struct sr_member_progress *find_progress(const struct sr_member_progress *progress,
-                                                      size_t count, uint64_t id)
+const struct sr_member_progress *sr_member_progress_find(const struct sr_member_progress *progress,
+                                                         size_t count, uint64_t id)
 {
     for (size_t i = 0; i < count; i++) {
         if (progress[i].id == id) {
@@ -34,7 +34,7 @@ void sr_member_health(const Strongroom__Membership *membership,
 {
     for (size_t i = 0; i < membership->n_members; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
-        const struct sr_member_progress *one = find_progress(progress, count, member->id);
+        const struct sr_member_progress *one = sr_member_progress_find(progress, count, member->id);
         out[i] = (struct sr_zone_member){.id = member->id,
                                          .name = member->name,
                                          .zone = member->zone,

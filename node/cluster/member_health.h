@@ -10,6 +10,9 @@
 #include "node/consensus/core/progress.h"
 #include "proto/cluster.pb-c.h"
 
+/* Returns the entry of member @id in @progress, or NULL. */
+const struct sr_member_progress *sr_member_progress_find(const struct sr_member_progress *progress,
+                                                         size_t count, uint64_t id);
 /* Fills @out with one entry per member of @membership, in order. A quarantined member is not
  * healthy. Strings are owned by @membership. */
 void sr_member_health(const Strongroom__Membership *membership,

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/policy.pb-c.h"
 #include "storage/audit/block.h"
 #include "storage/audit/key_list.h"
 
@@ -73,19 +74,27 @@ void sr_audit_detail_text(struct sr_audit_description *description, const char *
     sr_audit_detail(description, name, "\"%s\"", quoted);
 }
 
-/* Cluster, member, and lease IDs are printed in hexadecimal. */
 static void add_number(struct sr_audit_description *description, const char *name, uint64_t value)
 {
-    static const char *const ids[] = {
-        "id",      "ID",      "member_id",       "memberID",   "targetID", "remove",
-        "removed", "promote", "from_cluster_id", "cluster_id", "voters",   "others"};
-    bool is_id = false;
-    for (size_t i = 0; i < sizeof(ids) / sizeof(ids[0]); i++) {
-        is_id = is_id || strcmp(name, ids[i]) == 0;
-    }
     if (value != 0) {
-        sr_audit_detail(description, name, is_id ? "%" PRIx64 : "%" PRIu64, value);
+        sr_audit_detail(description, name, "%" PRIu64, value);
     }
+}
+
+/* Whether @field is a cluster, member, or lease ID. These are printed in hexadecimal. */
+static bool is_id(const ProtobufCFieldDescriptor *field)
+{
+    static const char *const names[] = {
+        "id",     "ID",      "member_id",  "memberID",        "targetID",
+        "remove", "removed", "promote",    "from_cluster_id", "cluster_id",
+        "voters", "others",  "restarting", "dismiss",         "prefix_id"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (strcmp(field->name, names[i]) == 0) {
+            return field != protobuf_c_message_descriptor_get_field_by_name(
+                                &strongroom__v1__pending_action_request__descriptor, "id");
+        }
+    }
+    return false;
 }
 
 /* Add item @i of the @values of @field. */
@@ -117,7 +126,13 @@ static void add_value(struct sr_audit_description *description,
         add_number(description, name, ((const uint32_t *)values)[i]);
     } else if (field->type == PROTOBUF_C_TYPE_INT64 || field->type == PROTOBUF_C_TYPE_UINT64 ||
                field->type == PROTOBUF_C_TYPE_FIXED64) {
-        add_number(description, name, ((const uint64_t *)values)[i]);
+        uint64_t value = ((const uint64_t *)values)[i];
+        bool is_lease = field->type == PROTOBUF_C_TYPE_INT64; /* the only signed ID */
+        if (value != 0 && is_id(field)) {
+            sr_audit_detail(description, name, is_lease ? "%" PRIx64 : "%016" PRIx64, value);
+        } else {
+            add_number(description, name, value);
+        }
     }
 }
 

@@ -30,7 +30,7 @@ def etcdctl_add(cluster, node, *options):
     """Adds the node as a member with etcdctl, and returns its ID."""
     output = cluster.etcdctl("member", "add", node.name,
                              f"--peer-urls=https://{node.peer_address}", *options).stdout
-    return re.search(r"Member +([0-9a-f]+) added to cluster", output).group(1)
+    return re.search(r"Member +([0-9a-f]+) added to cluster", output).group(1).zfill(16)  # etcdctl omits leading zeros
 
 
 def add(cluster, node, *options):

@@ -72,7 +72,7 @@ def test_a_cluster_without_backups_is_not_called_healthy(there, page):
 
 def test_a_standby_shows_the_writes_at_risk(there, page):
     status = json.loads(there.page(there.nodes[0], "status"))
-    status["members"].append({**status["members"][0], "name": "s1", "region": "west", "leader": False, "role": "standby",
+    status["members"].append({**status["members"][0], "name": "s1", "region": "west", "id": "0000000000000051", "role": "standby",
                               "desired_role": "standby", "lag_ms": 45000})
     shown = page.execute_script("render(arguments[0], []); return document.body.innerText", status)
     assert "Region west, zone" in shown and re.search(r"Writes at risk\s+the last 45 seconds", shown)

@@ -61,12 +61,12 @@ static int print_report(struct report *report)
         sr_remote_redirect(&report->nodes[i], members->members[i]->client_urls,
                            members->members[i]->n_client_urls);
     }
-    json_t *document = json_pack(
-        "{so so so so so s[]}", "cluster",
-        text_json_id(members->header != NULL ? members->header->cluster_id : 0), "version",
-        report_json_text(members->version), "time", report_json_time(report->now_ms), "since",
-        report_json_time(report->query.since_ms), "until", report_json_time(report->query.until_ms),
-        "sections");
+    json_t *document =
+        json_pack("{so so so so so s[]}", "cluster",
+                  sr_json_id(members->header != NULL ? members->header->cluster_id : 0), "version",
+                  report_json_text(members->version), "time", report_json_time(report->now_ms),
+                  "since", report_json_time(report->query.since_ms), "until",
+                  report_json_time(report->query.until_ms), "sections");
     int code = build_sections(report, json_object_get(document, "sections"));
     if (output_is_json()) {
         output_object(json_incref(document));

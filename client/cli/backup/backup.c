@@ -18,7 +18,9 @@
 #include "client/cli/rpc/remote.h"
 #include "client/cli/util/progress.h"
 #include "client/cli/util/text.h"
+#include "storage/state/backup/backups.h"
 #include "storage/state/backup/related.h"
+#include "storage/state/backup/summary.h"
 
 #define DEFAULT_TIMEOUT_S 3600
 #define PAUSE_MS          200
@@ -49,7 +51,8 @@ struct expected {
 
 static uint64_t count_completed(const Strongroom__BackupCatalog *catalog, const char *target)
 {
-    const Strongroom__BackupChain *chain = backup_find_chain(catalog, target, 'F');
+    const Strongroom__BackupChain *chain =
+        catalog == NULL ? NULL : sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
     return chain == NULL ? 0 : chain->completed;
 }
 
@@ -70,7 +73,7 @@ static bool is_done(const struct expected *expected, const Strongroom__BackupCat
 {
     for (size_t i = 0; i < expected->count; i++) {
         const char *target = expected->names[i];
-        const Strongroom__BackupChain *chain = backup_find_chain(catalog, target, 'F');
+        const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
         if (count_completed(catalog, target) <= expected->completed[i] ||
             chain->until_revision < expected->revision) {
             const char *failure = chain == NULL ? "" : chain->failure;
@@ -109,7 +112,7 @@ static int await_backups(struct command_context *ctx, const struct expected *exp
         if (status != NULL && is_done(expected, status->catalog, err)) {
             for (size_t i = 0; i < expected->count; i++) {
                 const Strongroom__BackupChain *chain =
-                    backup_find_chain(status->catalog, expected->names[i], 'F');
+                    sr_backup_chain(status->catalog, expected->names[i], SR_ARCHIVE_FULL);
                 output_result(json_pack("{ss sI sI}", "target", expected->names[i], "sequence",
                                         (json_int_t)chain->last_sequence, "revision",
                                         (json_int_t)chain->until_revision),
@@ -122,7 +125,7 @@ static int await_backups(struct command_context *ctx, const struct expected *exp
                   last_warning[SR_BACKUP_TARGETS_MAX]);
         for (size_t i = 0; status != NULL && i < expected->count; i++) {
             const Strongroom__BackupChain *chain =
-                backup_find_chain(status->catalog, expected->names[i], 'F');
+                sr_backup_chain(status->catalog, expected->names[i], SR_ARCHIVE_FULL);
             warn_once(expected->names[i], chain == NULL ? "" : chain->failure, last_warning[i]);
         }
         progress_show("%s", err->text);
@@ -203,7 +206,7 @@ static bool knows_related(const BackupStatus *status, const struct adoption *ado
     (void)adoption;
     for (size_t i = 0; status->rehearsal == NULL && i < status->n_targets; i++) {
         const Strongroom__BackupChain *chain =
-            backup_find_chain(status->catalog, status->targets[i]->name, 'F');
+            sr_backup_chain(status->catalog, status->targets[i]->name, SR_ARCHIVE_FULL);
         const Strongroom__V1__BackupTarget *target = status->targets[i];
         const Strongroom__BackupRelated *owner =
             sr_backup_related(status->catalog, target->name, target->owner_id);
@@ -291,7 +294,7 @@ static int print_adoption(struct command_context *ctx, const struct adoption *ad
             continue;
         }
         output_result(json_pack("{ss ss so sI}", "done", "adopted", "target", related->target,
-                                "cluster", text_json_id(related->cluster_id), "backups",
+                                "cluster", sr_json_id(related->cluster_id), "backups",
                                 (json_int_t)related->backups),
                       "%s: ", related->target);
         if (!output_is_json()) {
@@ -313,7 +316,7 @@ static int adopt_clusters(struct command_context *ctx)
 {
     struct adoption adoption = {.deadline_ns = wait_deadline_ns(ctx)};
     int64_t only = 0;
-    if (ctx->args[0] != NULL && (!text_to_lease(ctx->args[0], &only) || only == 0)) {
+    if (ctx->args[0] != NULL && (!text_to_id(ctx->args[0], &only) || only == 0)) {
         return command_usage(ctx, "%s: must be up to 16 hexadecimal digits", ctx->args[0]);
     }
     (void)command_remote(ctx);
@@ -371,7 +374,11 @@ static int show_status(struct command_context *ctx)
     if (status == NULL) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
-    (output_is_json() ? backup_print_status_json : backup_print_status)(status);
+    if (output_is_json()) {
+        output_object(sr_backup_status_json(status, SR_AUDIENCE_CLIENT));
+    } else {
+        backup_print_status(status);
+    }
     return EXIT_DONE;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Prints the list of full backups and the status of the targets, as text and as JSON.
+ * Prints the list of full backups, as text and as JSON, and the status of the targets as text.
  */
 #include "client/cli/backup/print.h"
 
@@ -11,6 +11,8 @@
 
 #include "client/cli/util/output.h"
 #include "storage/encryption/archive_key.h"
+#include "storage/state/backup/backups.h"
+#include "storage/state/backup/summary.h"
 
 #define TIME_CHARS sizeof("2026-12-31T23:59:59Z")
 
@@ -24,30 +26,6 @@ static const char *time_text(char out[TIME_CHARS], uint64_t time_ms)
         (void)strftime(out, TIME_CHARS, "%Y-%m-%dT%H:%M:%SZ", &parts);
     }
     return out;
-}
-
-const Strongroom__BackupChain *backup_find_chain(const Strongroom__BackupCatalog *catalog,
-                                                 const char *target, char kind)
-{
-    for (size_t i = 0; catalog != NULL && i < catalog->n_chain; i++) {
-        if (strcmp(catalog->chain[i]->target, target) == 0 &&
-            catalog->chain[i]->kind == (uint32_t)kind) {
-            return catalog->chain[i];
-        }
-    }
-    return NULL;
-}
-
-static const Strongroom__BackupClaim *find_claim(const Strongroom__BackupCatalog *catalog,
-                                                 const char *target, char kind)
-{
-    for (size_t i = 0; i < catalog->n_claim; i++) {
-        if (strcmp(catalog->claim[i]->target, target) == 0 &&
-            catalog->claim[i]->kind == (uint32_t)kind) {
-            return catalog->claim[i];
-        }
-    }
-    return NULL;
 }
 
 /* ---- Full backups ---- */
@@ -86,60 +64,57 @@ void backup_print_list(const BackupStatus *status, const char *target)
     output_table_close(&table);
 }
 
-static void put_hex(struct sr_json *json, const char *name, const ProtobufCBinaryData *data)
+static void put_hex(json_t *json, const char *name, const ProtobufCBinaryData *data)
 {
     char text[2 * 32 + 1] = "";
     for (size_t i = 0; i < data->len && i < 32; i++) {
         (void)snprintf(text + 2 * i, 3, "%02x", data->data[i]);
     }
-    sr_json_text(json, name, text);
+    sr_json_set_text(json, name, text);
 }
 
-static void put_entry(struct sr_json *json, const Strongroom__BackupEntry *entry)
+static json_t *entry_json(const Strongroom__BackupEntry *entry)
 {
-    sr_json_begin(json, NULL, '{');
-    sr_json_text(json, "target", entry->target);
-    sr_json_number(json, "sequence", entry->sequence);
-    output_json_id(json, "member", entry->member_id);
-    sr_json_integer(json, "revision", entry->revision);
-    sr_json_number(json, "index", entry->index);
-    sr_json_number(json, "bytes", entry->size);
-    sr_json_number(json, "started_ms", entry->started_ms);
-    sr_json_number(json, "finished_ms", entry->finished_ms);
-    sr_json_number(json, "locked_until_ms", entry->locked_until_ms);
-    sr_json_number(json, "missing_ms", entry->missing_ms);
-    sr_json_bool(json, "test_passed", entry->test_passed);
-    sr_json_number(json, "tested_ms", entry->tested_ms);
-    sr_json_number(json, "test_duration_ms", entry->test_duration_ms);
-    sr_json_text(json, "test_failure", entry->test_failure);
+    json_t *json = json_object();
+    sr_json_set_text(json, "target", entry->target);
+    sr_json_set_number(json, "sequence", entry->sequence);
+    sr_json_set_id(json, "member", entry->member_id);
+    sr_json_set_integer(json, "revision", entry->revision);
+    sr_json_set_number(json, "index", entry->index);
+    sr_json_set_number(json, "bytes", entry->size);
+    sr_json_set_number(json, "started_ms", entry->started_ms);
+    sr_json_set_number(json, "finished_ms", entry->finished_ms);
+    sr_json_set_number(json, "locked_until_ms", entry->locked_until_ms);
+    sr_json_set_number(json, "missing_ms", entry->missing_ms);
+    sr_json_set_bool(json, "test_passed", entry->test_passed);
+    sr_json_set_number(json, "tested_ms", entry->tested_ms);
+    sr_json_set_number(json, "test_duration_ms", entry->test_duration_ms);
+    sr_json_set_text(json, "test_failure", entry->test_failure);
     put_hex(json, "archive_id", &entry->archive_id);
     put_hex(json, "manifest_sha256", &entry->manifest_sha256);
     put_hex(json, "state_hash", &entry->state_hash);
-    sr_json_end(json, '}');
+    return json;
 }
 
 void backup_print_list_json(const BackupStatus *status, const char *target)
 {
-    struct sr_buf out = {0};
-    struct sr_json json = {.out = &out};
-    sr_json_begin(&json, NULL, '[');
+    json_t *list = json_array();
     for (size_t i = 0; i < status->catalog->n_entry; i++) {
         if (target == NULL || strcmp(status->catalog->entry[i]->target, target) == 0) {
-            put_entry(&json, status->catalog->entry[i]);
+            json_array_append_new(list, entry_json(status->catalog->entry[i]));
         }
     }
-    sr_json_end(&json, ']');
-    output_json_put(&json);
+    output_object(list);
 }
 
 /* ---- Status ---- */
 
-static void print_chain(const BackupStatus *status, const char *target, char kind)
+static void print_chain(const BackupStatus *status, const char *target, enum sr_archive_kind kind)
 {
-    const Strongroom__BackupChain *chain = backup_find_chain(status->catalog, target, kind);
-    const Strongroom__BackupClaim *claim = find_claim(status->catalog, target, kind);
+    const Strongroom__BackupChain *chain = sr_backup_chain(status->catalog, target, kind);
+    const Strongroom__BackupClaim *claim = sr_backup_claim(status->catalog, target, kind);
     char text[TIME_CHARS];
-    printf("  %s: ", kind == 'F' ? "full" : "incremental");
+    printf("  %s: ", kind == SR_ARCHIVE_FULL ? "full" : "incremental");
     if (chain == NULL || chain->completed == 0) {
         printf("none yet");
     } else {
@@ -147,8 +122,8 @@ static void print_chain(const BackupStatus *status, const char *target, char kin
                time_text(text, chain->finished_ms), chain->until_revision, chain->completed,
                chain->failed);
     }
-    if (claim != NULL && kind == 'F') {
-        printf("; member %" PRIx64 " is uploading number %" PRIu64 " now", claim->member_id,
+    if (claim != NULL && kind == SR_ARCHIVE_FULL) {
+        printf("; member %016" PRIx64 " is uploading number %" PRIu64 " now", claim->member_id,
                claim->sequence);
     }
     puts("");
@@ -157,24 +132,8 @@ static void print_chain(const BackupStatus *status, const char *target, char kin
     }
 }
 
-/* Returns the most recently tested full backup of @target, or NULL. */
-static const Strongroom__BackupEntry *last_tested(const Strongroom__BackupCatalog *catalog,
-                                                  const char *target)
+static void print_restore_test(const Strongroom__BackupEntry *last)
 {
-    const Strongroom__BackupEntry *found = NULL;
-    for (size_t i = 0; i < catalog->n_entry; i++) {
-        const Strongroom__BackupEntry *entry = catalog->entry[i];
-        if (strcmp(entry->target, target) == 0 && entry->tested_ms > 0 &&
-            (found == NULL || entry->tested_ms >= found->tested_ms)) {
-            found = entry;
-        }
-    }
-    return found;
-}
-
-static void print_restore_test(const BackupStatus *status, const char *target)
-{
-    const Strongroom__BackupEntry *last = last_tested(status->catalog, target);
     char text[TIME_CHARS];
     if (last == NULL) {
         puts("  restore test: none yet");
@@ -202,17 +161,7 @@ void backup_print_related(const Strongroom__BackupRelated *related)
 
 static void print_target(const BackupStatus *status, const Strongroom__V1__BackupTarget *target)
 {
-    size_t count = 0;
-    size_t tested = 0;
-    size_t missing = 0;
-    for (size_t i = 0; i < status->catalog->n_entry; i++) {
-        const Strongroom__BackupEntry *entry = status->catalog->entry[i];
-        if (strcmp(entry->target, target->name) == 0) {
-            count++;
-            tested += entry->test_passed ? 1 : 0;
-            missing += entry->missing_ms > 0 ? 1 : 0;
-        }
-    }
+    struct sr_backup_summary summary = sr_backup_summarize(status->catalog, target->name);
     printf("\n%s: %s%s%s\n", target->name, target->url, *target->region == 0 ? "" : ", in ",
            target->region);
     if (status->header != NULL && target->owner_id == status->header->cluster_id) {
@@ -221,12 +170,13 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
         printf("  OWNER: cluster %016" PRIx64 "; this cluster writes nothing there\n",
                target->owner_id);
     }
-    printf("  stored: %zu full backups, %zu of them tested\n", count, tested);
-    if (missing > 0) {
-        printf("  MISSING: %zu of them are no longer at the target\n", missing);
+    printf("  stored: %u full backups, %u of them tested\n", summary.stored,
+           summary.stored - summary.untested);
+    if (summary.missing > 0) {
+        printf("  MISSING: %u of them are no longer at the target\n", summary.missing);
     }
-    print_chain(status, target->name, 'F');
-    print_chain(status, target->name, 'C');
+    print_chain(status, target->name, SR_ARCHIVE_FULL);
+    print_chain(status, target->name, SR_ARCHIVE_INCREMENTAL);
     if (target->lag_ms < 0) {
         puts("  lag: no backup yet");
     } else {
@@ -246,7 +196,7 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
                "and are left untouched\n",
                target->prefix_id);
     }
-    print_restore_test(status, target->name);
+    print_restore_test(summary.last_tested);
     for (size_t i = 0; i < status->catalog->n_related; i++) {
         if (strcmp(status->catalog->related[i]->target, target->name) == 0) {
             fputs("  ", stdout);
@@ -255,24 +205,11 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
     }
 }
 
-/* Writes the fingerprint of the retired key at @index, newest first, or "" if there is none. */
-static void previous_fingerprint(const Strongroom__BackupCatalog *catalog, size_t index,
-                                 char out[SR_FINGERPRINT_CHARS + 1])
-{
-    *out = 0;
-    if (index < catalog->n_retired_keys &&
-        catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.len ==
-            SR_SIGNING_BYTES) {
-        sr_fingerprint(catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.data,
-                       out);
-    }
-}
-
 static void print_signer(const BackupStatus *status)
 {
     char previous[SR_FINGERPRINT_CHARS + 1];
     printf("signed by: %s\n", status->fingerprint);
-    previous_fingerprint(status->catalog, 0, previous);
+    sr_backup_retired_fingerprint(status->catalog, 0, previous);
     if (*previous != 0) {
         printf("  before the last key rotation: %s\n", previous);
     }
@@ -297,98 +234,4 @@ void backup_print_status(const BackupStatus *status)
     for (size_t i = 0; i < status->n_targets; i++) {
         print_target(status, status->targets[i]);
     }
-}
-
-static void put_chain(struct sr_json *json, const BackupStatus *status, const char *target,
-                      char kind)
-{
-    const Strongroom__BackupChain *chain = backup_find_chain(status->catalog, target, kind);
-    const Strongroom__BackupClaim *claim = find_claim(status->catalog, target, kind);
-    sr_json_begin(json, kind == 'F' ? "full" : "incremental", '{');
-    if (chain != NULL) {
-        sr_json_number(json, "last_sequence", chain->last_sequence);
-        sr_json_integer(json, "revision", chain->until_revision);
-        sr_json_number(json, "finished_ms", chain->finished_ms);
-        sr_json_number(json, "completed", chain->completed);
-        sr_json_number(json, "failed", chain->failed);
-        sr_json_number(json, "failed_ms", chain->failed_ms);
-        sr_json_text(json, "failure", chain->failure);
-    }
-    if (claim != NULL) {
-        output_json_id(json, "claimed_by", claim->member_id);
-        sr_json_number(json, "claimed_sequence", claim->sequence);
-    }
-    sr_json_end(json, '}');
-}
-
-static void put_restore_test(struct sr_json *json, const Strongroom__BackupEntry *last)
-{
-    sr_json_begin(json, "restore_test", '{');
-    if (last != NULL) {
-        sr_json_number(json, "sequence", last->sequence);
-        sr_json_bool(json, "success", last->test_passed);
-        sr_json_number(json, "finished_ms", last->tested_ms);
-        sr_json_number(json, "duration_ms", last->test_duration_ms);
-        sr_json_text(json, "failure", last->test_failure);
-    }
-    sr_json_end(json, '}');
-}
-
-static void put_related(struct sr_json *json, const Strongroom__BackupCatalog *catalog,
-                        const char *target)
-{
-    sr_json_begin(json, "related", '[');
-    for (size_t i = 0; i < catalog->n_related; i++) {
-        const Strongroom__BackupRelated *related = catalog->related[i];
-        if (strcmp(related->target, target) == 0) {
-            sr_json_begin(json, NULL, '{');
-            output_json_id(json, "cluster", related->cluster_id);
-            sr_json_bool(json, "predecessor", related->is_predecessor);
-            sr_json_number(json, "backups", related->backups);
-            sr_json_bool(json, "adopted", related->adopted);
-            sr_json_text(json, "error", related->error);
-            sr_json_end(json, '}');
-        }
-    }
-    sr_json_end(json, ']');
-}
-
-void backup_print_status_json(const BackupStatus *status)
-{
-    struct sr_buf out = {0};
-    struct sr_json json = {.out = &out};
-    sr_json_begin(&json, NULL, '{');
-    sr_json_number(&json, "epoch", status->catalog->epoch);
-    sr_json_text(&json, "fingerprint", status->fingerprint);
-    sr_json_begin(&json, "retired_fingerprints", '[');
-    for (size_t i = 0; i < status->catalog->n_retired_keys; i++) {
-        char previous[SR_FINGERPRINT_CHARS + 1];
-        previous_fingerprint(status->catalog, i, previous);
-        sr_json_text(&json, NULL, previous);
-    }
-    sr_json_end(&json, ']');
-    sr_json_number(&json, "next_ms", status->next_ms);
-    sr_json_begin(&json, "targets", '[');
-    for (size_t i = 0; i < status->n_targets; i++) {
-        const Strongroom__V1__BackupTarget *target = status->targets[i];
-        sr_json_begin(&json, NULL, '{');
-        sr_json_text(&json, "name", target->name);
-        sr_json_text(&json, "url", target->url);
-        sr_json_text(&json, "region", target->region);
-        sr_json_integer(&json, "lag_ms", target->lag_ms);
-        sr_json_integer(&json, "lag_revisions", target->lag_revisions);
-        sr_json_number(&json, "restorable_from_ms", target->restorable_from_ms);
-        sr_json_number(&json, "restorable_until_ms", target->restorable_until_ms);
-        output_json_id(&json, "prefix_id", target->prefix_id);
-        output_json_id(&json, "owner", target->owner_id);
-        sr_json_bool(&json, "prefix_conflict", target->prefix_conflict);
-        put_restore_test(&json, last_tested(status->catalog, target->name));
-        put_chain(&json, status, target->name, 'F');
-        put_chain(&json, status, target->name, 'C');
-        put_related(&json, status->catalog, target->name);
-        sr_json_end(&json, '}');
-    }
-    sr_json_end(&json, ']');
-    sr_json_end(&json, '}');
-    output_json_put(&json);
 }

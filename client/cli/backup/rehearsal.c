@@ -40,8 +40,8 @@ static void print_report(const BackupStatus *status, uint64_t disaster_ms)
     const Strongroom__Rehearsal *rehearsal = status->rehearsal;
     const char *kind = rehearsal->is_promotion ? "promotion" : "restore";
     json_t *report = json_pack(
-        "{ss so so so}", "rehearsal", kind, "cluster", text_json_id(status->header->cluster_id),
-        "source", text_json_id(rehearsal->from_cluster_id), "revision",
+        "{ss so so so}", "rehearsal", kind, "cluster", sr_json_id(status->header->cluster_id),
+        "source", sr_json_id(rehearsal->from_cluster_id), "revision",
         rehearsal->revision != 0 ? json_integer(rehearsal->revision) : json_null());
     /* Production continues after a simulated disaster, and so do its backups. */
     bool was_cut_off = rehearsal->is_promotion && rehearsal->revision_time_ms <= disaster_ms;

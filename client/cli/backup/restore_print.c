@@ -23,12 +23,12 @@ static void print_clusters(const struct sr_plan *plan)
 {
     for (size_t i = 0; i < plan->cluster_count; i++) {
         const struct sr_plan_cluster *cluster = &plan->clusters[i];
-        output_result(
-            json_pack("{ss so sI}", "type", "cluster", "cluster", text_json_id(cluster->id),
-                      "revision", (json_int_t)cluster->newest_revision),
-            "cluster %016" PRIx64 ": %zu full and %zu incremental backups, up to revision %" PRId64
-            "\n",
-            cluster->id, cluster->full_backups, cluster->incrementals, cluster->newest_revision);
+        output_result(json_pack("{ss so sI}", "type", "cluster", "cluster", sr_json_id(cluster->id),
+                                "revision", (json_int_t)cluster->newest_revision),
+                      "cluster %016" PRIx64
+                      ": %zu full and %zu incremental backups, up to revision %" PRId64 "\n",
+                      cluster->id, cluster->full_backups, cluster->incrementals,
+                      cluster->newest_revision);
     }
 }
 

@@ -84,7 +84,7 @@ static void print_result(const struct sr_restore_test_result *result)
         return;
     }
     output_result(json_pack("{ss so sI sI sI}", "type", "restored", "cluster",
-                            text_json_id(body->cluster_id), "sequence", (json_int_t)body->sequence,
+                            sr_json_id(body->cluster_id), "sequence", (json_int_t)body->sequence,
                             "revision", (json_int_t)body->revision, "versions",
                             (json_int_t)result->versions),
                   "restored       %" PRIu64 " versions, up to revision %" PRId64 "\n",

@@ -60,7 +60,7 @@ int source_parse(const struct command_context *ctx, struct source *source)
     /* Leading zeros are optional, because `backup status --json` omits them. */
     const char *cluster = option_text(ctx, "--cluster", NULL);
     int64_t id = 0;
-    if (cluster != NULL && (!text_to_lease(cluster, &id) || id == 0)) {
+    if (cluster != NULL && (!text_to_id(cluster, &id) || id == 0)) {
         return command_usage(ctx, "--cluster %s: must be up to 16 hexadecimal digits", cluster);
     }
     source->cluster_id = (uint64_t)id;

@@ -14,6 +14,7 @@
 #include "client/cli/util/newfile.h"
 #include "node/cluster/zones.h"
 #include "proto/limits.h"
+#include "proto/status_json.h"
 
 #define TOKEN_BYTES_MAX 2048
 #define CLIENT_URLS_MAX 16
@@ -51,7 +52,7 @@ static int list_members(struct command_context *ctx)
         return sr_remote_fail(&ctx->remote, &err);
     }
     if (output_is_json()) {
-        members_print_json(members);
+        output_object(sr_member_status_json(members, SR_AUDIENCE_CLIENT));
     } else {
         members_print_table(members, NULL, NULL);
     }
@@ -118,7 +119,7 @@ static void print_added(const Member *member, const char *field, json_t *value)
 {
     json_t *added = member_change_json("added", member->name, member->id);
     json_object_set_new(added, field, value);
-    output_result(added, "added  %s (%" PRIx64 "), zone %s, %s\n", member->name, member->id,
+    output_result(added, "added  %s (%016" PRIx64 "), zone %s, %s\n", member->name, member->id,
                   member->zone, member->peer_address);
 }
 
@@ -288,7 +289,7 @@ static int call_change(struct command_context *ctx, const char *method,
         return sr_remote_fail(&ctx->remote, &err);
     }
     output_result(member_change_json(done, member_name(member), member->id),
-                  "%s  %s (%" PRIx64 ")\n", done, member_name(member), member->id);
+                  "%s  %s (%016" PRIx64 ")\n", done, member_name(member), member->id);
     return EXIT_DONE;
 }
 

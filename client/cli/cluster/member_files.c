@@ -128,7 +128,7 @@ int member_files_retire(const struct member_files *files, const Member *member, 
         access(node_path(files, member->name, "", from), F_OK) != 0) {
         return SR_OK;
     }
-    snprintf(suffix, sizeof(suffix), ".removed-%" PRIx64, member->id);
+    snprintf(suffix, sizeof(suffix), ".removed-%016" PRIx64, member->id);
     return rename_directory(from, node_path(files, member->name, suffix, to), err);
 }
 

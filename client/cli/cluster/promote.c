@@ -120,14 +120,15 @@ static void report(const struct promote *promote, const sr_failover_status *lead
         ". When it returns, it joins the new cluster, or stops if it has later writes");
     output_result(
         json_pack("{ss so so ss ss sI ss sI sI}", "region", promotion->region, "cluster",
-                  text_json_id(promotion->cluster_id), "from_cluster",
-                  text_json_id(promotion->from_cluster_id), "source", name, "promoted", promoted,
+                  sr_json_id(promotion->cluster_id), "from_cluster",
+                  sr_json_id(promotion->from_cluster_id), "source", name, "promoted", promoted,
                   "last_revision", (json_int_t)promotion->revision, "last_revision_time", last,
                   "revision", (json_int_t)leader->header->revision, "voters",
                   (json_int_t)leader->voters_ready),
-        "region %s serves as cluster %" PRIx64 ", promoted from %s at %s\n"
+        "region %s serves as cluster %016" PRIx64 ", promoted from %s at %s\n"
         "voters         %" PRIu32 "\n"
-        "last revision  %" PRId64 ", written at %s; later writes of cluster %" PRIx64 " are lost\n"
+        "last revision  %" PRId64 ", written at %s; later writes of cluster %016" PRIx64
+        " are lost\n"
         "revision now   %" PRId64 "\n"
         "Next: %s.\n",
         promotion->region, promotion->cluster_id, name, promoted, leader->voters_ready,

@@ -14,6 +14,7 @@
 #include "client/cli/rpc/members.h"
 #include "client/cli/util/progress.h"
 #include "proto/limits.h"
+#include "proto/status_json.h"
 
 #define MEMBER_TIMEOUT_MS 3000 /* a member that hangs must not delay the result for long */
 #define PAUSE_MS          500
@@ -104,40 +105,37 @@ static int rank(const char *severity)
     return strcmp(severity, "critical") == 0 ? 0 : strcmp(severity, "notice") == 0 ? 2 : 1;
 }
 
-/* Returns @text as a new JSON string that is safe to print. */
-static json_t *escaped(const char *text)
+/* Makes all fields of @finding safe to print. Returns @finding. */
+static json_t *escape(json_t *finding)
 {
-    struct sr_buf safe = {0};
-    text_escape(strongroom_text(text), false, &safe);
-    sr_buf_append_u8(&safe, 0);
-    json_t *string = json_string((const char *)safe.data);
-    sr_buf_close(&safe);
-    return string;
+    for (void *at = json_object_iter(finding); at != NULL;
+         at = json_object_iter_next(finding, at)) {
+        SR_AUTO(sr_buf_close) struct sr_buf safe = {0};
+        text_escape(strongroom_text(json_string_value(json_object_iter_value(at))), false, &safe);
+        sr_buf_append_u8(&safe, 0);
+        json_object_iter_set_new(finding, at, sr_json_string((const char *)safe.data));
+    }
+    return finding;
 }
 
-static void add_finding(struct status *status, const char *name, const char *subject,
-                        const char *severity, const char *text, const char *remedy)
+static void add_finding(struct status *status, const Strongroom__V1__Finding *finding)
 {
-    if (has_finding(status, name, subject)) {
+    if (has_finding(status, finding->name, finding->subject)) {
         return;
     }
+    int own = rank(finding->severity);
     size_t at = json_array_size(status->findings);
-    while (at > 0 &&
-           rank(field(json_array_get(status->findings, at - 1), "severity")) > rank(severity)) {
+    while (at > 0 && rank(field(json_array_get(status->findings, at - 1), "severity")) > own) {
         at--;
     }
-    json_array_insert_new(status->findings, at,
-                          json_pack("{so so so so so}", "name", escaped(name), "subject",
-                                    escaped(subject), "severity", escaped(severity), "text",
-                                    escaped(text), "remedy", escaped(remedy)));
-    status->is_healthy &= rank(severity) == rank("notice");
+    json_array_insert_new(status->findings, at, escape(sr_finding_json(finding)));
+    status->is_healthy &= own == rank("notice");
 }
 
 static void add_findings(struct status *status, const Members *response)
 {
     for (size_t i = 0; response != NULL && i < response->n_findings; i++) {
-        const Strongroom__V1__Finding *one = response->findings[i];
-        add_finding(status, one->name, one->subject, one->severity, one->text, one->remedy);
+        add_finding(status, response->findings[i]);
     }
 }
 
@@ -149,8 +147,14 @@ static void note_if_silent(struct status *status, const struct visit *visit)
         char text[SR_ERR_TEXT_MAX + 128];
         snprintf(text, sizeof(text), "the findings of %.63s are missing: %s", name,
                  visit->err.text);
-        add_finding(status, "member_not_checked", name, "notice", text,
-                    "check that this machine can reach its client URL, or open its status page");
+        Strongroom__V1__Finding finding = STRONGROOM__V1__FINDING__INIT;
+        finding.name = sr_unconst("member_not_checked");
+        finding.subject = sr_unconst(name);
+        finding.severity = sr_unconst("notice");
+        finding.text = text;
+        finding.remedy =
+            sr_unconst("check that this machine can reach its client URL, or open its status page");
+        add_finding(status, &finding);
     }
 }
 
@@ -236,37 +240,22 @@ static void print_text(const struct status *status)
 
 static void print_json(const struct status *status)
 {
-    static const char *const names[] = {"name", "subject", "severity", "text", "remedy"};
-    const Members *members = best_response(status);
-    struct sr_buf out = {0};
-    struct sr_json json = {.out = &out};
-    sr_json_begin(&json, NULL, '{');
-    members_put_json(&json, members);
-    sr_json_integer(&json, "revision", revision_of(members));
-    sr_json_bool(&json, "healthy", status->is_healthy);
-    sr_json_begin(&json, "responses", '[');
+    json_t *json = sr_member_status_json(best_response(status), SR_AUDIENCE_CLIENT);
+    sr_json_set_bool(json, "healthy", status->is_healthy);
+    json_t *responses = sr_json_set_array(json, "responses");
     for (size_t i = 0; i < status->count; i++) {
         const struct visit *visit = &status->visits[i];
         if (visit->response != NULL) {
-            sr_json_begin(&json, NULL, '{');
-            sr_json_text(&json, "name", visit->member->name);
-            output_json_id(&json, "leader", visit->response->leader);
-            sr_json_integer(&json, "revision", revision_of(visit->response));
-            sr_json_end(&json, '}');
+            json_t *response = json_object();
+            sr_json_set_text(response, "name", visit->member->name);
+            sr_json_set_id(response, "leader", visit->response->leader);
+            sr_json_set_integer(response, "revision", revision_of(visit->response));
+            json_array_append_new(responses, response);
         }
     }
-    sr_json_end(&json, ']');
-    sr_json_begin(&json, "findings", '[');
-    for (size_t i = 0; i < json_array_size(status->findings); i++) {
-        sr_json_begin(&json, NULL, '{');
-        for (size_t k = 0; k < sizeof(names) / sizeof(names[0]); k++) {
-            sr_json_text(&json, names[k], field(json_array_get(status->findings, i), names[k]));
-        }
-        sr_json_end(&json, '}');
-    }
-    sr_json_end(&json, ']');
-    sr_json_end(&json, '}');
-    output_json_put(&json);
+    json_object_set(json, "findings", status->findings);
+    progress_clear();
+    output_object(json);
 }
 
 static int show_status(struct command_context *ctx)

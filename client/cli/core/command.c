@@ -139,7 +139,7 @@ static int prepare_request(struct command_context *ctx)
     if (end != NULL && (ctx->options.end = strongroom_text(end)).size == 0) {
         return command_usage(ctx, "--end: the key is empty");
     }
-    if (!text_to_lease(option_text(ctx, "--lease", "0"), &ctx->options.lease)) {
+    if (!text_to_id(option_text(ctx, "--lease", "0"), &ctx->options.lease)) {
         return command_usage(ctx, "--lease: must be a hexadecimal ID");
     }
     if (request_id != NULL && !parse_request_id(ctx, request_id)) {

@@ -230,14 +230,13 @@ int erase_decide(struct command_context *ctx, bool confirms)
 
 static int record_wipe(struct command_context *ctx, struct erase *erase, const char *id)
 {
-    size_t digits = strspn(id, "0123456789abcdef");
-    if (digits == 0 || digits > 16 || id[digits] != 0 || erase->reason == NULL ||
-        erase->subject != NULL) {
+    int64_t number = 0;
+    if (!text_to_id(id, &number) || erase->reason == NULL || erase->subject != NULL) {
         return command_usage(
             ctx, "--wiped takes an ID from --status, with --reason and without SUBJECT");
     }
     Strongroom__V1__RecordWipeRequest request = STRONGROOM__V1__RECORD_WIPE_REQUEST__INIT;
-    request.id = strtoull(id, NULL, 16);
+    request.id = (uint64_t)number;
     request.reason = erase->reason;
     erase->remote = command_remote(ctx);
     if (sr_remote_call(erase->remote, SERVICE "RecordWipe", REMOTE_CHANGE, &request.base,
@@ -245,8 +244,8 @@ static int record_wipe(struct command_context *ctx, struct erase *erase, const c
                        &erase->err) == NULL) {
         return sr_remote_fail(erase->remote, &erase->err);
     }
-    output_result(json_pack("{so}", "wiped", text_json_id(request.id)),
-                  "recorded that %s was wiped\n", id);
+    output_result(json_pack("{so}", "wiped", sr_json_id(request.id)),
+                  "recorded that %016" PRIx64 " was wiped\n", request.id);
     return EXIT_DONE;
 }
 

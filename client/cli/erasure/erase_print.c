@@ -44,7 +44,7 @@ json_t *erase_print_former(const Strongroom__V1__ErasureStatusResponse *status, 
             output_result(NULL, "former key holders: wipe each, then run `strongroom erase --wiped "
                                 "ID --reason TEXT`\n");
         }
-        json_array_append_new(list, json_pack("{so ss ss sb}", "id", text_json_id(copy->id), "kind",
+        json_array_append_new(list, json_pack("{so ss ss sb}", "id", sr_json_id(copy->id), "kind",
                                               erase_copy_kind(copy), "name", copy->name,
                                               "destroyed", is_done));
         output_result(NULL, "  %016" PRIx64 " %-8s %-12s %s\n", copy->id, erase_copy_kind(copy),
@@ -125,8 +125,7 @@ static json_t *print_related(const Strongroom__V1__ReadableBackup *backup)
                   backup->expires_ms != 0 ? sr_rfc3339_text(backup->expires_ms, date)
                                           : "`strongroom backup adopt` lets them expire");
     return json_pack("{ss ss so sI}", "target", backup->target, "type", "related", "cluster",
-                     text_json_id(backup->cluster_id), "expires_ms",
-                     (json_int_t)backup->expires_ms);
+                     sr_json_id(backup->cluster_id), "expires_ms", (json_int_t)backup->expires_ms);
 }
 
 json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status)

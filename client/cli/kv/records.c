@@ -22,7 +22,7 @@ json_t *records_json(const struct strongroom_record *record, bool has_value)
     json_object_set_new(object, "mod_revision", json_integer(record->mod_revision));
     json_object_set_new(object, "version", json_integer(record->version));
     if (record->lease != 0) {
-        json_object_set_new(object, "lease", text_json_id((uint64_t)record->lease));
+        json_object_set_new(object, "lease", text_json_lease((uint64_t)record->lease));
     }
     return object;
 }

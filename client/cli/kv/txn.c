@@ -108,7 +108,7 @@ static const char *add_condition(struct script *script)
         strongroom_txn_if_value(script->txn, word_at(script, 2), relation, value);
         return NULL;
     }
-    if (field == STRONGROOM_LEASE_OF ? !text_to_lease(value.data, &number)
+    if (field == STRONGROOM_LEASE_OF ? !text_to_id(value.data, &number)
                                      : !text_to_number(value.data, 0, INT64_MAX, &number)) {
         return "this field must be compared with a number";
     }

@@ -15,7 +15,7 @@ typedef enum strongroom_code lease_call(struct strongroom *client, int64_t lease
 static int call_for_lease(struct command_context *ctx, lease_call *function)
 {
     int64_t lease = 0;
-    if (!text_to_lease(ctx->args[0], &lease)) {
+    if (!text_to_id(ctx->args[0], &lease)) {
         return command_usage(ctx, "ID must be hexadecimal");
     }
     struct strongroom *client = command_client(ctx);
@@ -26,7 +26,7 @@ static int call_for_lease(struct command_context *ctx, lease_call *function)
 
 static json_t *lease_json(const struct strongroom_result *result)
 {
-    return json_pack("{so sI}", "lease", text_json_id((uint64_t)result->lease), "ttl_seconds",
+    return json_pack("{so sI}", "lease", text_json_lease((uint64_t)result->lease), "ttl_seconds",
                      (json_int_t)result->ttl_seconds);
 }
 
@@ -113,7 +113,7 @@ static int list_leases(struct command_context *ctx)
                      &etcdserverpb__lease_leases_response__descriptor);
     for (size_t i = 0; i < response->n_leases; i++) {
         uint64_t id = (uint64_t)response->leases[i]->id;
-        output_result(json_pack("{so}", "lease", text_json_id(id)), "%" PRIx64 "\n", id);
+        output_result(json_pack("{so}", "lease", text_json_lease(id)), "%" PRIx64 "\n", id);
     }
     return EXIT_DONE;
 }

@@ -136,24 +136,20 @@ static void print_text(const struct dev *dev, const struct variable *variables)
 
 static void print_json(const struct dev *dev, const struct variable *variables)
 {
-    struct sr_buf out = {0};
-    struct sr_json json = {.out = &out};
     char admin_url[32];
     snprintf(admin_url, sizeof(admin_url), "http://127.0.0.1:%d", dev->node.ports[DEV_ADMIN]);
-    sr_json_begin(&json, NULL, '{');
-    sr_json_begin(&json, "environment", '{');
+    json_t *environment = json_object();
     for (; variables->name != NULL; variables++) {
         if (variables->value != NULL) {
-            sr_json_text(&json, variables->name, variables->value);
+            sr_json_set_text(environment, variables->name, variables->value);
         }
     }
-    sr_json_end(&json, '}');
-    sr_json_text(&json, "directory", dev->node.dir);
-    sr_json_text(&json, "admin_url", admin_url);
-    sr_json_integer(&json, "node_pid", dev->node.pid);
-    sr_json_number(&json, "ready_ms", elapsed_ms(dev));
-    sr_json_end(&json, '}');
-    output_json_put(&json);
+    json_t *json = json_pack("{so}", "environment", environment);
+    sr_json_set_text(json, "directory", dev->node.dir);
+    sr_json_set_text(json, "admin_url", admin_url);
+    sr_json_set_integer(json, "node_pid", dev->node.pid);
+    sr_json_set_number(json, "ready_ms", elapsed_ms(dev));
+    output_object(json);
 }
 
 static int serve(struct dev *dev, const struct variable *variables)

@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/json.h"
+#include "base/json_object.h"
 #include "base/tree.h"
 #include "client/cli/encryption/certificate.h"
 #include "client/lib/strongroom.h"
@@ -230,7 +230,7 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
     }
     /* YAML accepts JSON escapes. Use the text between the quotes. */
     struct sr_buf dir = {0};
-    sr_json_text(&(struct sr_json){.out = &dir}, NULL, node->dir);
+    sr_json_dump(sr_json_string(node->dir), &dir);
     dir.data[dir.size - 1] = 0;
     fprintf(file,
             "name: dev\n"

@@ -57,7 +57,7 @@ static void print_event(struct lost *lost, const struct sr_watch_event *event,
         text_to_json(object, "value", bytes_of(record->value));
     }
     if (record->lease != 0) {
-        json_object_set_new(object, "lease", text_json_id((uint64_t)record->lease));
+        json_object_set_new(object, "lease", text_json_lease((uint64_t)record->lease));
     }
     if (previous != NULL) {
         text_to_json(object, "previous_value", bytes_of(previous->value));
@@ -204,7 +204,7 @@ static int fetch_successor(struct lost *lost)
     if (!sr_lineage_is_valid(status->lineage) ||
         sr_lineage_successor(status->lineage, lost->dir.current_cluster_id) == NULL) {
         return sr_err_set(&lost->err, SR_REJECTED,
-                          "%s is not in a successor of this node's cluster, %" PRIx64,
+                          "%s is not in a successor of this node's cluster, %016" PRIx64,
                           ctx->remote.last_endpoint, lost->dir.current_cluster_id);
     }
     sr_lineage_free(lost->dir.lineage->successor);

@@ -33,8 +33,8 @@ struct import {
 static void print_created(const struct import *import, const struct sr_from_etcd *created)
 {
     output_result(
-        json_pack("{ss so so sI sI}", "type", "created", "member", text_json_id(created->member_id),
-                  "cluster", text_json_id(created->cluster_id), "versions",
+        json_pack("{ss so so sI sI}", "type", "created", "member", sr_json_id(created->member_id),
+                  "cluster", sr_json_id(created->cluster_id), "versions",
                   (json_int_t)created->result.versions, "revision",
                   (json_int_t)created->result.final_revision),
         "created %s: member %016" PRIx64 " of the new cluster %016" PRIx64

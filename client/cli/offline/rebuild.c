@@ -166,7 +166,7 @@ static int check_is_down(struct rebuild *rebuild, const Members *members, const 
 {
     if (members->has_progress && old->up && !rebuild->force) {
         return sr_err_set(&rebuild->err, SR_REJECTED,
-                          "%s: the leader is still in contact with %s (%" PRIx64
+                          "%s: the leader is still in contact with %s (%016" PRIx64
                           "), which may be running on another machine; stop it first",
                           rebuild->remote->last_endpoint, old->name, old->id);
     }
@@ -220,7 +220,7 @@ static const Strongroom__V1__MemberAddResponse *add_new(struct rebuild *rebuild,
         return NULL;
     }
     output_result(member_change_json("added", response->member->name, response->member->id),
-                  "added    %s (%" PRIx64 "), zone %s, %s\n", response->member->name,
+                  "added    %s (%016" PRIx64 "), zone %s, %s\n", response->member->name,
                   response->member->id, response->member->zone, response->member->peer_address);
     return response;
 }

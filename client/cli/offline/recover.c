@@ -55,7 +55,7 @@ static void print_source(const struct sr_recovery_source *source)
 {
     char date[64];
     output_result(json_pack("{ss ss so sI sI}", "type", "source", "dir", source->dir, "member",
-                            text_json_id(source->member_id), "last_index",
+                            sr_json_id(source->member_id), "last_index",
                             (json_int_t)source->log_state.last_index, "last_term",
                             (json_int_t)source->last_term),
                   "%s\n", source->dir);
@@ -147,8 +147,8 @@ static int make_cluster(struct recover *recover)
     SR_TRY(
         sr_recover_create(recover->config, best, &recover->destination, &created, &recover->err));
     output_result(
-        json_pack("{ss so so sI}", "type", "created", "member", text_json_id(created.member_id),
-                  "cluster", text_json_id(created.cluster_id), "revision",
+        json_pack("{ss so so sI}", "type", "created", "member", sr_json_id(created.member_id),
+                  "cluster", sr_json_id(created.cluster_id), "revision",
                   (json_int_t)created.revision),
         "\ncreated %s: member %016" PRIx64 " of the new cluster %016" PRIx64 ", entry %" PRIu64
         ", revision %" PRId64 "\nstart strongroomd with %s; " SR_CREATE_JOIN_HINT "\n",

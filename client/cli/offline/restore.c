@@ -235,8 +235,8 @@ static void print_created(const struct restore *restore, const struct sr_restore
 {
     const struct sr_staged_result *staged = &created->result.staged;
     output_result(
-        json_pack("{ss so so sI sI}", "type", "created", "member", text_json_id(created->member_id),
-                  "cluster", text_json_id(created->cluster_id), "restored_revision",
+        json_pack("{ss so so sI sI}", "type", "created", "member", sr_json_id(created->member_id),
+                  "cluster", sr_json_id(created->cluster_id), "restored_revision",
                   (json_int_t)staged->revision, "revision", (json_int_t)staged->final_revision),
         "\ncreated %s: member %016" PRIx64 " of the new cluster %016" PRIx64 "\n",
         restore->config->data_dir, created->member_id, created->cluster_id);

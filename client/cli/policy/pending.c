@@ -38,7 +38,7 @@ static bool print_action(const Strongroom__V1__PolicyState *state,
                        : action->retire ? "the backups and all subject keys"
                                         : "all subject keys";
     for (size_t i = 0; i < action->n_clusters; i++) {
-        json_array_append_new(details, text_json_id(action->clusters[i]));
+        json_array_append_new(details, sr_json_id(action->clusters[i]));
         output_result(NULL, "- %s of cluster %016" PRIx64 "\n", what, action->clusters[i]);
     }
     if (details == NULL) {

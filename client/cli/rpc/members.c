@@ -4,9 +4,7 @@
  * so "?" and "unknown" mean that it has no recent contact with a leader.
  */
 #include "client/cli/rpc/members.h"
-#include "proto/member.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -61,10 +59,8 @@ const Member *members_find(const Members *members, const char *name_or_id)
             return members->members[i];
         }
     }
-    char *end = NULL;
-    errno = 0;
-    uint64_t id = strtoull(name_or_id, &end, 16);
-    return *end == 0 && errno == 0 && id != 0 ? members_by_id(members, id) : NULL;
+    int64_t id = 0;
+    return text_to_id(name_or_id, &id) ? members_by_id(members, (uint64_t)id) : NULL;
 }
 
 const Member *members_require(const Members *members, const char *name_or_id, struct sr_err *err)
@@ -76,7 +72,7 @@ const Member *members_require(const Members *members, const char *name_or_id, st
     sr_err_set(err, SR_NOT_FOUND, "%s: no member has this name or id; there are", name_or_id);
     for (size_t i = 0; i < members->n_members; i++) {
         size_t used = strlen(err->text);
-        snprintf(err->text + used, sizeof(err->text) - used, "%s %s (%" PRIx64 ")",
+        snprintf(err->text + used, sizeof(err->text) - used, "%s %s (%016" PRIx64 ")",
                  i == 0 ? "" : ",", member_name(members->members[i]), members->members[i]->id);
     }
     return NULL;
@@ -130,13 +126,13 @@ int members_remove(struct sr_remote *remote, const Member *member, bool force, s
         return err->status;
     }
     output_result(member_change_json("removed", member_name(member), member->id),
-                  "removed  %s (%" PRIx64 ")\n", member_name(member), member->id);
+                  "removed  %s (%016" PRIx64 ")\n", member_name(member), member->id);
     return SR_OK;
 }
 
 json_t *member_change_json(const char *done, const char *name, uint64_t id)
 {
-    return json_pack("{ss ss so}", "done", done, "name", name, "id", text_json_id(id));
+    return json_pack("{ss ss so}", "done", done, "name", name, "id", sr_json_id(id));
 }
 
 const char *member_name(const Member *member)
@@ -212,7 +208,7 @@ void members_print_table(const Members *members, member_state_cb own_state, cons
         const Member *member = members->members[i];
         output_table_row(&table);
         output_table_set(&table, 0, "%s", member_name(member));
-        output_table_set(&table, 1, "%" PRIx64, member->id);
+        output_table_set(&table, 1, "%016" PRIx64, member->id);
         output_table_set(&table, 2, "%s%s%s", member->region, *member->region != 0 ? "/" : "",
                          member->zone);
         output_table_set(&table, 3, "%s",
@@ -288,108 +284,4 @@ void members_print_summary(const Members *members)
     if (members->scrub != NULL) {
         print_scrub(responder == NULL ? "?" : member_name(responder), members->scrub);
     }
-}
-
-/* ---- JSON ---- */
-
-static const char *role_name(Strongroom__V1__Role role)
-{
-    switch (role) {
-    case STRONGROOM__V1__ROLE__VOTER:
-        return "voter";
-    case STRONGROOM__V1__ROLE__LEARNER:
-        return "learner";
-    case STRONGROOM__V1__ROLE__STANDBY:
-        return "standby";
-    default:
-        return "none";
-    }
-}
-
-static void print_if_known(struct sr_json *json, const char *name, bool is_known, uint64_t value)
-{
-    if (is_known) {
-        sr_json_number(json, name, value);
-    } else {
-        sr_json_null(json, name);
-    }
-}
-
-static void print_member(struct sr_json *json, const Member *member, bool has_progress)
-{
-    sr_json_begin(json, NULL, '{');
-    output_json_id(json, "id", member->id);
-    sr_json_text(json, "name", member->name);
-    sr_json_text(json, "zone", member->zone);
-    sr_json_text(json, "region", member->region);
-    sr_json_text(json, "peer_address", member->peer_address);
-    sr_json_begin(json, "client_urls", '[');
-    for (size_t i = 0; i < member->n_client_urls; i++) {
-        sr_json_text(json, NULL, member->client_urls[i]);
-    }
-    sr_json_end(json, ']');
-    sr_json_text(json, "role", role_name(member->role));
-    sr_json_text(json, "desired_role", role_name(member->desired_role));
-    sr_json_bool(json, "started", member->started);
-    if (has_progress) {
-        sr_json_bool(json, "up", member->up);
-        sr_json_bool(json, "caught_up", member->caught_up);
-    } else {
-        sr_json_null(json, "up");
-        sr_json_null(json, "caught_up");
-    }
-    sr_json_bool(json, "rolled_back", member->rolled_back);
-    sr_json_number(json, "match_index", member->match_index);
-    print_if_known(json, "lag_entries", member->up || member->match_index > 0, member->lag_entries);
-    print_if_known(json, "lag_ms", has_progress, member->lag_ms);
-    sr_json_text(json, "version", member->version);
-    sr_json_number(json, "feature_level", member->feature_level);
-    sr_json_number(json, "snapshot_bytes", member->snapshot_bytes);
-    sr_json_number(json, "snapshot_total_bytes", member->snapshot_total_bytes);
-    sr_json_end(json, '}');
-}
-
-void members_put_json(struct sr_json *json, const Members *members)
-{
-    output_json_id(json, "cluster_id", members->header == NULL ? 0 : members->header->cluster_id);
-    output_json_id(json, "member_id", members->header == NULL ? 0 : members->header->member_id);
-    sr_json_text(json, "version", members->version);
-    output_json_id(json, "leader", members->leader);
-    sr_json_integer(json, "zones_survivable", members->zone_failure_tolerance);
-    sr_json_bool(json, "rehearsal", members->rehearsal);
-    sr_json_bool(json, "has_progress", members->has_progress);
-    print_if_known(json, "progress_age_ms", members->progress_age_ms != UINT64_MAX,
-                   members->progress_age_ms);
-    sr_json_number(json, "feature_level", members->feature_level);
-    sr_json_number(json, "epoch", members->epoch);
-    if (members->scrub != NULL) {
-        sr_json_begin(json, "scrub", '{');
-        sr_json_number(json, "percent", members->scrub->percent);
-        sr_json_number(json, "completed_ms", members->scrub->completed_ms);
-        sr_json_end(json, '}');
-    }
-    sr_json_begin(json, "members", '[');
-    for (size_t i = 0; i < members->n_members; i++) {
-        print_member(json, members->members[i], members->has_progress);
-    }
-    sr_json_end(json, ']');
-    sr_json_begin(json, "alarms", '[');
-    for (size_t i = 0; i < members->n_alarms; i++) {
-        sr_json_begin(json, NULL, '{');
-        output_json_id(json, "member_id", members->alarms[i]->member_id);
-        sr_json_text(json, "alarm", sr_alarm_name(members->alarms[i]->alarm));
-        sr_json_number(json, "index", members->alarms[i]->index);
-        sr_json_end(json, '}');
-    }
-    sr_json_end(json, ']');
-}
-
-void members_print_json(const Members *members)
-{
-    struct sr_buf out = {0};
-    struct sr_json json = {.out = &out};
-    sr_json_begin(&json, NULL, '{');
-    members_put_json(&json, members);
-    sr_json_end(&json, '}');
-    output_json_put(&json);
 }

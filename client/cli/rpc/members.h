@@ -38,11 +38,8 @@ const char *member_name(const Member *member);
 /* Returns the state of @member when no leader reports it. May use @out. */
 typedef const char *(*member_state_cb)(const void *arg, const Member *member,
                                        char out[OUTPUT_CELL_BYTES]);
-/* Print all members on standard output. @own_state may be NULL. */
+/* Prints all members on standard output. @own_state may be NULL. */
 void members_print_table(const Members *members, member_state_cb own_state, const void *arg);
-void members_print_json(const Members *members);
-/* Writes the fields of that JSON object. */
-void members_put_json(struct sr_json *json, const Members *members);
 /* Prints the state of the cluster, one field per line. */
 void members_print_summary(const Members *members);
 /* Returns a new JSON object that reports what was @done to a member. */

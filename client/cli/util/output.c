@@ -5,7 +5,6 @@
  */
 #include "client/cli/util/output.h"
 
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -138,21 +137,6 @@ void output_table_close(struct output_table *table)
 }
 
 /* ---- Results ---- */
-
-void output_json_id(struct sr_json *json, const char *name, uint64_t id)
-{
-    char text[17];
-    snprintf(text, sizeof(text), "%" PRIx64, id);
-    sr_json_text(json, name, text);
-}
-
-void output_json_put(struct sr_json *json)
-{
-    progress_clear();
-    sr_buf_append_u8(json->out, '\n');
-    (void)fwrite(json->out->data, 1, json->out->size, stdout);
-    sr_buf_close(json->out);
-}
 
 void output_object_to(FILE *out, json_t *object)
 {

@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 
-#include "base/json.h"
 #include "client/cli/util/text.h"
 
 #define OUTPUT_COLUMNS_MAX 16
@@ -56,11 +55,6 @@ void output_table_add(struct output_table *table, size_t column, struct strongro
 /* Prints and frees the table. One that is all zeros prints nothing. */
 void output_table_close(struct output_table *table);
 
-/* Writes an ID as etcdctl prints it, without leading zeros. It is a string, because many programs
- * parse numbers as floats. */
-void output_json_id(struct sr_json *json, const char *name, uint64_t id);
-/* Prints the contents of @json and a newline, and frees its buffer. */
-void output_json_put(struct sr_json *json);
 /* Print @object as one line, and free it. */
 void output_object(json_t *object);
 void output_object_to(FILE *out, json_t *object);

@@ -118,7 +118,7 @@ size_t text_distance(const char *a, const char *b)
     return row[size];
 }
 
-bool text_to_lease(const char *text, int64_t *ret)
+bool text_to_id(const char *text, int64_t *ret)
 {
     size_t digits = strspn(text, "0123456789abcdefABCDEF");
     *ret = (int64_t)strtoull(text, NULL, 16);
@@ -174,9 +174,9 @@ int text_from_json(const json_t *object, const char *name, struct sr_buf *out, s
                : sr_err_set(err, SR_INVALID, "\"%s\" is not base64", other);
 }
 
-json_t *text_json_id(uint64_t id)
+json_t *text_json_lease(uint64_t lease)
 {
-    return json_sprintf("%" PRIx64, id);
+    return json_sprintf("%" PRIx64, lease);
 }
 
 const char *text_size(uint64_t bytes, char out[TEXT_SIZE_CHARS])

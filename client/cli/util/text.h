@@ -5,6 +5,7 @@
 #ifndef SR_CLIENT_CLI_TEXT_H
 #define SR_CLIENT_CLI_TEXT_H
 
+#include "base/json_object.h"
 #include "base/json_reader.h"
 #include "client/lib/strongroom.h"
 
@@ -28,16 +29,15 @@ bool text_to_seconds(const char *text, int64_t max, int64_t *ret);
 size_t text_distance(const char *a, const char *b);
 /* Returns whether @word is one of @choices, which are written as "a|b|c". */
 bool text_is_one_of(const char *choices, const char *word);
-/* Parses all of @text as a hexadecimal ID. */
-bool text_to_lease(const char *text, int64_t *ret);
+/* Parses all of @text as a hexadecimal ID, with or without leading zeros. */
+bool text_to_id(const char *text, int64_t *ret);
 
 /* Sets @name of @object to @bytes if they are text, or else "@name_base64". Returns @object. */
 json_t *text_to_json(json_t *object, const char *name, struct strongroom_bytes bytes);
 /* Replaces the contents of @out with a field that text_to_json wrote. SR_INVALID: it is missing or
  * invalid. */
 int text_from_json(const json_t *object, const char *name, struct sr_buf *out, struct sr_err *err);
-/* Returns a lease or member ID as a new JSON string, because many programs parse numbers as
- * floats. */
-json_t *text_json_id(uint64_t id);
+/* Returns a lease ID as a new JSON string: hexadecimal without leading zeros, as in lock keys. */
+json_t *text_json_lease(uint64_t lease);
 
 #endif

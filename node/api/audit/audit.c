@@ -98,7 +98,7 @@ enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *ca
     Strongroom__V1__AuditEvent event = STRONGROOM__V1__AUDIT_EVENT__INIT;
     Strongroom__V1__AuditChange change = STRONGROOM__V1__AUDIT_CHANGE__INIT;
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
-    sr_audit_detail(description, "node", "%llx", (unsigned long long)api->env->member_id);
+    sr_audit_detail(description, "node", "%016llx", (unsigned long long)api->env->member_id);
     sr_buf_append_u8(&description->operation, 0);
     event.operation = (char *)description->operation.data;
     event.user = sr_unconst(user);

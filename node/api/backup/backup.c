@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/backup/scheduler.h"
+#include "node/status/backups.h"
 #include "proto/backup_service.pb-c.h"
 #include "storage/state/backup/related.h"
 #include "storage/state/cluster/cluster.h"
@@ -35,53 +36,18 @@ static void get_view(const struct sr_api *api, struct sr_backup_scheduler_view *
     }
 }
 
-static void fill_target(const struct sr_api *api, const Strongroom__BackupCatalog *catalog,
-                        const struct sr_backup_target *from, Strongroom__V1__BackupTarget *target)
-{
-    uint64_t own = api->env->cluster_id;
-    strongroom__v1__backup_target__init(target);
-    target->name = sr_unconst(from->name);
-    target->url = sr_unconst(from->url);
-    target->region = sr_unconst(from->region);
-    target->lag_ms = sr_gauge_read(&from->incremental->lag_ms);
-    target->lag_revisions = sr_gauge_read(&from->incremental->lag_revisions);
-    target->prefix_id = sr_backup_prefix_id(catalog, from->name, own);
-    target->owner_id = from->owner.cluster_id;
-    target->prefix_conflict = target->prefix_id != own;
-    struct sr_backup_window window;
-    if (sr_backup_window(catalog, from->name, &window)) {
-        target->restorable_from_ms = window.from_ms;
-        target->restorable_until_ms = window.until_ms;
-    }
-}
-
 static void handle_backup_status(struct sr_api *api, struct sr_call *call,
                                  ProtobufCMessage *message)
 {
     (void)message;
-    Strongroom__V1__BackupStatusResponse response = STRONGROOM__V1__BACKUP_STATUS_RESPONSE__INIT;
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(api->env->store);
-    response.catalog = sr_unconst(catalog);
-    char fingerprint[SR_FINGERPRINT_CHARS + 1] = "";
-    if (response.catalog->public_key.len == SR_SIGNING_BYTES) {
-        sr_fingerprint(response.catalog->public_key.data, fingerprint);
-    }
-    response.fingerprint = fingerprint;
     struct sr_backup_scheduler_view view;
     get_view(api, &view);
-    sr_check(view.count <= SR_BACKUP_TARGETS_MAX);
-    Strongroom__V1__BackupTarget targets[SR_BACKUP_TARGETS_MAX];
-    Strongroom__V1__BackupTarget *pointers[SR_BACKUP_TARGETS_MAX];
-    for (unsigned i = 0; i < view.count; i++) {
-        fill_target(api, response.catalog, &view.targets[i], &targets[i]);
-        pointers[i] = &targets[i];
-    }
-    response.targets = pointers;
-    response.n_targets = view.count;
-    response.next_ms = view.next_ms;
+    struct sr_backup_status status;
+    sr_backup_status_build(api->env->cluster_id, catalog, &view, &status);
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(api->env->store);
-    response.rehearsal = membership->rehearsal;
-    api_reply(api, call, 0, &response.base);
+    status.response.rehearsal = membership->rehearsal;
+    api_reply(api, call, 0, &status.response.base);
 }
 
 static void handle_backup_create(struct sr_api *api, struct sr_call *call,

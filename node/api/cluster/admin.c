@@ -19,6 +19,7 @@
 #include "node/cluster/restart_lock.h"
 #include "node/config/config.h"
 #include "node/peer/peers.h"
+#include "node/status/members.h"
 #include "proto/level.h"
 #include "proto/lineage.h"
 #include "proto/member.h"
@@ -27,132 +28,6 @@
 
 /* ---- MemberStatus ---- */
 
-/* A response, and the storage that it points to. */
-struct view {
-    Strongroom__V1__MemberStatusResponse response;
-    Strongroom__V1__Member members[SR_MEMBERS_MAX];
-    Strongroom__V1__Member *member_pointers[SR_MEMBERS_MAX];
-    char versions[SR_MEMBERS_MAX][SR_VERSION_BYTES];
-    Strongroom__V1__Alarm alarms[SR_ALARMS_MAX];
-    Strongroom__V1__Alarm *alarm_pointers[SR_ALARMS_MAX];
-    uint64_t predecessors[SR_PROMOTIONS_MAX];
-};
-
-static void describe_member(const Strongroom__MemberInfo *from, Strongroom__V1__Member *to)
-{
-    to->id = from->id;
-    to->name = from->name;
-    to->zone = from->zone;
-    to->region = from->region;
-    to->peer_address = from->peer_address;
-    to->client_urls = from->client_urls;
-    to->n_client_urls = from->n_client_urls;
-    to->desired_role = from->voter     ? STRONGROOM__V1__ROLE__VOTER
-                       : from->standby ? STRONGROOM__V1__ROLE__STANDBY
-                                       : STRONGROOM__V1__ROLE__LEARNER;
-    to->started = from->feature_level != 0;
-    to->feature_level = from->feature_level;
-}
-
-static void add_members(struct view *view, const Strongroom__Membership *membership)
-{
-    sr_check(membership->n_members <= SR_MEMBERS_MAX);
-    view->response.members = view->member_pointers;
-    view->response.n_members = membership->n_members;
-    for (size_t i = 0; i < membership->n_members; i++) {
-        strongroom__v1__member__init(&view->members[i]);
-        describe_member(membership->members[i], &view->members[i]);
-        view->member_pointers[i] = &view->members[i];
-    }
-}
-
-static void add_versions(struct view *view, const struct sr_api_env *env)
-{
-    for (size_t i = 0; env->version != NULL && i < view->response.n_members; i++) {
-        env->version(env->arg, view->members[i].id, view->versions[i]);
-        view->members[i].version = view->versions[i];
-    }
-}
-
-static void add_alarms(struct view *view, const Strongroom__Membership *membership)
-{
-    sr_check(membership->n_alarms <= SR_ALARMS_MAX);
-    view->response.alarms = view->alarm_pointers;
-    view->response.n_alarms = membership->n_alarms;
-    for (size_t i = 0; i < membership->n_alarms; i++) {
-        strongroom__v1__alarm__init(&view->alarms[i]);
-        view->alarms[i].member_id = membership->alarms[i]->member_id;
-        view->alarms[i].alarm = (Etcdserverpb__AlarmType)membership->alarms[i]->alarm;
-        view->alarms[i].index = membership->alarms[i]->index;
-        view->alarm_pointers[i] = &view->alarms[i];
-    }
-}
-
-static void add_predecessors(struct view *view, const Strongroom__Lineage *lineage)
-{
-    view->response.predecessors = view->predecessors;
-    for (size_t i = 0; lineage != NULL && i < lineage->n_promotions; i++) {
-        view->predecessors[view->response.n_predecessors++] =
-            lineage->promotions[i]->from_cluster_id;
-    }
-}
-
-static Strongroom__V1__Role role_of(enum sr_role role, bool is_standby)
-{
-    switch (role) {
-    case SR_ROLE_VOTER:
-        return STRONGROOM__V1__ROLE__VOTER;
-    case SR_ROLE_LEARNER:
-        return is_standby ? STRONGROOM__V1__ROLE__STANDBY : STRONGROOM__V1__ROLE__LEARNER;
-    default:
-        return STRONGROOM__V1__ROLE__NONE;
-    }
-}
-
-static void add_progress(struct view *view, const struct sr_api *api,
-                         const Strongroom__Membership *membership)
-{
-    const struct sr_api_env *env = api->env;
-    struct sr_member_progress progress[SR_MEMBERS_MAX];
-    size_t count = env->progress == NULL
-                       ? 0
-                       : env->progress(env->arg, progress, &view->response.progress_age_ms);
-    count = view->response.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX ? count : 0;
-    view->response.has_progress = count > 0;
-    for (size_t i = 0; i < view->response.n_members; i++) {
-        Strongroom__V1__Member *member = &view->members[i];
-        const struct sr_member_progress *one = api_progress_find(progress, count, member->id);
-        if (one != NULL) {
-            member->role = role_of(one->role, membership->members[i]->standby);
-            member->up = one->up;
-            member->caught_up = one->caught_up && member->id != membership->restarting;
-            member->rolled_back = one->rolled_back;
-            member->match_index = one->match_index;
-            member->lag_ms = one->lag_ms;
-            int64_t lag = sr_member_lag(progress, count, one);
-            member->lag_entries = lag < 0 ? 0 : (uint64_t)lag;
-            member->snapshot_bytes = one->snapshot_bytes;
-            member->snapshot_total_bytes = one->snapshot_total;
-        } else if (count == 0) { /* no progress is known */
-            member->role = member->desired_role;
-        }
-    }
-    if (count > 0) {
-        struct sr_zone_member zones[SR_MEMBERS_MAX];
-        sr_restart_lock_health(membership, progress, count, 0, zones);
-        view->response.zone_failure_tolerance = sr_zones_survivable(zones, membership->n_members);
-    }
-}
-
-static Strongroom__V1__Scrub scrub_of(const struct sr_store *store)
-{
-    const struct sr_store_metrics *metrics = sr_store_metrics(store);
-    Strongroom__V1__Scrub scrub = STRONGROOM__V1__SCRUB__INIT;
-    scrub.percent = (uint32_t)sr_gauge_read(&metrics->scrub_percent);
-    scrub.completed_ms = (uint64_t)sr_gauge_read(&metrics->scrub_completed_s) * 1000;
-    return scrub;
-}
-
 static void handle_member_status(struct sr_api *api, struct sr_call *call,
                                  ProtobufCMessage *message)
 {
@@ -160,29 +35,38 @@ static void handle_member_status(struct sr_api *api, struct sr_call *call,
     struct sr_consensus_info info;
     sr_consensus_info(env->consensus, &info);
     SR_SHARED const Strongroom__Membership *membership = api_membership(api);
-    struct view view = {.response = STRONGROOM__V1__MEMBER_STATUS_RESPONSE__INIT};
-    Strongroom__V1__Scrub scrub = scrub_of(env->store);
-    view.response.scrub = &scrub;
-    view.response.version = (char[]){STRONGROOM_VERSION};
-    view.response.leader = info.leader;
-    view.response.epoch = membership->epoch;
-    view.response.feature_level =
-        env->feature_level == NULL ? SR_FEATURE_LEVEL : env->feature_level(env->arg);
-    add_members(&view, membership);
-    add_versions(&view, env);
-    add_alarms(&view, membership);
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    struct sr_member_status_input input = {.store = env->store,
+                                           .membership = membership,
+                                           .leader = info.leader,
+                                           .feature_level = env->feature_level == NULL
+                                                                ? SR_FEATURE_LEVEL
+                                                                : env->feature_level(env->arg),
+                                           .progress = progress};
+    if (env->progress != NULL) {
+        input.progress_count = env->progress(env->arg, progress, &input.progress_age_ms);
+    }
+    struct sr_member_status status;
+    sr_member_status_build(&input, &status);
+    for (size_t i = 0; env->version != NULL && i < membership->n_members; i++) {
+        env->version(env->arg, status.members[i].id, status.versions[i]);
+    }
     /* No client of production may follow a rehearsal. */
     const Strongroom__Promotion *promotion = sr_lineage_last(env->lineage);
-    view.response.rehearsal =
+    status.response.rehearsal =
         membership->rehearsal != NULL || (promotion != NULL && promotion->rehearsal);
-    add_predecessors(&view, view.response.rehearsal ? NULL : env->lineage);
-    add_progress(&view, api, membership);
+    const Strongroom__Lineage *lineage = status.response.rehearsal ? NULL : env->lineage;
+    uint64_t predecessors[SR_PROMOTIONS_MAX];
+    status.response.predecessors = predecessors;
+    for (size_t i = 0; lineage != NULL && i < lineage->n_promotions; i++) {
+        predecessors[status.response.n_predecessors++] = lineage->promotions[i]->from_cluster_id;
+    }
     struct sr_arena arena;
     sr_arena_init(&arena, SIZE_MAX / 2);
     if (((const Strongroom__V1__MemberStatusRequest *)message)->findings && env->findings != NULL) {
-        view.response.n_findings = env->findings(env->arg, &arena, &view.response.findings);
+        status.response.n_findings = env->findings(env->arg, &arena, &status.response.findings);
     }
-    api_reply(api, call, sr_store_revision(api->env->store), &view.response.base);
+    api_reply(api, call, sr_store_revision(api->env->store), &status.response.base);
     sr_arena_close(&arena);
 }
 
@@ -198,7 +82,7 @@ static void reply_member(struct sr_api *api, struct sr_call *call, uint64_t memb
     strongroom__v1__member__init(&described);
     described.id = member;
     if (known != NULL) {
-        describe_member(known, &described);
+        sr_member_describe(known, &described);
     }
     *slot = &described;
     api_reply(api, call, 0, response);
@@ -383,9 +267,10 @@ static bool is_lock_available(struct sr_api *api, struct sr_call *call,
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
     const Strongroom__MemberInfo *holder = sr_restart_lock_holder(membership, api->env->member_id);
-    const struct sr_member_progress *one = holder != NULL && api_progress(api, progress, &count)
-                                               ? api_progress_find(progress, count, holder->id)
-                                               : NULL;
+    const struct sr_member_progress *one =
+        holder != NULL && api_progress(api, progress, &count)
+            ? sr_member_progress_find(progress, count, holder->id)
+            : NULL;
     if (one == NULL || !one->caught_up) {
         return true;
     }
@@ -430,7 +315,7 @@ static void handle_drain(struct sr_api *api, struct sr_call *call, ProtobufCMess
     const struct sr_api_env *env = api->env;
     if (request->member_id != 0 && request->member_id != env->member_id) {
         char text[128];
-        snprintf(text, sizeof(text), "strongroom: this is member %" PRIx64 ", not %" PRIx64,
+        snprintf(text, sizeof(text), "strongroom: this is member %016" PRIx64 ", not %016" PRIx64,
                  env->member_id, request->member_id);
         sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
         return;

@@ -32,8 +32,6 @@ static inline struct api_cluster *api_cluster(const struct sr_api *api)
 const Strongroom__Membership *api_membership(const struct sr_api *api);
 /* Gets the members' replication progress. False: the leader has not reported it recently. */
 bool api_progress(const struct sr_api *api, struct sr_member_progress *out, size_t *ret_count);
-const struct sr_member_progress *api_progress_find(const struct sr_member_progress *list,
-                                                   size_t count, uint64_t id);
 
 /* ---- member_changes.c ---- */
 

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/api/cluster/cluster.h"
+#include "node/cluster/member_health.h"
 #include "node/cluster/probe.h"
 #include "node/cluster/restart_lock.h"
 #include "proto/member.h"
@@ -154,7 +155,7 @@ static bool has_taken_effect(const struct sr_api *api, const struct api_change *
     if (!api_progress(api, progress, &count)) {
         return true; /* no progress is known, so waiting is pointless */
     }
-    const struct sr_member_progress *one = api_progress_find(progress, count, change->member);
+    const struct sr_member_progress *one = sr_member_progress_find(progress, count, change->member);
     return (one == NULL ? SR_ROLE_NONE : one->role) == change->role;
 }
 
@@ -280,7 +281,7 @@ static enum sr_api_error check_promotion(const struct sr_api *api,
     if (!api_progress(api, progress, &count)) {
         return SR_API_UNHEALTHY;
     }
-    const struct sr_member_progress *one = api_progress_find(progress, count, id);
+    const struct sr_member_progress *one = sr_member_progress_find(progress, count, id);
     return one != NULL && one->up && one->caught_up ? SR_API_NONE : SR_API_LEARNER_NOT_READY;
 }
 

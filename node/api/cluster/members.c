@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "node/api/cluster/cluster.h"
+#include "node/cluster/member_health.h"
 #include "proto/member.h"
 
 /* As in etcd, the responses of this service have revision 0 in their header. */
@@ -121,7 +122,7 @@ static void reply_members(struct sr_api *api, struct sr_call *call)
     for (size_t i = 0; i < membership->n_members; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
         const struct sr_member_progress *one =
-            has_progress ? api_progress_find(progress, count, member->id) : NULL;
+            has_progress ? sr_member_progress_find(progress, count, member->id) : NULL;
         bool is_voter = has_progress ? one != NULL && one->role == SR_ROLE_VOTER : member->voter;
         describe_member(member, !is_voter, &entry[i]);
         pointers[i] = &entry[i].member;
@@ -148,7 +149,7 @@ static bool is_voter(const struct sr_api *api, uint64_t id)
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
     if (api_progress(api, progress, &count)) {
-        const struct sr_member_progress *one = api_progress_find(progress, count, id);
+        const struct sr_member_progress *one = sr_member_progress_find(progress, count, id);
         return one != NULL && one->role == SR_ROLE_VOTER;
     }
     SR_SHARED const Strongroom__Membership *membership = api_membership(api);

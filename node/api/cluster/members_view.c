@@ -55,14 +55,3 @@ bool api_progress(const struct sr_api *api, struct sr_member_progress *out, size
     *ret_count = env->progress(env->arg, out, &age_ms);
     return *ret_count > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX;
 }
-
-const struct sr_member_progress *api_progress_find(const struct sr_member_progress *list,
-                                                   size_t count, uint64_t id)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (list[i].id == id) {
-            return &list[i];
-        }
-    }
-    return NULL;
-}

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "node/api/cluster/cluster.h"
 #include "node/cluster/consistency_compare.h"
+#include "node/cluster/member_health.h"
 #include "node/cluster/restart_lock.h"
 #include "proto/member.h"
 #include "proto/strongroom.pb-c.h"
@@ -145,8 +146,9 @@ static struct sr_member_progress progress_of(const struct sr_api *api, uint64_t 
 {
     struct sr_member_progress progress[SR_MEMBERS_MAX];
     size_t count = 0;
-    const struct sr_member_progress *one =
-        api_progress(api, progress, &count) ? api_progress_find(progress, count, member) : NULL;
+    const struct sr_member_progress *one = api_progress(api, progress, &count)
+                                               ? sr_member_progress_find(progress, count, member)
+                                               : NULL;
     return one != NULL ? *one : (struct sr_member_progress){0};
 }
 

@@ -84,7 +84,7 @@ static void describe_action(const struct step *step, const char *operation,
     sr_audit_detail(description, "action", "%" PRIu64, action->id);
     sr_audit_detail_text(description, "requester", action->requester);
     for (size_t i = 0; i < action->n_clusters; i++) {
-        sr_audit_detail(description, "adopt", "%" PRIx64, action->clusters[i]);
+        sr_audit_detail(description, "adopt", "%016" PRIx64, action->clusters[i]);
     }
     if (action->n_clusters > 0) {
         sr_audit_detail(description, "retire", "%d", action->retire != 0);

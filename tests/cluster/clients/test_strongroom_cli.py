@@ -32,11 +32,11 @@ def test_status(shared):
     assert f"leader            {leader.name}, zone {leader.zone}" in table
     assert shared.strongroom("version").stdout.split()[1] == status["version"]
     wait_for(lambda: shared.status().count(f" {status['version']} ") == 3, "all versions")
-    wait_for(lambda: f"leader={status['leader']:0>16} " in shared.followers()[0].log(), "the id in the log")
-    # The IDs match those that etcdctl shows.
+    wait_for(lambda: f"leader={status['leader']} " in shared.followers()[0].log(), "the id in the log")
+    # The IDs match those that etcdctl shows, which omits leading zeros.
     listed = shared.etcdctl("member", "list").stdout
     for member in members.values():
-        assert member["id"] in listed
+        assert member["id"].lstrip("0") in listed
 
 
 def test_member_list(shared):

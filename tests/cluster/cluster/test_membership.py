@@ -13,7 +13,7 @@ from harness.members import add, etcdctl_add
 def etcd_members(cluster, **options):
     """Returns the members by hexadecimal ID."""
     listed = cluster.etcdctl_json("member", "list", **options)["members"]
-    return {f"{member['ID']:x}": member for member in listed}
+    return {f"{member['ID']:016x}": member for member in listed}
 
 
 def test_etcdctl(cluster):

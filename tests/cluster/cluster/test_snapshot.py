@@ -44,7 +44,7 @@ def check_pages(cluster, node):
     assert status["receiving_snapshot"] is None
     assert {member["name"]: member["zone"] for member in status["members"]} == {
         node.name: node.zone for node in cluster.nodes}
-    assert all(member["role"] == "voter" and member["up"] and member["snapshot"] is None
+    assert all(member["role"] == "voter" and member["up"] and member["snapshot_total_bytes"] == 0
                for member in status["members"])
     assert "\nstrongroom_cluster_zones_survivable 1\n" in page(node, "metrics")
     sent = sum(int(page(other, "metrics").split("\nstrongroom_snapshot_sent_bytes_total ")[1]

@@ -64,7 +64,7 @@ def test_erasures_complete_after_a_restore_and_a_recovery(deployment):  # noqa: 
     assert not listing(deployment.target / first) and not related_backups(node)
     assert not status(node).state.previous_clusters
     entries = audited.search(cluster, "--operation", "backup.adopt")
-    assert len(entries) == 4 and first.lstrip("0") in str(entries[-1])
+    assert len(entries) == 4 and first in str(entries[-1])
 
     # A recovered cluster has everything, and needs no force.
     node.kill()

@@ -171,7 +171,7 @@ def test_a_promotion_is_rehearsed_twice(make, layout):
 def undo_a_promotion(cluster, voters, standbys):
     """Returns the ID of the promoted cluster. Its first member's disk stays in the directory of that name."""
     cluster.wait_caught_up()
-    mistake = promote(cluster, "--force", "--region", "secondary")["cluster"].zfill(16)  # as in the log
+    mistake = promote(cluster, "--force", "--region", "secondary")["cluster"]
     for node in voters:
         assert node.wait_exit() == EXIT_SUPERSEDED
     lose(standbys)

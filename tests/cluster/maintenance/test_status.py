@@ -96,3 +96,51 @@ def test_the_first_report_of_a_new_leader(tmp_path):
         assert members[old.name]["version"] == members[others[0].name]["version"] != ""
         with urllib.request.urlopen(f"http://127.0.0.1:{others[0].admin_port}/metrics") as page:
             assert page.read().count(b"strongroom_member_lag_entries{") == 2
+
+
+def test_an_id_keeps_its_leading_zeros_and_is_accepted_without_them(tmp_path):
+    member_id = "00110b2d7b69f433"  # derived from the names of the cluster and the member
+    with closing(Cluster(tmp_path, 1, name="zero-5")) as cluster:
+        cluster.start()
+        [node] = cluster.nodes
+        cluster.wait_caught_up()
+        for status in json.loads(admin(node, "/status")[1]), json.loads(cluster.status("--json")):
+            assert status["member_id"] == status["leader"] == status["members"][0]["id"] == member_id
+            assert status["cluster_id"] == f"{node.status().header.cluster_id:016x}"
+        error = cluster.strongroom("cluster", "move-leader", "absent", check=False).stderr
+        for text in cluster.status(), error, node.log(), admin(node, "/metrics")[1]:
+            assert set(re.findall(f"0*{member_id[2:]}", text)) == {member_id}
+        for form in member_id, member_id[2:]:
+            assert "already the leader" in cluster.strongroom("cluster", "move-leader", form).stdout
+
+
+def different_fields(page, command):
+    """Returns the names of the fields of `command`, at any depth, that `page` lacks or has with another value."""
+    names = set()
+    for name, value in command.items():
+        if name in ("members", "targets"):
+            by_name = {one["name"]: one for one in page[name]}
+            names = names.union(*(different_fields(by_name[one["name"]], one) for one in value))
+        elif isinstance(value, dict):
+            names |= different_fields(page[name], value)
+        elif name not in page:
+            names.add(name)
+        elif page[name] != value and name not in ("progress_age_ms", "match_index"):  # these advance in an idle cluster
+            names.add(f"the value of {name}")
+    return names
+
+
+def test_the_admin_port_has_the_json_of_the_command_without_the_fields_for_clients(backup_cluster):  # noqa: F811
+    backups = backup_cluster(full_interval="1d")
+    cluster, node = backups.cluster, backups.nodes[0]
+    cluster.start()
+    backups.wait_full_backups(1)
+
+    def differences():
+        command = {**json.loads(cluster.status("--json", nodes=[node])), "backup": backups.command("status", nodes=[node])}
+        return different_fields(json.loads(admin(node, "/status")[1]), command)
+
+    merged = {"healthy", "responses"}
+    for_clients = {"client_urls", "rehearsal", "fingerprint", "retired_fingerprints", "url", "owner", "related", "prefix_id",
+                   "prefix_conflict", "restorable_from_ms", "restorable_until_ms", "claimed_sequence", "failed_ms"}
+    wait_for(lambda: differences() == merged | for_clients, lambda: f"equal outputs: {differences() ^ (merged | for_clients)}")

@@ -365,7 +365,7 @@ def test_retiring_backups_needs_a_second_administrator(protected):
 
     assert "pending confirm" in cluster.strongroom("backup", "adopt", "--retire", "--force", "--take-over", client="root").stderr
     [action] = run(cluster, "pending", "list")
-    assert (action["kind"], action["clusters"]) == ("adoption", [old.lstrip("0")]) and action["left_ms"] > 6 * 86400000
+    assert (action["kind"], action["clusters"]) == ("adoption", [old]) and action["left_ms"] > 6 * 86400000
     assert "other than its requester" in error_of(cluster, "pending", "confirm", action["id"])
     assert stored and listing(protected.target / old / "full") == stored
     run(cluster, "pending", "confirm", action["id"], client="officer")

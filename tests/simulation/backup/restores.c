@@ -141,7 +141,7 @@ static bool check_restore(struct world *world, const struct timed_read *read)
     if (!is_uncovered &&
         (status != SR_OK || restore_and_compare(world, target, plan, read, &err) != SR_OK)) {
         world_violate(world,
-                      "a restore of cluster %" PRIx64 " to time %" PRIu64
+                      "a restore of cluster %016" PRIx64 " to time %" PRIu64
                       " differs from a read, at revision %" PRId64 ": %.300s",
                       read->cluster_id, read->time_ms, read->revision, err.text);
     }

@@ -59,7 +59,7 @@ static void check_write(struct connection *connection, const char *name,
     uint64_t cluster_id = member->place.current_cluster_id;
     uint64_t term = sr_lineage_term(member->place.lineage->lineage);
     bool is_late = connection->checked_ns <= backup->taken_ns && cluster_id != backup->writer;
-    world_trace(world, "member %zu of cluster %" PRIx64 " %s %s", member->at + 1, cluster_id,
+    world_trace(world, "member %zu of cluster %016" PRIx64 " %s %s", member->at + 1, cluster_id,
                 content != NULL ? "uploads" : "deletes", name);
     if (content != NULL && !is_late) {
         erasures_check_object(world, name, (struct sr_bytes){content->data, content->size});
@@ -83,7 +83,7 @@ static void check_write(struct connection *connection, const char *name,
     } else if (cluster_id != backup->writer && backup->writer != 0 &&
                (content != NULL || strcmp(name, connection->last_name) != 0)) {
         world_violate(world,
-                      "two clusters write to the target: %" PRIx64 " owns it, and %" PRIx64
+                      "two clusters write to the target: %016" PRIx64 " owns it, and %016" PRIx64
                       " changes %s",
                       backup->writer, cluster_id, name);
     }

@@ -168,7 +168,7 @@ void cutover_if_promoted(struct member *member, const struct sr_raftlog_state *s
         promotion->voters[0] != member->id) {
         return;
     }
-    world_trace(world, "the clients move to cluster %" PRIx64, promotion->cluster_id);
+    world_trace(world, "the clients move to cluster %016" PRIx64, promotion->cluster_id);
     rpcs_fail_all(world);
     struct op *decided = check_predecessor(world);
     reset_models(world);

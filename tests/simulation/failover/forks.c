@@ -33,7 +33,7 @@ static struct fork *fork_of(struct member *member)
                               .from_id = promotion == NULL ? 0 : promotion->from_cluster_id};
         for (const struct fork *other = failover->forks; other < fork; other++) {
             if (other->from_id == fork->from_id && !failover->has_allowed_minority) {
-                world_violate(member->world, "two promoted clusters succeed %" PRIx64,
+                world_violate(member->world, "two promoted clusters succeed %016" PRIx64,
                               fork->from_id);
             }
         }
@@ -68,8 +68,8 @@ static void check_first_commit(struct world *world, struct fork *fork)
         const struct fork *other = &world->failover.forks[i];
         if (other->has_committed && !descends_from(world, fork, other) &&
             !descends_from(world, other, fork) && !world->failover.has_allowed_minority) {
-            world_violate(world, "two promoted clusters commit: %" PRIx64 " and %" PRIx64, fork->id,
-                          other->id);
+            world_violate(world, "two promoted clusters commit: %016" PRIx64 " and %016" PRIx64,
+                          fork->id, other->id);
         }
     }
 }
@@ -85,10 +85,11 @@ void forks_check_state(struct member *member)
     struct fork_entry found = {point.term, check_hash((uint64_t)point.revision, point.state_hash,
                                                       sizeof(point.state_hash))};
     struct fork_entry *known = entry_at(fork, point.index);
-    world_trace(world, "member %zu of cluster %" PRIx64 " is at %" PRIu64 ", revision %" PRId64,
+    world_trace(world, "member %zu of cluster %016" PRIx64 " is at %" PRIu64 ", revision %" PRId64,
                 member->at + 1, fork->id, point.index, point.revision);
     if (known->term != 0 && (known->term != found.term || known->state != found.state)) {
-        world_violate(world, "P5: member %zu of cluster %" PRIx64 " has another state at %" PRIu64,
+        world_violate(world,
+                      "P5: member %zu of cluster %016" PRIx64 " has another state at %" PRIu64,
                       member->at + 1, fork->id, point.index);
     }
     *known = found;
@@ -139,7 +140,8 @@ void forks_check_revision(struct member *leader)
     for (const struct fork *other = find(world, fork->from_id); other != NULL;
          other = find(world, other->from_id)) {
         if (other->revision >= sr_store_revision(leader->store)) {
-            world_violate(world, "the revision is not above that of cluster %" PRIx64, other->id);
+            world_violate(world, "the revision is not above that of cluster %016" PRIx64,
+                          other->id);
         }
     }
 }

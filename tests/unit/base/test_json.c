@@ -10,9 +10,10 @@
 
 #include <cmocka.h>
 
+#include "base/json_object.h"
 #include "base/utf8.h"
 
-static void values_are_separated_and_lines_broken(void **state)
+static void values_are_separated(void **state)
 {
     struct sr_buf out = {0};
     struct sr_json json = {.out = &out};
@@ -20,21 +21,18 @@ static void values_are_separated_and_lines_broken(void **state)
     sr_json_begin(&json, NULL, '{');
     sr_json_number(&json, "a", UINT64_MAX);
     sr_json_integer(&json, "b", -1);
-    sr_json_line(&json, " ");
     sr_json_begin(&json, "c", '[');
     sr_json_bool(&json, NULL, true);
-    sr_json_null(&json, NULL);
-    sr_json_id(&json, NULL, 0xab);
+    sr_json_bool(&json, NULL, false);
     sr_json_end(&json, ']');
     sr_json_begin(&json, "d", '{');
-    sr_json_line(&json, " "); /* nothing follows */
     sr_json_end(&json, '}');
     sr_json_text(&json, "e", "");
     sr_json_end(&json, '}');
     sr_buf_append_u8(&out, 0);
-    assert_string_equal((const char *)out.data,
-                        "{\"a\":18446744073709551615,\"b\":-1,\n \"c\":[true,null,"
-                        "\"00000000000000ab\"],\"d\":{},\"e\":\"\"}");
+    assert_string_equal(
+        (const char *)out.data,
+        "{\"a\":18446744073709551615,\"b\":-1,\"c\":[true,false],\"d\":{},\"e\":\"\"}");
     sr_buf_close(&out);
 }
 
@@ -49,9 +47,28 @@ static void strings_are_escaped_and_valid_utf8(void **state)
     sr_buf_close(&out);
 }
 
+static void objects_accept_any_value(void **state)
+{
+    struct sr_buf out = {0};
+    json_t *object = json_object();
+    (void)state;
+    sr_json_set_id(object, "id", 0xab);
+    sr_json_set_id(object, "none", 0);
+    sr_json_set_number(object, "large", UINT64_MAX);
+    sr_json_set_text(object, "text",
+                     "\xc3\xa4 \xed\xa0\x80 \xc3"); /* valid, surrogate, truncated */
+    sr_json_dump(object, &out);
+    sr_buf_append_u8(&out, 0);
+    assert_string_equal((const char *)out.data,
+                        "{\"id\":\"00000000000000ab\",\"none\":null,"
+                        "\"large\":9223372036854775807,\"text\":\"\xc3\xa4 ??? ?\"}");
+    sr_buf_close(&out);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(values_are_separated_and_lines_broken),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(values_are_separated),
+                                       cmocka_unit_test(objects_accept_any_value),
                                        cmocka_unit_test(strings_are_escaped_and_valid_utf8)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

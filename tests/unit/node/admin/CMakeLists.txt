@@ -6,7 +6,7 @@ foreach(source admin pages exposition health metrics_page process_metrics member
     target_sources(admin_on_fakes PRIVATE ${CMAKE_SOURCE_DIR}/node/admin/${source}.c)
 endforeach()
 target_link_libraries(admin_on_fakes PUBLIC
-    strongroom_options sr_backup_metrics sr_cluster sr_proto sr_rpc sr_home_page)
+    strongroom_options sr_backup_metrics sr_cluster sr_status sr_proto sr_rpc sr_home_page)
 target_link_options(admin_on_fakes INTERFACE -Wl,--wrap=sr_rpc_metrics)
 strongroom_test(metrics_page test_metrics_page.c admin_on_fakes m LABELS single-threaded)
 strongroom_test(admin_history test_admin_history.c admin_on_fakes m LABELS single-threaded)

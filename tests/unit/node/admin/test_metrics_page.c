@@ -369,7 +369,8 @@ static void test_status(void **state)
     struct sr_buf page = {0};
     sr_status_page(&options, &page);
     sr_buf_append_u8(&page, 0);
-    has(&page, "\"node\":\"n1\",\"zone\":\"a\",\"cluster\":\"test\"");
+    has(&page, "\"cluster\":\"test\",\"node\":\"n1\",\"zone\":\"a\"");
+    has(&page, "\"cluster_id\":\"00000000000000c1\",\"member_id\":\"0000000000000001\"");
     has(&page, "\"zones_survivable\":null");
     has(&page, "\"members\":[],");
     sr_buf_clear(&page);
@@ -381,8 +382,9 @@ static void test_status(void **state)
     has(&page, "\"zones_survivable\":0");
     has(&page, "\"receiving_snapshot\":{\"bytes\":3,\"total_bytes\":0}");
     has(&page, "{\"id\":\"0000000000000003\",\"name\":\"n\\\"3\",\"zone\":\"c\"");
-    has(&page, "\"lag_entries\":200,\"snapshot\":{\"bytes\":7,\"total_bytes\":70}");
-    has(&page, "{\"member\":\"0000000000000003\",\"alarm\":\"CORRUPT\",\"index\":77}");
+    has(&page, "\"lag_entries\":200,");
+    has(&page, "\"snapshot_bytes\":7,\"snapshot_total_bytes\":70}");
+    has(&page, "{\"member_id\":\"0000000000000003\",\"alarm\":\"CORRUPT\",\"index\":77}");
     sr_buf_close(&page);
 }
 

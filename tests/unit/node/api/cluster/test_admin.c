@@ -287,7 +287,7 @@ static void another_node_is_not_drained(void **state)
 {
     found(*state);
     expect_status(drain(*state, 5, true), SR_GRPC_FAILED_PRECONDITION,
-                  "strongroom: this is member fedcba9876543210, not 5");
+                  "strongroom: this is member fedcba9876543210, not 0000000000000005");
     assert_int_equal(stops, 0);
 }
 

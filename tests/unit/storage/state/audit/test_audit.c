@@ -76,7 +76,7 @@ static void each_command_has_its_entry(void **state)
     assert_entries(consistency_check(), "");
     Strongroom__Command *removal = remove_member(3);
     removal->cluster->forced = true;
-    assert_entries(removal, "cluster.remove ok forced=1 remove=3 ");
+    assert_entries(removal, "cluster.remove ok forced=1 remove=0000000000000003 ");
 }
 
 /* The head of a new store's chain after one put, if the audit began with random bytes of @fill. */

@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Groups the catalog by target. Monitoring learns how current the backups are, but not where they
+ * are stored, which keys sign them, or which other clusters use a target.
+ */
+#include "storage/state/backup/summary.h"
+
+#include <string.h>
+
+#include "storage/state/backup/backups.h"
+
+struct sr_backup_summary sr_backup_summarize(const Strongroom__BackupCatalog *catalog,
+                                             const char *target)
+{
+    struct sr_backup_summary summary = {0};
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *entry = catalog->entry[i];
+        if (strcmp(entry->target, target) != 0) {
+            continue;
+        }
+        summary.stored++;
+        summary.untested += !entry->test_passed;
+        summary.missing += entry->missing_ms != 0;
+        if (entry->tested_ms > 0 &&
+            (summary.last_tested == NULL || entry->tested_ms >= summary.last_tested->tested_ms)) {
+            summary.last_tested = entry;
+        }
+    }
+    return summary;
+}
+
+void sr_backup_retired_fingerprint(const Strongroom__BackupCatalog *catalog, size_t index,
+                                   char out[SR_FINGERPRINT_CHARS + 1])
+{
+    *out = 0;
+    if (index < catalog->n_retired_keys &&
+        catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.len ==
+            SR_SIGNING_BYTES) {
+        sr_fingerprint(catalog->retired_keys[catalog->n_retired_keys - 1 - index]->public_key.data,
+                       out);
+    }
+}
+
+/* ---- JSON ---- */
+
+static json_t *chain_json(const Strongroom__BackupCatalog *catalog, const char *target,
+                          enum sr_archive_kind kind, enum sr_audience audience)
+{
+    static const Strongroom__BackupChain empty = STRONGROOM__BACKUP_CHAIN__INIT;
+    const Strongroom__BackupClaim *claim = sr_backup_claim(catalog, target, kind);
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, kind);
+    chain = chain != NULL ? chain : &empty;
+    json_t *json = json_object();
+    sr_json_set_number(json, "last_sequence", chain->last_sequence);
+    sr_json_set_integer(json, "revision", chain->until_revision);
+    sr_json_set_number(json, "finished_ms", chain->finished_ms);
+    sr_json_set_number(json, "completed", chain->completed);
+    sr_json_set_number(json, "failed", chain->failed);
+    sr_json_set_text(json, "failure", chain->failure);
+    sr_json_set_id(json, "claimed_by", claim == NULL ? 0 : claim->member_id);
+    if (audience == SR_AUDIENCE_CLIENT) {
+        sr_json_set_number(json, "claimed_sequence", claim == NULL ? 0 : claim->sequence);
+        sr_json_set_number(json, "failed_ms", chain->failed_ms);
+    }
+    return json;
+}
+
+static json_t *restore_test_json(const Strongroom__BackupEntry *last, bool in_progress)
+{
+    json_t *json = json_object();
+    sr_json_set_bool(json, "in_progress", in_progress);
+    if (last != NULL) {
+        sr_json_set_number(json, "sequence", last->sequence);
+        sr_json_set_bool(json, "success", last->test_passed);
+        sr_json_set_number(json, "finished_ms", last->tested_ms);
+        sr_json_set_number(json, "duration_ms", last->test_duration_ms);
+        sr_json_set_text(json, "failure", last->test_failure);
+    }
+    return json;
+}
+
+static json_t *related_json(const Strongroom__BackupRelated *related)
+{
+    json_t *json = json_object();
+    sr_json_set_id(json, "cluster", related->cluster_id);
+    sr_json_set_bool(json, "predecessor", related->is_predecessor);
+    sr_json_set_number(json, "backups", related->backups);
+    sr_json_set_bool(json, "adopted", related->adopted);
+    sr_json_set_text(json, "error", related->error);
+    return json;
+}
+
+static json_t *target_json(const Strongroom__BackupCatalog *catalog,
+                           const Strongroom__V1__BackupTarget *target, enum sr_audience audience)
+{
+    const char *name = target->name;
+    struct sr_backup_summary summary = sr_backup_summarize(catalog, name);
+    const Strongroom__BackupEntry *passed = sr_backup_newest(catalog, name, true);
+    json_t *json = json_object();
+    sr_json_set_text(json, "name", name);
+    sr_json_set_text(json, "region", target->region);
+    sr_json_set_integer(json, "lag_ms", target->lag_ms);
+    sr_json_set_integer(json, "lag_revisions", target->lag_revisions);
+    sr_json_set_number(json, "count", summary.stored);
+    sr_json_set_number(json, "untested", summary.untested);
+    sr_json_set_number(json, "last_test_success_ms", passed == NULL ? 0 : passed->tested_ms);
+    json_object_set_new(json, "restore_test",
+                        restore_test_json(summary.last_tested, target->testing));
+    json_object_set_new(json, "full", chain_json(catalog, name, SR_ARCHIVE_FULL, audience));
+    json_object_set_new(json, "incremental",
+                        chain_json(catalog, name, SR_ARCHIVE_INCREMENTAL, audience));
+    if (audience != SR_AUDIENCE_CLIENT) {
+        return json;
+    }
+    sr_json_set_text(json, "url", target->url);
+    sr_json_set_number(json, "restorable_from_ms", target->restorable_from_ms);
+    sr_json_set_number(json, "restorable_until_ms", target->restorable_until_ms);
+    sr_json_set_id(json, "prefix_id", target->prefix_id);
+    sr_json_set_id(json, "owner", target->owner_id);
+    sr_json_set_bool(json, "prefix_conflict", target->prefix_conflict);
+    json_t *related = sr_json_set_array(json, "related");
+    for (size_t i = 0; i < catalog->n_related; i++) {
+        if (strcmp(catalog->related[i]->target, name) == 0) {
+            json_array_append_new(related, related_json(catalog->related[i]));
+        }
+    }
+    return json;
+}
+
+json_t *sr_backup_status_json(const Strongroom__V1__BackupStatusResponse *status,
+                              enum sr_audience audience)
+{
+    json_t *json = json_object();
+    sr_json_set_number(json, "epoch", status->catalog->epoch);
+    sr_json_set_number(json, "next_ms", status->next_ms);
+    if (audience == SR_AUDIENCE_CLIENT) {
+        sr_json_set_text(json, "fingerprint", status->fingerprint);
+        json_t *retired = sr_json_set_array(json, "retired_fingerprints");
+        for (size_t i = 0; i < status->catalog->n_retired_keys; i++) {
+            char fingerprint[SR_FINGERPRINT_CHARS + 1];
+            sr_backup_retired_fingerprint(status->catalog, i, fingerprint);
+            json_array_append_new(retired, sr_json_string(fingerprint));
+        }
+    }
+    json_t *targets = sr_json_set_array(json, "targets");
+    for (size_t i = 0; i < status->n_targets; i++) {
+        json_array_append_new(targets, target_json(status->catalog, status->targets[i], audience));
+    }
+    return json;
+}
