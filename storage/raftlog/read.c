@@ -99,31 +99,20 @@ static int load_frame(struct sr_raftlog *log, uint64_t offset, struct sr_err *er
     }
     sr_buf_clear(&reader->bytes);
     uint8_t *bytes = sr_buf_extend(&reader->bytes, SR_RAFTLOG_SECTOR);
-    return read_exactly(reader->fd, bytes, SR_RAFTLOG_SECTOR, offset, err);
-    int status = SR_OK;
-    SR_TRY(status);
-    if (status == SR_OK) {
-        SR_TRY(sr_raftlog_frame_header_decrypt(reader->aead, position, bytes, &reader->frame, err));
-    }
-    SR_TRY(status);
+    SR_TRY(read_exactly(reader->fd, bytes, SR_RAFTLOG_SECTOR, offset, err));
+    SR_TRY(sr_raftlog_frame_header_decrypt(reader->aead, position, bytes, &reader->frame, err));
     size_t rest = sr_raftlog_frame_bytes(reader->frame.body) - SR_RAFTLOG_SECTOR;
     if (rest > 0) {
         sr_buf_extend(&reader->bytes, rest);
-        return read_exactly(reader->fd, reader->bytes.data + SR_RAFTLOG_SECTOR, rest,
-                            offset + SR_RAFTLOG_SECTOR, err);
+        SR_TRY(read_exactly(reader->fd, reader->bytes.data + SR_RAFTLOG_SECTOR, rest,
+                            offset + SR_RAFTLOG_SECTOR, err));
     }
-    SR_TRY(status);
-    if (status == SR_OK) {
-        SR_TRY(sr_raftlog_frame_decrypt(reader->aead, position, &reader->frame, reader->bytes.data,
-                                        tag, err));
-    }
-    SR_TRY(status);
-    if (status == SR_OK) {
-        reader->offset = offset;
-        reader->at_index = reader->frame.first_index;
-        reader->at_offset = 0;
-    }
-    return status;
+    SR_TRY(sr_raftlog_frame_decrypt(reader->aead, position, &reader->frame, reader->bytes.data, tag,
+                                    err));
+    reader->offset = offset;
+    reader->at_index = reader->frame.first_index;
+    reader->at_offset = 0;
+    return SR_OK;
 }
 
 /* Copies entry @index out of the cached frame. */
